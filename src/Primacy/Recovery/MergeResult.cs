@@ -72,6 +72,10 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public bool IsOwnBranch { get; init; }
 
+    /// <summary>True if it failed because of a line of the decisions.</summary>
+    [JsonIgnore]
+    public bool HasInvalidDecision { get; init; }
+
     [JsonIgnore]
     public long Total => Applied + Held + Earlier + Skipped;
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Rows.Merging;
 
@@ -160,6 +161,7 @@ internal sealed class MergeRunner(
                     ? $"the commit was not confirmed; a dry run shows whether it succeeded: {reason}"
                     : reason,
                 IsOwnBranch = fault is ServerErrorException { SqlState: SqlStates.DuplicateObject },
+                HasInvalidDecision = fault is ServerErrorException { SqlState: SqlStates.ConfigFileError },
             };
         }
     }

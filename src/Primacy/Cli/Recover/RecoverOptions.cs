@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
-using System.Text.RegularExpressions;
 using Primacy.Configuration;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
@@ -9,7 +8,7 @@ using Primacy.Rows.Merging;
 namespace Primacy.Cli.Recover;
 
 /// <summary>The command line of <c>primacy recover</c>.</summary>
-internal static partial class RecoverOptions
+internal static class RecoverOptions
 {
     public static readonly Argument<string?> Cluster = new("CLUSTER")
     {
@@ -211,22 +210,8 @@ internal static partial class RecoverOptions
             ? count
             : throw new RecoveryException($"--keep-last requires a number of merges, got '{call.GetValue(KeepLast)}'");
 
-    /// <summary>Replaces the variables of psql in a message of the shared SQL by the options of this command.</summary>
-    public static string Translate(string message) =>
-        PsqlVariable()
-            .Replace(
-                PsqlDecision().Replace(message, "as with the decision '$1 $2'"),
-                match => $"--{match.Groups[1].Value.Replace('_', '-')}"
-            );
-
     static Option<bool> Flag(string name, string description) => new(name) { Description = description };
 
     static Option<string?> Text(string name, string value, string description) =>
         new(name) { HelpName = value, Description = description };
-
-    [GeneratedRegex("as with -v (add|greatest|kept)=(.*)")]
-    private static partial Regex PsqlDecision();
-
-    [GeneratedRegex("-v (skip|definitions_applied|trust_functions|other_branch|other_cluster)(?:=1)?")]
-    private static partial Regex PsqlVariable();
 }

@@ -123,9 +123,9 @@ internal sealed class RecoveryDialog(CommandCall call)
         if (result.Error is not { } error)
             return result;
         ReportError($"database {result.Database}: {error}");
-        if (error.StartsWith(KeptAnswers.KeptName, StringComparison.Ordinal))
+        if (result.HasInvalidDecision && call.GetValue(RecoverOptions.Decisions) is null)
             ReportError("--answers lists the kept answers, and --forget TABLE.COLUMN removes one");
-        return result with { Error = RecoverOptions.Translate(error) };
+        return result;
     }
 
     /// <summary>Prints a warning once, although each dry run repeats it.</summary>
@@ -135,6 +135,5 @@ internal sealed class RecoveryDialog(CommandCall call)
             ReportError($"warning: {message}");
     }
 
-    public void ReportError(string message) =>
-        _error.WriteLine($"primacy: {ConsoleOutput.Sanitize(RecoverOptions.Translate(message))}");
+    public void ReportError(string message) => _error.WriteLine($"primacy: {ConsoleOutput.Sanitize(message)}");
 }

@@ -253,7 +253,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     {
         var ids = string.Join(", ", held.Transactions.Take(TransactionsShown));
         var more = held.Transactions.Count > TransactionsShown ? ", …" : "";
-        return $"{Transactions(held.Transactions.Count)} ({ids}{more}): {RecoverOptions.Translate(held.Reason)}";
+        return $"{Transactions(held.Transactions.Count)} ({ids}{more}): {held.Reason}";
     }
 
     static string Transactions(long count) => HumanReadable.Count(count, "transaction");

@@ -67,11 +67,11 @@ internal static class MergeStatements
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
-                                       file, decided, kept_merges)
+                                       file, decided, kept_merges, is_psql)
             VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
                     {options.IsOtherBranch}, {options.IsOtherCluster},
                     {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))},
-                    {options.KeptMerges})
+                    {options.KeptMerges}, false)
             """
         );
     }

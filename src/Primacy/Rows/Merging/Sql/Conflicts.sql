@@ -144,7 +144,9 @@ END $$;
 -- conflict, unless they are references: each side may have taken 5 from a balance.
 CREATE FUNCTION hold_conflicts(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    advice text := format('decide it, as with -v %s=%s', propose_rule(c), name_of(c.root, c.name));
+    advice text := format(CASE WHEN (SELECT is_psql FROM merge_options) THEN 'decide it, as with -v %s=%s'
+                               ELSE 'decide it, as with the decision ''%s %s''' END,
+                          propose_rule(c), name_of(c.root, c.name));
 BEGIN
     IF NOT is_number(c.type) OR is_reference(c) THEN
         EXECUTE format('UPDATE merge_conflicts AS x SET rule = ''equal'' FROM %1$I AS b WHERE x.rule IS NULL '

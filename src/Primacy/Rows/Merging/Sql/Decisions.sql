@@ -25,7 +25,8 @@ BEGIN
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
                            'sequence', 'into', 'repeated', 'independent', 'consumer') THEN
         RAISE '%: % is not a decision', place, words[1]
-              USING HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
+              USING ERRCODE = 'config_file_error',
+                    HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
                            'sequence, repeated, independent or consumer.';
     END IF;
     LOOP
@@ -51,7 +52,8 @@ BEGIN
     END IF;
     IF last < 2 THEN
         RAISE '%: % lacks a name', place, result.verb
-              USING HINT = 'Write, for example: reference notes.ticket_id tickets.id';
+              USING ERRCODE = 'config_file_error',
+                    HINT = 'Write, for example: reference notes.ticket_id tickets.id';
     END IF;
     FOREACH result.name IN ARRAY words[2:last] LOOP
         RETURN NEXT result;
@@ -85,7 +87,8 @@ BEGIN
            AND (oid::regclass::text = l.parent OR oid = to_regclass(format('%I.%I', child_schema, l.parent)));
         IF NOT FOUND AND l.parent <> 'none' THEN
             RAISE '%: % is not a sequence of this database', l.place, l.parent
-                  USING HINT = 'Write: sequence TABLE.COLUMN SCHEMA.SEQUENCE, or none for the sequence.';
+                  USING ERRCODE = 'config_file_error',
+                        HINT = 'Write: sequence TABLE.COLUMN SCHEMA.SEQUENCE, or none for the sequence.';
         END IF;
     ELSIF l.parent IS NOT NULL THEN
         SELECT * INTO STRICT parent FROM merge_names WHERE name = l.parent AND col IS NOT NULL
@@ -94,7 +97,8 @@ BEGIN
     RETURN parent;
 EXCEPTION WHEN no_data_found OR too_many_rows THEN
     RAISE '%: % is not exactly one column of this database', l.place, l.parent
-          USING HINT = 'Write: reference TABLE.COLUMN SCHEMA.TABLE.KEY [when COLUMN = VALUE] [after PREFIX]';
+          USING ERRCODE = 'config_file_error',
+                HINT = 'Write: reference TABLE.COLUMN SCHEMA.TABLE.KEY [when COLUMN = VALUE] [after PREFIX]';
 END $$;
 
 CREATE FUNCTION resolve_line(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
@@ -120,7 +124,8 @@ BEGIN
     ELSIF NOT FOUND THEN
         RAISE '%: % is not a % of %', l.place, l.name, wanted,
               coalesce('a table with the column ' || l.kind, 'this database')
-              USING HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN wanted <> 'table' THEN '.COLUMN' END);
+              USING ERRCODE = 'config_file_error',
+                    HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN wanted <> 'table' THEN '.COLUMN' END);
     END IF;
 END $$;
 
@@ -144,7 +149,8 @@ BEGIN
                AND (a.kind = b.kind AND a.kind_value <> b.kind_value) IS NOT TRUE
                AND (right(a.prefix, length(b.prefix)) <> right(b.prefix, length(a.prefix))) IS NOT TRUE);
     IF FOUND THEN
-        RAISE '%: % is decided differently by %', pair.place, pair.name, pair.other;
+        RAISE '%: % is decided differently by %', pair.place, pair.name, pair.other
+              USING ERRCODE = 'config_file_error';
     END IF;
 END $$;
 

@@ -14,7 +14,8 @@ BEGIN
         RETURN;
     END IF;
     PERFORM hold('SELECT g FROM merge_transactions WHERE changes_definitions',
-                 'changed definitions; repeat that, then use -v definitions_applied=1', 'definitions');
+                 'changed definitions; repeat that, then use ' || spell_option('definitions_applied', '1'),
+                 'definitions');
     IF EXISTS (SELECT FROM merge_transactions JOIN merge_held USING (g)
                 WHERE changes_definitions AND state = 'held') THEN
         PERFORM hold(format('SELECT "#group" FROM %I', staged),

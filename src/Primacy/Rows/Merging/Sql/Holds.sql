@@ -27,7 +27,8 @@ BEGIN
         RAISE 'skip: this script has no transaction %', unknown;
     END IF;
     INSERT INTO merge_held
-    SELECT g, 'named in -v skip', 'skipped' FROM merge_transactions WHERE id = ANY (skipped) ON CONFLICT DO NOTHING;
+    SELECT g, 'named in ' || spell_option('skip'), 'skipped'
+      FROM merge_transactions WHERE id = ANY (skipped) ON CONFLICT DO NOTHING;
     -- A transaction that was prepared before the fork exists on both sides.
     INSERT INTO merge_held
     SELECT g, format('transaction %s %s', id, CASE status_of(id) WHEN 'committed' THEN 'was committed on both sides'

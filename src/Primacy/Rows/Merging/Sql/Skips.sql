@@ -62,8 +62,8 @@ BEGIN
     SELECT stopped, NOT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) OR (skipped <> '{}') IS TRUE)
       FROM find_restore() AS stopped, merge_options WHERE stopped IS NOT NULL;
     INSERT INTO merge_held
-    SELECT DISTINCT g, 'left out by a restore; name the transactions that stay out with -v skip=ID,... or -v skip=none',
-           'restore'
+    SELECT DISTINCT g, format('left out by a restore; name the transactions that stay out with %s or %s',
+                              spell_option('skip', 'ID,...'), spell_option('skip', 'none')), 'restore'
       FROM merge_transactions, merge_restore WHERE needs_choice ON CONFLICT DO NOTHING;
 END $$;
 
