@@ -14,17 +14,41 @@ internal static class CopyPolicy
 
     /// <summary>Returns the export with the most commits, and among those the one that can apply most.</summary>
     public static SavedCopy? FindBest(IEnumerable<SavedCopy> copies) =>
-        copies
-            .Where(one => one is { Kind: CopyKind.Export, Commits: > 0 })
-            .MaxBy(one =>
-                (
-                    one.Commits,
-                    one.Applicable ?? (one.Gaps is [] ? one.Commits : 0),
-                    RankOf(one.ToExport()),
-                    !one.IsShared,
-                    one.At
-                )
-            );
+        copies.Where(one => one is { Kind: CopyKind.Export, Commits: > 0 }).MaxBy(RankOf);
+
+    /// <summary>Returns the one of several exports of a branch whose copy is the best.</summary>
+    public static T? FindBestOf<T>(IEnumerable<T> exports, Func<T, SavedCopy> copyOf) =>
+        exports.MaxBy(one => RankOf(copyOf(one)));
+
+    /// <summary>Returns the best export of each branch. Among equal ones, the first stays.</summary>
+    /// <param name="covers">Applies <see cref="Covers"/>.</param>
+    public static List<T> SelectBest<T>(IEnumerable<T> exports, Func<T, T, bool> covers)
+    {
+        List<T> best = [];
+        foreach (var export in exports)
+        {
+            if (best.Exists(other => covers(other, export)))
+                continue;
+            best.RemoveAll(other => covers(export, other));
+            best.Add(export);
+        }
+        return best;
+    }
+
+    /// <summary>
+    /// Checks that a merge loses nothing by using one export instead of another. Of two that name their branch, a
+    /// stale one comes last. Others are compared by their commits, and a script without any may be unreadable.
+    /// </summary>
+    public static bool Covers(SavedCopy one, Lazy<ScriptContent> ones, SavedCopy other, Lazy<ScriptContent> others)
+    {
+        if (!one.IsUnidentified && !other.IsUnidentified)
+            return IsSameBranch(one, other)
+                && (one.IsStale == other.IsStale ? RankOf(one).CompareTo(RankOf(other)) >= 0 : other.IsStale);
+        var (own, compared) = (ones.Value, others.Value);
+        return compared.Commits.Count > 0
+            && own.Commits.IsSupersetOf(compared.Commits)
+            && (own.Commits.Count > compared.Commits.Count || own.Applicable >= compared.Applicable);
+    }
 
     /// <summary>Returns the place of the best copy that has something to merge.</summary>
     public static LossSource FindSource(this Loss loss)
@@ -71,6 +95,10 @@ internal static class CopyPolicy
                 && Gap.AreWithin(one.Gaps, old.Gaps)
             )
         );
+
+    /// <summary>Checks that an export has all of another one, and more. A failed one has no sides.</summary>
+    public static bool Surpasses(IReadOnlyList<SavedCopy> one, IReadOnlyList<SavedCopy> other) =>
+        Replaces(one, other) && !Replaces(other, one);
 
     /// <summary>Checks whether an open loss needs these copies, so that only a person may delete them.</summary>
     public static bool IsNeeded(IEnumerable<SavedCopy> copies, IEnumerable<Loss> losses) =>
@@ -153,6 +181,15 @@ internal static class CopyPolicy
         one.Instance == other.Instance
         && one.From == other.From
         && (one.Timeline is null || other.Timeline is null || one.Timeline == other.Timeline);
+
+    static (long, long, (long, bool, bool, int), bool, DateTimeOffset) RankOf(SavedCopy export) =>
+        (
+            export.Commits,
+            export.Applicable ?? (export.Gaps is [] ? export.Commits : 0),
+            RankOf(export.ToExport()),
+            !export.IsShared,
+            export.At
+        );
 
     static (long, bool, bool, int) RankOf(LossExport export) =>
         (export.Commits, export.HasAllRows || export.Gaps is [], export.Host is null, -export.Gaps.Count);

@@ -57,6 +57,12 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>True if its directory is marked as merged, which outlasts the entry in the ledger.</summary>
     public bool IsMerged { get; init; }
 
+    /// <summary>True if a download has advised against its directory.</summary>
+    public bool IsStale { get; init; }
+
+    /// <summary>True if only its commits show its branch, because the member or the fork is unknown.</summary>
+    public bool IsUnidentified { get; init; }
+
     /// <summary>Checks for the WAL of another branch that shares lost commits with this one.</summary>
     public bool HasStartOf(Loss loss) =>
         Kind is CopyKind.Wal
@@ -81,6 +87,11 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         return isOfWriter && (Kind is CopyKind.Wal ? !(To < loss.Fork) : From == loss.Fork);
     }
 }
+
+/// <summary>What the scripts of an export have, for copies whose summaries cannot be compared.</summary>
+/// <param name="Commits">The ID and the time of each commit, which are the same in every copy of a branch.</param>
+/// <param name="Applicable">The commits that the scripts do not hold back themselves.</param>
+internal sealed record ScriptContent(IReadOnlySet<string> Commits, long Applicable);
 
 /// <summary>The forms of a copy.</summary>
 internal enum CopyKind

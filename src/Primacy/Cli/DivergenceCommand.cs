@@ -4,6 +4,7 @@ using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
+using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -207,11 +208,12 @@ internal static class DivergenceCommand
         var servers = await FindServersAsync(cluster, snapshot.View, reader, call.Cancellation);
         if (servers.Count < 2)
             return RowComparisonReport.None(snapshot);
+        var source = new ServerSource(reader, servers) { View = snapshot.View };
         if (call.GetValue(Export) is not { } path)
-            return RowComparisonReport.From(name, null, await CompareAsync(null));
+            return RowComparisonReport.From(name, null, await source.CountAsync(call.Cancellation));
         try
         {
-            var divergence = await ExportDirectory.WriteAsync(path, CompareAsync);
+            var divergence = await new Exporter(path, call.Time).ExportAsync(source, call.Cancellation);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             call.Report($"the {rows} are in {Path.GetFullPath(path)}");
             new MergeHint().Print(call.Error, path);
@@ -222,9 +224,6 @@ internal static class DivergenceCommand
             call.Report($"the rows cannot be written: {e.Message}");
             return null;
         }
-
-        async Task<DataDivergence> CompareAsync(ExportDirectory? directory) =>
-            (await reader.ReadAsync(servers, directory, call.Cancellation)).WithGapsOf(snapshot.View);
     }
 
     /// <summary>A single check does not know the past: only its WAL shows that a standby has diverged.</summary>

@@ -1,7 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Files;
-using Primacy.Losses.Downloads;
+using Primacy.Losses.Copies;
 using Primacy.Rows.Exporting;
 
 namespace Primacy.Cli;
@@ -77,7 +77,7 @@ internal static class ExportDownload
 
     static string Describe(string directory)
     {
-        var stale = Path.Combine(directory, SavedData.StaleFile);
+        var stale = Path.Combine(directory, CopyCatalog.StaleFile);
         return File.Exists(stale) ? $"fetched {directory}, which is stale: {File.ReadLines(stale).FirstOrDefault()}"
             : ExportDirectory.FindGap(directory) is { } gap ? $"fetched {directory}, which is incomplete: {gap}"
             : $"fetched {directory}";

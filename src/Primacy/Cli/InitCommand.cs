@@ -3,7 +3,6 @@ using Primacy.Configuration;
 using Primacy.Configuration.Setup;
 using Primacy.Notifications.Http;
 using Primacy.Postgres;
-using Primacy.Repair;
 
 namespace Primacy.Cli;
 
@@ -117,7 +116,7 @@ internal sealed class InitCommand(CommandCall call)
             await files.CreateAsync(path);
 
         var script = new SetupScript(survey.Primary);
-        var readsRows = options.Splits.ExportsRows ?? cluster.Repair is RepairMode.Protect;
+        var readsRows = options.Splits.PolicyOf(cluster).ReadsRows;
         await script.PrepareAsync(cluster, readsRows, call.Cancellation);
         var primary = survey.NameOf(survey.Primary);
         if (call.GetValue(Apply))

@@ -1,8 +1,6 @@
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Postgres;
-using Primacy.Recovery;
-using Primacy.Rows.Merging;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -45,45 +43,41 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
             error.WriteLine(
                 ConsoleOutput.Sanitize($"The most complete export is on {loss.ExportHost}, in {loss.ExportPath}.")
             );
-        if (FindScripts(new DirectoryInfo(directory)) is not [_, ..] scripts)
+        var all = CopyCatalog.FindExports(directory);
+        var advised = IsDownload ? SelectAdvised(directory, all) : all;
+        if (advised is [])
             return;
         var conninfo = Primary is var (host, port) ? $"host={Conninfo.Quote(host)} port={port}" : "host=KEPT_PRIMARY";
         var recoveries =
-            from script in scripts
-            group script by script.Directory?.Parent?.FullName ?? directory into export
-            select $"primacy recover --from {ConsoleOutput.ShellQuoted(export.Key)}{SelectSide(export)} "
+            from copy in advised
+            group copy by copy.Directory into export
+            select $"primacy recover --from {ConsoleOutput.ShellQuoted(export.Key)}{SelectSide(export, all)} "
                 + $"--primary {ConsoleOutput.ShellQuoted(conninfo)}";
         new ConsoleOutput(error).Commands("To get the rows back:", [.. recoveries]);
     }
 
-    /// <summary>Names the lost side of an export that also has the kept one.</summary>
-    static string SelectSide(IGrouping<string, FileInfo> export) =>
-        export.Select(ExportedCopy.SideOf).Distinct().ToArray() is [var side]
-        && MergeScript.FindAll(new(export.Key)).Any(script => ExportedCopy.SideOf(script) != side)
-            ? $" --side {ConsoleOutput.ShellQuoted(side)}"
-            : "";
-
-    /// <summary>Returns the scripts that the service has listed, or those of a single export.</summary>
-    FileInfo[] FindScripts(DirectoryInfo root)
+    /// <summary>
+    /// Returns the copies that the service has listed. It cannot list those of version 0.2, which have no summary.
+    /// </summary>
+    static List<ExportedCopy> SelectAdvised(string download, List<ExportedCopy> all)
     {
-        var list = Path.Combine(root.FullName, SavedData.ScriptsFile);
-        var listed = File.Exists(list) ? File.ReadAllLines(list) : [];
-        return
-        [
-            .. MergeScript
-                .FindAll(root)
-                .Where(script => !IsDownload || IsAdvised(script))
-                .GroupBy(script => script.Directory?.Parent?.FullName)
-                .SelectMany(export => export.All(IsOfKept) ? export : export.Where(script => !IsOfKept(script))),
-        ];
+        var list = Path.Combine(download, SavedData.ScriptsFile);
+        if (!File.Exists(list))
+            return ExportedCopy.SelectBest(all.Where(copy => !ExportSummary.Exists(copy.Directory)));
+        var listed = File.ReadAllLines(list);
+        return all.FindAll(copy =>
+            copy.Files.Any(file => listed.Contains(Path.GetRelativePath(download, file.FullName)))
+        );
+    }
 
-        // Exports of version 0.2 have no summary, so the service cannot list them.
-        bool IsAdvised(FileInfo script) =>
-            listed is []
-                ? script.Directory?.Parent is { } export && !ExportSummary.Exists(export.FullName)
-                : listed.Contains(Path.GetRelativePath(root.FullName, script.FullName));
-
-        // An export of that member alone is from another loss.
-        bool IsOfKept(FileInfo script) => script.Name == CopyCatalog.ScriptNameOf(Kept ?? "");
+    /// <summary>
+    /// Names the lost side of an export that has several. An export of the kept member alone is from another loss.
+    /// </summary>
+    string SelectSide(IGrouping<string, ExportedCopy> export, List<ExportedCopy> all)
+    {
+        ExportedCopy[] lost = export.Count() == 1 ? [.. export] : [.. export.Where(copy => copy.Side != Kept)];
+        return lost is [var only] && all.Count(copy => copy.Directory == export.Key) > 1
+            ? $" --side {ConsoleOutput.ShellQuoted(only.Side)}"
+            : "";
     }
 }

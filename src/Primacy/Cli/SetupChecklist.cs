@@ -103,7 +103,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         where one is not { Name: "host", IsOptional: true }
         let isNeeded = one.HasFailed
             || one.Name is "members"
-            || (one.Name is "rows" && options.Splits.ExportsRows is true)
+            || (one.Name is "rows" && options.Splits.PolicyOf(cluster).ReadsRows)
         select one with
         {
             Name = one.Name is RejoinDryRun.Name ? "rejoin" : one.Name,

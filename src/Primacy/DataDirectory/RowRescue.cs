@@ -1,8 +1,8 @@
 using Primacy.Analysis;
-using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
@@ -26,18 +26,8 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
     )
     {
         await CheckStoppedAsync(cancellation);
-        var read = await ExportDirectory.WriteAsync(
-            path,
-            async files =>
-            {
-                var export = await new StoppedServerExport(local, primary, fork, report, time).WriteAsync(
-                    files,
-                    cancellation
-                );
-                ExportSummary.Of(export).WithApplicable(files.Path).Write(files.Path);
-                return export;
-            }
-        );
+        var source = new DirectorySource(local, primary, fork, report, time);
+        var read = await new Exporter(path, time).ExportAsync(source, cancellation);
         var saved = ExportSummary.Of(read).Sides[0];
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
@@ -45,8 +35,6 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         };
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
-        else
-            Sync(path);
         report(
             result.IsEmpty
                 ? "The server has no transactions that the primary lacks."
@@ -76,14 +64,6 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         }
         // The export is complete, and the rewind only takes longer.
         catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
-    }
-
-    /// <summary>After the rewind, the export is the only copy, and has to survive a power cut.</summary>
-    static void Sync(string path)
-    {
-        DurableFile.SyncTree(path);
-        DurableFile.SyncDirectory(path);
-        DurableFile.SyncDirectory($"{path}/..");
     }
 
     async Task CheckStoppedAsync(CancellationToken cancellation)

@@ -10,6 +10,9 @@ internal static partial class DurableFile
     /// <summary>O_RDONLY, which is 0 wherever .NET runs.</summary>
     const int ReadOnly = 0;
 
+    /// <summary>EINVAL, from file systems that cannot flush a directory. PostgreSQL ignores it, too.</summary>
+    const int Unsupported = 22;
+
     /// <summary>Flushes the entries of a directory. See https://man7.org/linux/man-pages/man2/fsync.2.html.</summary>
     public static void SyncDirectory(string directory)
     {
@@ -20,7 +23,7 @@ internal static partial class DurableFile
             throw new IOException($"{directory} cannot be opened: {Marshal.GetLastPInvokeErrorMessage()}");
         try
         {
-            if (Sync(descriptor) != 0)
+            if (Sync(descriptor) != 0 && Marshal.GetLastPInvokeError() != Unsupported)
                 throw new IOException($"{directory} cannot be synced: {Marshal.GetLastPInvokeErrorMessage()}");
         }
         finally

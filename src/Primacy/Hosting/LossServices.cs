@@ -28,10 +28,12 @@ internal static class LossServices
             };
         });
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider)));
-        services.AddSingleton<SplitRowExport>();
-        services.AddSingleton(provider =>
-            ActivatorUtilities.CreateInstance<LoserRowExport>(provider, Path.Combine(state, "rows"))
-        );
+        services.AddSingleton<FindSavingPolicy>(provider =>
+        {
+            var lookup = provider.GetRequiredService<IServerLookup>();
+            return cluster => options.Splits.PolicyOf(lookup.FindCluster(cluster));
+        });
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<ServerExports>(provider, state));
         services.AddSingleton<UnreplicatedWalTracker>();
         services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<EndedRecordings>(provider, AllSites(provider))

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Primacy.Losses.Copies;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;

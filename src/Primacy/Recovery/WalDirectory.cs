@@ -18,7 +18,7 @@ internal sealed partial record WalDirectory(string Path)
 {
     static readonly Gap UnknownEnd = new(
         GapKind.UnknownEnd,
-        "loser",
+        CopyCatalog.UnnamedSide,
         "What the server committed after the end of these WAL files is missing."
     );
 
@@ -48,22 +48,8 @@ internal sealed partial record WalDirectory(string Path)
     {
         if (BranchDirectory.ReadManifest(Path) is { } manifest)
         {
-            var (decoder, target) = (new RecordingDecoder(Path), nameTarget());
-            var export = await decoder.ExportAsync(
-                (Primary, primary),
-                null,
-                new(target, () => { }, time),
-                cancellation
-            );
-            return
-            [
-                new(new(manifest.Timeline), export.NotCovered)
-                {
-                    Path = target,
-                    Export = export,
-                    IsEmpty = decoder.IsEmpty,
-                },
-            ];
+            var recording = new RecordingDecoder(Path).ToSource((Primary, primary), null, time, cancellation);
+            return [await DecodeAsync(new(manifest.Timeline), recording, new(nameTarget(), time), cancellation)];
         }
         var files = ListSegments();
         List<DecodedWal> results = [];
@@ -132,16 +118,24 @@ internal sealed partial record WalDirectory(string Path)
                 return new(timeline, []) { IsEmpty = true };
             server = server with { Start = server.Wal.FindDecodingStart(start, cancellation) };
         }
-        var (branch, target) = (new RecordedBranch(server, server.Start, time) { IsForkUnknown = true }, nameTarget());
-        var export = await new ExportWriter(target, () => { }, time) { CutOff = UnknownEnd }.WriteAsync(
-            (directory, stop) => branch.ExportAsync((Primary, primary), directory, stop),
-            cancellation
-        );
+        var branch = new RecordedBranch(server, server.Start, time) { IsForkUnknown = true };
+        var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd };
+        return await DecodeAsync(timeline, source, new(nameTarget(), time), cancellation);
+    }
+
+    static async Task<DecodedWal> DecodeAsync(
+        TimelineId timeline,
+        WalSource source,
+        Exporter exporter,
+        CancellationToken cancellation
+    )
+    {
+        var export = await exporter.ExportAsync(source, cancellation);
         return new(timeline, export.NotCovered)
         {
-            Path = target,
+            Path = exporter.Path,
             Export = export,
-            IsEmpty = branch.IsEmpty,
+            IsEmpty = source.IsEmpty,
         };
     }
 
@@ -194,7 +188,10 @@ internal sealed partial record WalDirectory(string Path)
             FlushedLsn = last.Start,
         };
         var wal = new RecordedWal(segments, last.Bytes) { Prepare = path => new ArchivedFile(path).Open };
-        return new(new("loser"), info, lineage.Switches, wal, segments.Keys.Min()) { HasEarlierWal = true };
+        return new(new(CopyCatalog.UnnamedSide), info, lineage.Switches, wal, segments.Keys.Min())
+        {
+            HasEarlierWal = true,
+        };
     }
 
     /// <summary>pgBackRest appends a checksum, and pg_receivewal puts ".partial" last.</summary>

@@ -204,7 +204,7 @@ internal sealed record RepairTools(
     IBranchRecorder? Recorder = null,
     PgpoolRouter? Router = null,
     DivergenceMonitor? Divergences = null,
-    LoserRowExport? Rows = null,
+    ServerExports? Rows = null,
     ServerLookup? Lookup = null,
     SavedData? Saved = null,
     SequenceMover? Sequences = null

@@ -180,7 +180,7 @@ internal sealed class StepActions(
     async Task<SavedRows?> ExportRowsAsync(long? lost, CancellationToken stop) =>
         tools.Rows is null || progress.StoppedAt is null || lost == 0
             ? null
-            : await tools.Rows.SaveAsync(Plan.Case.Loser, Plan.Case.Keep, lost).WaitAsync(stop);
+            : await tools.Rows.SaveLoserAsync(Plan.Case.Loser, Plan.Case.Keep, lost).WaitAsync(stop);
 
     async Task<StepResult> CompleteAsync(CancellationToken stop)
     {

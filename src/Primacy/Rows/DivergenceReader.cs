@@ -41,25 +41,34 @@ internal sealed class DivergenceReader(
         IReadOnlyList<(InstanceId Instance, ConnectionSettings Settings)> servers,
         ExportDirectory? directory,
         CancellationToken cancellation
+    ) =>
+        DataDivergence.Combine([
+            .. (await ReadPairsAsync(servers, directory, cancellation)).Select(pair => pair.Result),
+        ]);
+
+    /// <summary>Returns the result of each pair, with its directory. Only two servers use the given one.</summary>
+    public async Task<List<(ExportDirectory? Directory, DataDivergence Result)>> ReadPairsAsync(
+        IReadOnlyList<(InstanceId Instance, ConnectionSettings Settings)> servers,
+        ExportDirectory? directory,
+        CancellationToken cancellation
     )
     {
-        var pairs = new List<DataDivergence>();
+        List<(ExportDirectory?, DataDivergence)> pairs = [];
         foreach (var (number, one) in servers.Index())
         foreach (var other in servers.Skip(number + 1))
         {
             await using var first = new ComparedServer(one.Instance, one.Settings, timeout, time);
             await using var second = new ComparedServer(other.Instance, other.Settings, timeout, time);
             var target = servers.Count > 2 ? directory?.Enter($"{one.Instance}-{other.Instance}") : directory;
-            pairs.Add(
-                await ReadFromForkAsync(
-                    first,
-                    second,
-                    fork => CompareAsync(first, second, fork, target, cancellation),
-                    cancellation
-                )
+            var result = await ReadFromForkAsync(
+                first,
+                second,
+                fork => BuildAsync([first, second], null, fork, target, cancellation),
+                cancellation
             );
+            pairs.Add((target, result));
         }
-        return DataDivergence.Combine(pairs);
+        return pairs;
     }
 
     /// <summary>
@@ -78,7 +87,7 @@ internal sealed class DivergenceReader(
         return await ReadFromForkAsync(
             other,
             own,
-            fork => ExportAsync(own, other, fork, directory, cancellation),
+            fork => BuildAsync([own], other, fork, directory, cancellation),
             cancellation
         );
     }
@@ -98,8 +107,8 @@ internal sealed class DivergenceReader(
             if (own.Error is { } error)
                 return Unknown(own.Instance.Name, $"{error}.");
             own.Recording = FindRecording?.Invoke(own.Instance, own.Info!);
-            return await ExportAsync(
-                own,
+            return await BuildAsync(
+                [own],
                 null,
                 new FoundFork(fork, null, IsKnown: true, null),
                 directory,
@@ -139,56 +148,36 @@ internal sealed class DivergenceReader(
     internal static bool IsServerError(Exception error, CancellationToken cancellation) =>
         !cancellation.IsCancellationRequested && error is not ExportException && ReplicationErrors.IsExpected(error);
 
-    async Task<DataDivergence> ExportAsync(
-        ComparedServer loser,
+    /// <param name="kept">The primary that may supply values of the fork to a single side; null if none does.</param>
+    async Task<DataDivergence> BuildAsync(
+        ComparedServer[] servers,
         ComparedServer? kept,
-        FoundFork fork,
-        ExportDirectory directory,
-        CancellationToken cancellation
-    )
-    {
-        await (kept?.StopStreamAsync() ?? Task.CompletedTask);
-        var branch = new BranchReader(loser, sizeMax, logsTransactions: true);
-        await branch.ReadAsync(fork.Position, fork.Available, cancellation);
-        var exporter = new LoserExporter(
-            branch,
-            new DatabaseReader(timeout, time, Reserved),
-            kept is null
-                ? null
-                : (
-                    new BranchReader(kept, sizeMax, logsTransactions: true),
-                    new DatabaseReader(timeout, time, Reserved)
-                ),
-            directory
-        )
-        {
-            Added = Added,
-            IsForkKnown = fork.IsKnown,
-            DecodesTables = DecodesTables,
-        };
-        return WithGap(await exporter.ExportAsync(time, cancellation), fork.IsKnown ? null : fork.Error);
-    }
-
-    async Task<DataDivergence> CompareAsync(
-        ComparedServer one,
-        ComparedServer other,
         FoundFork fork,
         ExportDirectory? directory,
         CancellationToken cancellation
     )
     {
-        var ones = new BranchReader(one, sizeMax, directory is { });
-        var others = new BranchReader(other, sizeMax, directory is { });
+        await (kept?.StopStreamAsync() ?? Task.CompletedTask);
+        var sides = Array.ConvertAll(servers, server => new BranchReader(server, sizeMax, directory is { }));
         await Task.WhenAll(
-            Task.Run(() => ones.ReadAsync(fork.Position, fork.Available, cancellation), cancellation),
-            Task.Run(() => others.ReadAsync(fork.Position, fork.Available, cancellation), cancellation)
+            sides.Select(side =>
+                Task.Run(() => side.ReadAsync(fork.Position, fork.Available, cancellation), cancellation)
+            )
         );
-        var builder = new DivergenceBuilder(ones, others, new DatabaseReader(timeout, time, Reserved), time, directory)
+        var builder = new DivergenceBuilder(sides, new DatabaseReader(timeout, time, Reserved), time, directory)
         {
             Added = Added,
             Fork = fork,
+            DecodesTables = DecodesTables,
+            Kept = kept is null
+                ? null
+                : (
+                    new BranchReader(kept, sizeMax, logsTransactions: true),
+                    new DatabaseReader(timeout, time, Reserved)
+                ),
         };
-        return WithGap(await builder.BuildAsync(cancellation), fork.Error);
+        // The timeline histories suffice for the export of one side, but not for the conflicts of two.
+        return WithGap(await builder.BuildAsync(cancellation), sides is [_] && fork.IsKnown ? null : fork.Error);
     }
 
     async Task<DataDivergence> ReadFromForkAsync(

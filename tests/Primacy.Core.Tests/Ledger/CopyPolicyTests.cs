@@ -35,4 +35,50 @@ public sealed class CopyPolicyTests
     [Fact]
     public void Replaces_NewerExportHoldsBackMore_KeepsTheOlderOne() =>
         Assert.False(CopyPolicy.Replaces([Export with { Commits = 6, Applicable = 3 }], [Export]));
+
+    [Theory]
+    [InlineData("1 2", 2, "1 2 3", 1, "second")]
+    [InlineData("1 2 3", 1, "1 2", 2, "first")]
+    [InlineData("1 2", 1, "1 2", 2, "second")]
+    [InlineData("1 2", 2, "1 2", 2, "first")]
+    [InlineData("1 2", 2, "1 3", 2, "first second")]
+    [InlineData("1 2", 2, "", 0, "first second")]
+    public void SelectBest_WithoutSummaries_ComparesTheCommits(
+        string ones,
+        int applies,
+        string others,
+        int otherApplies,
+        string best
+    )
+    {
+        var selected = CopyPolicy.SelectBest(
+            [Old("first", ones, applies), Old("second", others, otherApplies)],
+            (one, other) => CopyPolicy.Covers(one.Copy, one.Content, other.Copy, other.Content)
+        );
+
+        Assert.Equal(best, string.Join(' ', selected.Select(one => one.Copy.Path)));
+
+        static (SavedCopy Copy, Lazy<ScriptContent> Content) Old(string path, string commits, int applicable) =>
+            (
+                Export with
+                {
+                    Path = path,
+                    IsUnidentified = true,
+                },
+                new(
+                    new ScriptContent(commits.Split(' ', StringSplitOptions.RemoveEmptyEntries).ToHashSet(), applicable)
+                )
+            );
+    }
+
+    [Fact]
+    public void Surpasses_NeedsAllOfTheOtherExportAndMore()
+    {
+        var lacking = Export with { Gaps = [new(GapKind.UnreadTable, "a/shop/t", "")] };
+
+        Assert.True(CopyPolicy.Surpasses([Export], [lacking]));
+        Assert.True(CopyPolicy.Surpasses([lacking], []));
+        Assert.False(CopyPolicy.Surpasses([lacking], [lacking]));
+        Assert.False(CopyPolicy.Surpasses([Export with { Commits = 4 }], [lacking]));
+    }
 }

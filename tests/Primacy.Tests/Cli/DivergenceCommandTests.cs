@@ -1,5 +1,6 @@
 using Primacy.Cli;
 using Primacy.Lab;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Evidence;
@@ -37,6 +38,7 @@ public sealed class DivergenceCommandTests : IDisposable
         AssertRun(0, "1 inserted", await RunAsync(lab, lab.Password, "--export", _directory["rows/"]));
         Assert.Equal([_directory["rows"]], Directory.GetDirectories(_directory.Path));
         Assert.Equal(3, Directory.GetFiles(_directory["rows/postgres"]).Length);
+        Assert.Equal(2, ExportSummary.Read(_directory["rows"])?.Sides.Length);
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using Primacy.Lab;
+using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Recovery;
 using Primacy.Tests.Cli;
@@ -138,7 +139,7 @@ public sealed class LostMergeTests
         using var state = new TemporaryDirectory();
         var sample = new ReleaseSample("2860df0/loss");
         sample.ExtractState(state);
-        var script = ExportedCopy.FindAll(state.Path).Single().Files.Single().FullName;
+        var script = CopyCatalog.FindExports(state.Path).Single().Files.Single().FullName;
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
         await lab.Servers.Lab.KeepWalAsync();
         await lab.Servers.RunAsync(1, "CREATE DATABASE shop");

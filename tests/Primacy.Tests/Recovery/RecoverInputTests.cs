@@ -146,8 +146,11 @@ public sealed class RecoverInputTests
             new ExportSummary(default, [new("db1:5432", fork, commits, [])], []).Write(files[name]);
         }
 
-        Assert.Equal([files["b"], files["d"]], ExportedCopy.FindAll(files.Path).Select(copy => copy.Directory));
+        Assert.Equal([files["b"], files["d"]], FindBest());
         File.WriteAllText(files["b/stale.txt"], "A newer export exists.");
-        Assert.Equal([files["a"], files["d"]], ExportedCopy.FindAll(files.Path).Select(copy => copy.Directory));
+        Assert.Equal([files["a"], files["d"]], FindBest());
+
+        IEnumerable<string> FindBest() =>
+            ExportedCopy.SelectBest(CopyCatalog.FindExports(files.Path)).Select(copy => copy.Directory);
     }
 }

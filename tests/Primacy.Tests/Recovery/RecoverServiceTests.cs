@@ -1,3 +1,4 @@
+using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
@@ -61,7 +62,7 @@ public sealed class RecoverServiceTests
         await service.StopAsync();
         Expect(await terminal.RecoverAsync([.. offline, "--undo"]), 0, "continuing without the service");
         Assert.Equal("35", await servers.QueryAsync(2, Stock));
-        Directory.Delete(ExportedCopy.FindAll($"{directory}/state").Single().Directory, recursive: true);
+        Directory.Delete(CopyCatalog.FindExports($"{directory}/state").Single().Directory, recursive: true);
         string[] wal = ["--from", $"{directory}/state", "--decisions", $"{directory}/state/decisions/orders.txt"];
         Expect(await terminal.RecoverAsync([.. offline, .. wal]), 3, "may be incomplete", "back on");
         Assert.Equal("33", await servers.QueryAsync(2, Stock));

@@ -1,5 +1,5 @@
+using Primacy.Losses.Copies;
 using Primacy.Recovery;
-using Primacy.Rows.Merging;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;
@@ -30,21 +30,25 @@ internal sealed class CopyFinder(
     async Task<ExportedCopy> SelectAsync(string path, string name)
     {
         var all = await ListCopiesAsync(path, name);
-        var side = call.GetValue(RecoverOptions.Side);
-        var copies = all.Where(one => side is null || one.Member == side || one.Copy.Branch == side)
-            .Select(one => one.Copy)
-            .ToList();
+        var best = ExportedCopy.SelectBest(all);
+        var copies = call.GetValue(RecoverOptions.Side) is { } side
+            ? best.FindAll(one => IsOf(one, side, all))
+            : [.. best];
         if (copies.Exists(copy => copy.Staleness is null))
             copies.RemoveAll(copy => copy.Staleness is not null);
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
             return only;
-        var choices = all.Select(one => Describe(one.Copy));
+        var choices = best.Select(Describe);
         throw new RecoveryException(
             $"choose the member whose transactions {primary.Name} lacks: {string.Join(", or ", choices)}"
         );
     }
+
+    /// <summary>A copy of pg_wal does not name its member, but a shorter copy beside it may.</summary>
+    static bool IsOf(ExportedCopy copy, string side, List<ExportedCopy> all) =>
+        copy.Side == side || copy.Branch == side || all.Exists(other => other.Side == side && copy.Covers(other));
 
     /// <summary>The export of a split has both sides. The primary recognises its own.</summary>
     async Task<List<ExportedCopy>> ExceptOwnBranchAsync(List<ExportedCopy> copies)
@@ -69,16 +73,20 @@ internal sealed class CopyFinder(
             ? $"--from {ConsoleOutput.ShellQuoted(wal)} --side {copy.Branch}"
             : $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
 
-    async Task<List<Candidate>> ListCopiesAsync(string path, string name)
+    /// <summary>Exports come first, so that they stay among equal copies.</summary>
+    async Task<List<ExportedCopy>> ListCopiesAsync(string path, string name)
     {
-        var copies = ExportedCopy.FindAll(path).Select(copy => new Candidate(copy, copy.Side)).ToList();
+        var copies = CopyCatalog.FindExports(path);
         var recordings = File.Exists(path) ? [] : WalDirectory.FindAll(path);
         List<string> unused = [];
         List<string> proofs = [];
         foreach (var recording in recordings)
         {
             foreach (var decoded in await DecodeAsync(recording, unused, proofs))
-                AddIfFuller(copies, new(decoded, decoded.Side));
+            {
+                if (copies is [] || decoded.HasCommits)
+                    copies.Add(decoded);
+            }
         }
         if (copies is [])
         {
@@ -94,16 +102,6 @@ internal sealed class CopyFinder(
         }
         unused.ForEach(dialog.Warn);
         return copies;
-    }
-
-    /// <summary>With the same commits, the copy that can apply more is better, and otherwise the export.</summary>
-    static void AddIfFuller(List<Candidate> copies, Candidate decoded)
-    {
-        if (copies.Exists(other => other.HasAllOf(decoded)))
-            return;
-        var shorter = copies.FindAll(other => other.Commits.Count > 0 && other.Commits.IsSubsetOf(decoded.Commits));
-        copies.RemoveAll(shorter.Contains);
-        copies.Add(shorter is [var export, ..] ? new(decoded.Copy, export.Member) : decoded);
     }
 
     /// <summary>Returns a copy for each timeline with lost rows.</summary>
@@ -126,8 +124,8 @@ internal sealed class CopyFinder(
             );
             foreach (var decoded in timelines.Where(one => !one.IsEmpty))
             {
-                if (decoded.Path is { } target && ExportedCopy.FindAll(target) is [var copy])
-                    copies.Add(copy with { Wal = recording.Path, Branch = $"timeline-{decoded.Timeline}" });
+                if (decoded.Path is { } target && CopyCatalog.FindExports(target) is [var copy])
+                    copies.Add(copy.AsDecodedFrom(recording.Path, decoded.Timeline));
                 else
                     reasons.Add(
                         $"Timeline {decoded.Timeline} in {recording.Path} gives no merge script, "
@@ -142,24 +140,5 @@ internal sealed class CopyFinder(
             reasons.Add($"The WAL in {recording.Path} cannot be decoded: {fault.Message}");
         }
         return copies;
-    }
-
-    /// <summary>A copy with the name by which --side selects it. A copy of pg_wal does not name its member.</summary>
-    sealed class Candidate(ExportedCopy copy, string member)
-    {
-        public ExportedCopy Copy => copy;
-
-        public string Member => member;
-
-        public HashSet<string> Commits => field ??= copy.ReadCommits();
-
-        long? _applicable;
-
-        /// <summary>An export also lists the transactions whose rows it lacks.</summary>
-        long Applicable => _applicable ??= copy.Files.Sum(file => MergeScriptReader.CountApplicable(file.FullName));
-
-        public bool HasAllOf(Candidate other) =>
-            Commits.IsProperSupersetOf(other.Commits)
-            || (Commits.SetEquals(other.Commits) && Applicable >= other.Applicable);
     }
 }

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
 

@@ -3,14 +3,21 @@ using System.Globalization;
 using Primacy.Monitoring;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
 using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.Losses.Copies;
 
-/// <summary>Lists the copies in the state directory, for the ledger, downloads and the budget.</summary>
+/// <summary>Lists the copies in any directory, for the ledger, downloads, the budget and merges.</summary>
 internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRegistry losses, SnapshotFeed feed)
 {
+    /// <summary>The file in a directory of a download that states why its scripts are not the ones to run.</summary>
+    public const string StaleFile = "stale.txt";
+
+    /// <summary>The name of the side in an export that does not know its member, such as that of a rescue.</summary>
+    public const string UnnamedSide = "loser";
+
     /// <summary>Keeps an older listing from replacing a newer one in the ledger.</summary>
     readonly Lock _gate = new();
 
@@ -82,6 +89,37 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             ),
         ];
     }
+
+    /// <summary>Returns the sides of all finished exports below a directory, or the copy that one script is.</summary>
+    public static List<ExportedCopy> FindExports(string path) =>
+        [
+            .. from script in File.Exists(path) ? [new FileInfo(path)] : MergeScript.FindAll(new(path))
+            let export = script.Directory?.Parent?.FullName ?? path
+            where Path.GetExtension(export) != WalSegmentWriter.PartialSuffix
+            orderby script.FullName
+            group script by (Export: export, Side: SideOf(script)) into files
+            select new ExportedCopy(ReadSide(files.Key.Export, files.Key.Side), [.. files]),
+        ];
+
+    static string SideOf(FileInfo script) =>
+        Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(script.Name).Split('.', 2)[^1]);
+
+    /// <summary>Two rescues have the same name, so they are not known to be of the same branch.</summary>
+    static SavedCopy ReadSide(string export, string side) =>
+        ExportSummary.Read(export)?.ToCopies(export, []).FirstOrDefault(one => one.Instance.Name == side) is { } copy
+            ? copy with
+            {
+                IsStale = ExportedCopy.ReadStaleness(export) is not null,
+                IsUnidentified = side is UnnamedSide,
+            }
+            : DescribeOldExport(export, side);
+
+    /// <summary>
+    /// Describes scripts without a summary: those of version 0.2, those that 'divergence' has written without a service
+    /// up to version 0.4, and one that was copied alone.
+    /// </summary>
+    static SavedCopy DescribeOldExport(string export, string side) =>
+        new(CopyKind.Export, new(side), export, default) { IsUnidentified = true };
 
     /// <summary>Returns the name of the script of one side, in the directory of each database.</summary>
     public static string ScriptNameOf(string side) => $"{ExportDirectory.Escape($"merge.{side}")}.sql";

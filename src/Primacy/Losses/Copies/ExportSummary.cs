@@ -8,7 +8,7 @@ using Primacy.Wal;
 
 namespace Primacy.Losses.Copies;
 
-/// <summary>Describes a saved export in a file next to its rows. Exports of earlier releases have none.</summary>
+/// <summary>Describes a saved export in a file next to its rows. Some of earlier releases have none.</summary>
 /// <param name="At">The time up to which it has the commits.</param>
 /// <param name="Gaps">What it lacks, one sentence each.</param>
 internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, string[] Gaps)
@@ -17,6 +17,10 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
 
     /// <summary>True once the kept primary has its transactions.</summary>
     public bool Merged { get; init; }
+
+    /// <summary>The key of the incident during which the service has exported all sides; otherwise null.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Incident { get; init; }
 
     /// <summary>The codes of <see cref="Gaps"/>; null if there are none, and up to version 0.4.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]

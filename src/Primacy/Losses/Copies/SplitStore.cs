@@ -3,6 +3,8 @@ using System.IO.Enumeration;
 using System.Text;
 using Primacy.Evidence;
 using Primacy.Files;
+using Primacy.Monitoring;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Copies;
@@ -15,6 +17,15 @@ internal sealed record SplitOptions
 
     /// <summary>True if the changed rows are saved in addition to WAL; null to save them under protect.</summary>
     public bool? ExportsRows { get; init; }
+
+    /// <param name="cluster">Null if it is no longer monitored.</param>
+    public SavingPolicy PolicyOf(ClusterOptions? cluster) =>
+        new(
+            BytesMax > 0,
+            ExportsRows,
+            cluster?.Repair is RepairMode.Protect,
+            cluster?.RepairOptions.AllowsCatchUp is true
+        );
 }
 
 /// <summary>The purpose of new data, which decides what space it may take.</summary>

@@ -1,4 +1,5 @@
 using Primacy.Evidence;
+using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Losses.Fetching;
@@ -28,9 +29,6 @@ internal sealed class SavedData(
 {
     /// <summary>The directory of a download that has the rows of the servers that are diverged now.</summary>
     public const string Current = "current";
-
-    /// <summary>The file in a directory of a download that states why its scripts are not the ones to run.</summary>
-    public const string StaleFile = "stale.txt";
 
     /// <summary>The file of a download that lists the scripts to run, by their paths in it.</summary>
     public const string ScriptsFile = "scripts.txt";
@@ -108,7 +106,14 @@ internal sealed class SavedData(
             var saved = catalog.Synchronize(cluster);
             if (FindLoss() is not { } loss)
                 return false;
-            await ExportMissingAsync(loss, snapshot.View, work, cancellation);
+            foreach (var (number, open) in ListSources(loss, snapshot.View, cancellation).Index())
+            {
+                var exporter = Exporter.OutsideBudget(Path.Combine(work, $"{number}"), stateDirectory, time);
+                // If it fails, the client gets the saved export or the WAL, and the loss stays open for the rest.
+                Task export = Task.Run(() => exporter.ExportAsync(open(), cancellation), cancellation);
+                await export.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                cancellation.ThrowIfCancellationRequested();
+            }
             var copies = catalog
                 .Read(cluster, work)
                 .Concat(saved)
@@ -189,7 +194,7 @@ internal sealed class SavedData(
             );
             if (name != Current && best is [] && own is [var first, ..])
                 await archive.AddTextAsync(
-                    $"{name}/{StaleFile}",
+                    $"{name}/{CopyCatalog.StaleFile}",
                     CopyPolicy.FindStaleness(first.Path, copies, entries) ?? "No open loss has these transactions."
                 );
             if (catalog.Obstacles.GetValueOrDefault(path) is { } obstacle)
@@ -214,34 +219,16 @@ internal sealed class SavedData(
         return null;
     }
 
-    /// <summary>Exports what running members and saved WAL may have beyond the saved exports of a loss.</summary>
-    async Task ExportMissingAsync(Loss loss, ClusterView view, string work, CancellationToken cancellation)
+    /// <summary>Returns functions, because a recording may turn out to be damaged when it is opened.</summary>
+    IEnumerable<Func<ExportSource>> ListSources(Loss loss, ClusterView view, CancellationToken cancellation)
     {
         if (FindServers(view, view.Primaries is [var only] ? [only.Id] : [loss.Kept]) is not [var primary])
-            return;
-        var running = loss.Holders.Where(one => loss.IsReadable && view[one] is { State: not null });
-        foreach (var (number, holder) in FindServers(view, running).Index())
-            await TryAsync(
-                $"member-{number}",
-                writer =>
-                    (writer with { View = view }).WriteAsync(
-                        (files, stop) => reader.ExportAsync(holder, primary, files, stop),
-                        cancellation
-                    )
-            );
-        if (loss.FindUnexportedWal() is { Replica: null } wal)
-            await TryAsync(
-                "wal",
-                writer => new RecordingDecoder(wal.Path).ExportAsync(primary, loss.Fork, writer, cancellation)
-            );
-
-        // If it fails, the client gets the saved export or the WAL, and the loss stays open for the rest.
-        async Task TryAsync(string name, Func<ExportWriter, Task> export)
-        {
-            var writer = ExportWriter.OutsideBudget(Path.Combine(work, name), stateDirectory, time);
-            await Task.Run(() => export(writer), cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancellation.ThrowIfCancellationRequested();
-        }
+            yield break;
+        var (members, wal) = ExportPolicy.FindSources(loss, view);
+        foreach (var holder in FindServers(view, members))
+            yield return () => new ServerSource(reader, [holder]) { Kept = primary, View = view };
+        if (wal is not null)
+            yield return () => new RecordingDecoder(wal).ToSource(primary, loss.Fork, time, cancellation);
     }
 
     /// <summary>Returns why the rows could not be written; null if they were, or if no servers are diverged.</summary>
@@ -251,11 +238,8 @@ internal sealed class SavedData(
             return null;
         try
         {
-            var writer = ExportWriter.OutsideBudget(path, stateDirectory, time) with { View = view };
-            await writer.WriteAsync(
-                (files, stop) => ExportWriter.CompareAsync(reader, sides, view, files, stop),
-                cancellation
-            );
+            var source = new ServerSource(reader, sides) { View = view };
+            await Exporter.OutsideBudget(path, stateDirectory, time).ExportAsync(source, cancellation);
             return null;
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException or UnauthorizedAccessException)

@@ -6,7 +6,6 @@ using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;
@@ -23,7 +22,8 @@ internal sealed partial class DivergenceMonitor(
     DivergenceHistory history,
     TimeProvider time,
     ILogger<DivergenceMonitor> logger,
-    SplitRowExport? export = null
+    ServerExports? exports = null,
+    FindSavingPolicy? saving = null
 ) : IAsyncDisposable
 {
     /// <summary>Limits one reading, whatever the amount of WAL.</summary>
@@ -45,8 +45,8 @@ internal sealed partial class DivergenceMonitor(
     /// <summary>The shortest pause between the readings that no one has requested.</summary>
     public TimeSpan PauseMin { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <inheritdoc cref="SplitRowExport.Describe"/>
-    public string? DescribeExports(string cluster, string incident) => export?.Describe(cluster, incident);
+    /// <inheritdoc cref="ServerExports.Describe"/>
+    public string? DescribeExports(string cluster, string incident) => exports?.Describe(cluster, incident);
 
     /// <summary>Starts reading the diverged clusters whose pause is over.</summary>
     public void StartDue()
@@ -186,20 +186,25 @@ internal sealed partial class DivergenceMonitor(
                 .Of(snapshot.View)
                 .Select(instance => (instance, Settings: lookup.FindInstance(snapshot.Cluster, instance)?.Connection))
                 .ToArray();
-            var divergence = servers.Any(server => server.Settings is null)
-                ? Fail("a server is no longer monitored")
-                : await CompareAsync(null, deadline.Token);
+            if (servers.Any(server => server.Settings is null))
+                return Failed("a server is no longer monitored");
+            var sides = new ServerSource(reader, [.. servers.Select(server => (server.instance, server.Settings!))])
+            {
+                View = snapshot.View,
+            };
+            var divergence = await sides.CountAsync(deadline.Token);
             var report = RowComparisonReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
-            if (export is not null && reading.Incident is { } incident)
-                await export.UpdateAsync(snapshot.Cluster, incident, divergence, CompareAsync, deadline.Token);
-            return report;
-
-            async Task<DataDivergence> CompareAsync(ExportDirectory? directory, CancellationToken cancellation)
+            if (exports is not null && reading.Incident is { } incident)
             {
-                var sides = servers.Select(server => (server.instance, server.Settings!)).ToArray();
-                return await ExportWriter.CompareAsync(reader, sides, snapshot.View, directory, cancellation);
+                // The timelines may have become known while the rows were counted.
+                var source = sides with
+                {
+                    View = feed.NewestOf(snapshot).View,
+                };
+                await exports.SaveSidesAsync(snapshot.Cluster, incident, divergence, source, deadline.Token);
             }
+            return report;
         }
         catch (OperationCanceledException) when (deadline.HasExpired)
         {
@@ -213,7 +218,8 @@ internal sealed partial class DivergenceMonitor(
         finally
         {
             var pause = reading.PauseForLoad = time.GetElapsedTime(started) * PausePerDuration;
-            var isContinuous = snapshot.View.Primaries.Count > 1 && export?.IsContinuous(snapshot.Cluster) is true;
+            var isContinuous =
+                snapshot.View.Primaries.Count > 1 && saving?.Invoke(snapshot.Cluster).ExportsContinuously is true;
             reading.Pause = isContinuous || pause > PauseMin ? pause : PauseMin;
             reading.EndedAt = time.GetTimestamp();
         }

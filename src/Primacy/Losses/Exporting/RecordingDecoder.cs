@@ -3,7 +3,6 @@ using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Rows.Decoding;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -42,9 +41,6 @@ internal sealed class RecordingDecoder
     /// <summary>The files by the position of their start.</summary>
     public Dictionary<Lsn, string> Segments { get; }
 
-    /// <inheritdoc cref="RecordedBranch.IsEmpty"/>
-    public bool IsEmpty { get; private set; }
-
     /// <summary>
     /// Returns the manifest with the end and the last commit. Damaged WAL may have one at its very end.
     /// </summary>
@@ -60,12 +56,12 @@ internal sealed class RecordingDecoder
         };
     }
 
-    /// <summary>Writes the export. Its gaps include the end of a recording that was cut off.</summary>
+    /// <summary>Returns the source of its export, whose gaps include the end of a recording that was cut off.</summary>
     /// <param name="fork">The start of the loss, if the primary may have left its history even earlier.</param>
-    public Task<DataDivergence> ExportAsync(
+    public WalSource ToSource(
         (InstanceId, ConnectionSettings) primary,
         Lsn? fork,
-        ExportWriter writer,
+        TimeProvider time,
         CancellationToken cancellation
     )
     {
@@ -87,31 +83,21 @@ internal sealed class RecordingDecoder
             new(Segments, _server.SegmentBytes) { Holes = holes },
             start
         );
-        var branch = new RecordedBranch(recorded, fork ?? Lsn.Parse(_manifest.Fork), writer.Time)
+        var branch = new RecordedBranch(recorded, fork ?? Lsn.Parse(_manifest.Fork), time)
         {
             // Earlier releases have noted an unknown fork as the start.
             IsForkUnknown = _manifest.ForkUnknown || _manifest.Fork == _manifest.From,
             ForkMin = fork ?? default,
-            Limits = TableDecoder.DefaultLimits with { SpaceBytes = writer.SpaceBytes },
         };
-        var cutOff =
-            _manifest.State is BranchManifest.Complete
-                ? null
-                : new Gap(
-                    GapKind.UnknownEnd,
-                    instance.Name,
-                    $"What {instance} committed after the end of its recording is missing. {_manifest.Why}"
-                );
-        return (writer with { CutOff = cutOff }).WriteAsync(DecodeAsync, cancellation);
-
-        async Task<DataDivergence> DecodeAsync(ExportDirectory files, CancellationToken stop)
+        var source = new WalSource(branch, primary) { At = _manifest.WrittenAt, Holes = [.. holes.Select(Describe)] };
+        if (_manifest.State is BranchManifest.Complete)
+            return source;
+        var missing = $"What {instance} committed after the end of its recording is missing. {_manifest.Why}";
+        return source with
         {
-            var decoded = await Task.Run(() => branch.ExportAsync(primary, files, stop), stop);
-            IsEmpty = branch.IsEmpty && holes is [];
-            if (cutOff is not null)
-                ExportWriter.AddWarning(files, "is from a recording that was cut off", $"{_server.FlushedLsn}");
-            return decoded with { At = _manifest.WrittenAt, Gaps = [.. holes.Select(Describe), .. decoded.Gaps] };
-        }
+            CutOff = new(GapKind.UnknownEnd, instance.Name, missing),
+            Warning = ExportSource.WarnOfEnd("is from a recording that was cut off", $"{_server.FlushedLsn}"),
+        };
     }
 
     Gap Describe(WalHole hole) =>

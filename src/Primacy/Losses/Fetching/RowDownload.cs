@@ -14,9 +14,11 @@ namespace Primacy.Losses.Fetching;
 internal sealed partial class RowDownload(MemberFiles files, string place, ExportSummary summary)
 {
     /// <summary>The name of the member in the export of a rescue.</summary>
-    const string Side = "loser";
+    const string Side = CopyCatalog.UnnamedSide;
 
-    public SavedSide Saved => summary.Sides[0];
+    SavedSide Saved => summary.Sides[0];
+
+    public SavedCopy Copy => summary.ToCopies(place, []).First();
 
     /// <summary>The name of the rescue's directory.</summary>
     public string Name => Path.GetFileName(Path.GetDirectoryName(place))!;

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Primacy.Files;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
@@ -22,7 +21,7 @@ internal sealed partial class WalFetcher(
     SplitStore store,
     CopyCatalog catalog,
     EndedRecordings recordings,
-    SplitRowExport rows,
+    FindSavingPolicy saving,
     TimeProvider time,
     ILogger<WalFetcher> logger
 )
@@ -84,7 +83,7 @@ internal sealed partial class WalFetcher(
             var hook = snapshot.Protection?.Hooks.FirstOrDefault(one => one.Instance == loss.Instance)?.Rewind;
             var awaits =
                 (loss.AwaitsHook || (loss.Outcome is null && hook is HookState.Installed))
-                && store.Options.BytesMax > 0
+                && saving(snapshot.Cluster).HasBudget
                 && FetchPolicy.IsWanted(loss)
                 && !HasAnswered(snapshot.Cluster, loss);
             var obstacle = FetchPolicy.IsWanted(loss) ? FindObstacle(snapshot.Cluster, loss) : null;
@@ -124,7 +123,7 @@ internal sealed partial class WalFetcher(
     IEnumerable<Request> ListRequests(string cluster)
     {
         if (
-            store.Options.BytesMax == 0
+            !saving(cluster).HasBudget
             || feed.Newest.GetValueOrDefault(cluster)
                 is not { IsComplete: true, View: { Primaries: [var primary] } view } snapshot
             || Lineage.Of(view, primary) is not { } lineage
@@ -185,7 +184,7 @@ internal sealed partial class WalFetcher(
     /// <summary>Saves the fullest export beside that WAL. Returns why that has failed; null if it has not.</summary>
     async Task<string?> SaveRowsAsync(Request request, List<(RemoteBranch Branch, FoundWal Wal)> all)
     {
-        if (!rows.IsEnabled(request.Cluster))
+        if (!saving(request.Cluster).SavesRows)
             return null;
         List<(RowDownload Rows, Lsn End)> exports = [];
         foreach (var (branch, wal) in all.Where(one => request.Loss.Outcome is null || Adds(request, one.Wal)))
@@ -195,7 +194,7 @@ internal sealed partial class WalFetcher(
         }
         if (exports is [])
             return null;
-        var (best, end) = exports.MaxBy(one => (one.Rows.Saved.Commits, one.Rows.Saved.Applicable));
+        var (best, end) = CopyPolicy.FindBestOf(exports, one => one.Rows.Copy);
         var name = BranchDirectory.Sanitize($"{request.Member}-{best.Name}");
         var directory = Path.Combine(store.GetDirectory(request.Cluster), name);
         try

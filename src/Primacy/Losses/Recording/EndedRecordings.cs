@@ -17,7 +17,7 @@ internal sealed partial class EndedRecordings(
     LossRegistry losses,
     SplitStore store,
     CopyCatalog catalog,
-    SplitRowExport rows,
+    FindSavingPolicy saving,
     UnreplicatedWalTracker unreplicated,
     TimeProvider time,
     ILogger<EndedRecordings> logger
@@ -156,7 +156,7 @@ internal sealed partial class EndedRecordings(
         return RecordingPolicy.Decide(
             CopyCatalog.ReadWal(path, manifest),
             new(
-                rows.IsEnabled(snapshot.Cluster),
+                saving(snapshot.Cluster).SavesRows,
                 manifest.Spare || Directory.Exists(decoded),
                 fork is null ? null : Lsn.Parse(fork)
             ),
@@ -188,7 +188,11 @@ internal sealed partial class EndedRecordings(
         );
         if (isOutdated || isNeeded || snapshot.Branches is not { Undisputed: not null, WaitingSince: null })
             return false;
-        if (!manifest.Precaution || !rows.NeedsWal(manifest.Cluster) || snapshot.View.Members.Count == 1)
+        if (
+            !manifest.Precaution
+            || !saving(manifest.Cluster).RecordsUnreplicatedWal
+            || snapshot.View.Members.Count == 1
+        )
             BranchDirectory.WriteManifest(path, manifest with { Spare = true });
         else if (unreplicated.Find(manifest.Cluster, own) is { IsReplicated: true })
             store.Delete(path);
@@ -221,12 +225,10 @@ internal sealed partial class EndedRecordings(
         BranchDirectory.WriteManifest(path, manifest with { Spare = false });
         SplitStore.TryDelete(target);
         catalog.Synchronize(snapshot.Cluster);
-        var writer = ExportWriter.OutsideBudget(target, store.Root, time) with
-        {
-            SpaceBytes = store.FindRoomToDecode(),
-        };
+        var exporter = Exporter.OutsideBudget(target, store.Root, time) with { SpaceBytes = store.FindRoomToDecode() };
         var ofEntry = entries.LastOrDefault(one => one.Outcome is null && wal.IsOf(one))?.Fork;
-        await new RecordingDecoder(path).ExportAsync((primary.Id, settings), ofEntry, writer, cancellation);
+        var source = new RecordingDecoder(path).ToSource((primary.Id, settings), ofEntry, time, cancellation);
+        await exporter.ExportAsync(source, cancellation);
         BranchDirectory.WriteManifest(path, manifest with { Spare = false, DecodedFor = fork?.ToString() });
         if (ExportSummary.Read(target) is { Sides: [{ Databases: not null }] })
             store.MarkExported(manifest);

@@ -1,7 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Topology;
@@ -17,7 +16,7 @@ internal sealed partial class SplitRecorder(
     IServerLookup lookup,
     Func<bool> isLeader,
     SplitStore store,
-    SplitRowExport rows,
+    FindSavingPolicy saving,
     EndedRecordings ended,
     UnreplicatedWalTracker unreplicated,
     Action<Incident, RepairProgress> notify,
@@ -66,7 +65,7 @@ internal sealed partial class SplitRecorder(
         var interval = PollInterval;
         foreach (var snapshot in feed.Newest.Values)
         {
-            var exportsRows = rows.NeedsWal(snapshot.Cluster);
+            var exportsRows = saving(snapshot.Cluster).RecordsUnreplicatedWal;
             if (exportsRows && snapshot.View.Members.Count > 1)
                 interval = ShortPollInterval;
             if (exportsRows || _recordings.Count > 0 || snapshot.FindSplit() is not null)
@@ -89,7 +88,7 @@ internal sealed partial class SplitRecorder(
     {
         var (view, split) = (snapshot.View, snapshot.FindSplit());
         _latest = split ?? _latest;
-        var isContinuous = IsContinuous(snapshot.Cluster);
+        var isContinuous = saving(snapshot.Cluster).RecordsContinuously;
         foreach (var primary in view.Primaries)
         {
             var wal = exportsRows ? unreplicated.Update(snapshot, primary) : null;
@@ -122,16 +121,13 @@ internal sealed partial class SplitRecorder(
                 () => FindView(target) is { } view ? RecordingNeed.CountSpareSenders(view) : RecordingNeed.SpareSenders
             ),
         };
-        if (need.IsSplit || IsContinuous(target.Cluster))
+        if (need.IsSplit || saving(target.Cluster).RecordsContinuously)
             LogStarted(target.Cluster, target.Instance, store.Root);
         else
             LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
         var run = _recordings[target] = new RecordingRun(recording, feed, lookup, time, logger);
         run.Start(() => ended.Add(target.Cluster));
     }
-
-    /// <summary>A sudden crash loses commits that were never overdue, and a catch-up needs those.</summary>
-    bool IsContinuous(string cluster) => lookup.FindCluster(cluster)?.RepairOptions.AllowsCatchUp is true;
 
     ClusterView? FindView(RepairTarget target) => feed.Newest.GetValueOrDefault(target.Cluster)?.View;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -15,7 +14,7 @@ internal sealed partial class WalRetainer(
     IServerLookup lookup,
     Func<bool> isLeader,
     LossRegistry losses,
-    SplitRowExport rows,
+    FindSavingPolicy saving,
     EndedRecordings recordings,
     TimeProvider time,
     ILogger<WalRetainer> logger
@@ -52,7 +51,7 @@ internal sealed partial class WalRetainer(
             var key = (snapshot.Cluster, member.Id);
             var hold = _holds.GetValueOrDefault(key);
             var state = RetentionPolicy.Step(hold?.State, snapshot.View, member, () => AwaitsRows(snapshot));
-            if (state is null || !rows.IsEnabled(snapshot.Cluster) || !isLeader())
+            if (state is null || !saving(snapshot.Cluster).SavesRows || !isLeader())
                 continue;
             needless.Remove(key);
             hold ??= _holds[key] = new();

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis.Detectors;
-using Primacy.Losses.Exporting;
+using Primacy.Losses;
 using Primacy.Losses.Recording;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
@@ -18,7 +18,7 @@ internal sealed class RepairReadinessCheck(
     PgpoolRouter router,
     RepairTimeouts timeouts,
     TimeProvider time,
-    SplitRowExport? exports = null
+    FindSavingPolicy? saving = null
 )
 {
     const string Sql = """
@@ -56,7 +56,7 @@ internal sealed class RepairReadinessCheck(
     }
 
     /// <summary>Checks whether the service may export the rows of a cluster.</summary>
-    public bool SavesRows(string cluster) => exports?.IsEnabled(cluster) is true;
+    public bool SavesRows(string cluster) => saving?.Invoke(cluster).SavesRows is true;
 
     /// <summary>Returns whether the logins, the hooks or the members differ from a complete check.</summary>
     public async Task<bool> HasChangedAsync(ClusterView view, RepairReadiness last, CancellationToken cancellation)
@@ -115,7 +115,8 @@ internal sealed class RepairReadinessCheck(
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
         var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
-        var exportsRows = mode is RepairMode.Protect;
+        // Only there does a repair wait for the rows of its loser.
+        var awaitsRows = mode is RepairMode.Protect;
         var hooks = await _hooks.RunAsync(target, cancellation);
         await commands;
         var (dryRun, host) = GetCommandResults(target);
@@ -126,7 +127,7 @@ internal sealed class RepairReadinessCheck(
                 .. ways,
                 .. await gaps,
                 .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
-                .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !exportsRows }),
+                .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !awaitsRows }),
                 .. await routing,
                 .. CheckManager(view, member, mode),
                 .. await settings,
@@ -162,7 +163,7 @@ internal sealed class RepairReadinessCheck(
         RepairRequirement[] others
     )
     {
-        if (exports is null)
+        if (saving is null)
             return [];
         var managers = lookup.ManagersOf(view.Cluster).Listed | ManagerStatement.FindEvident(view);
         var isPod = lookup.FindPod(member) is not null;

@@ -35,7 +35,7 @@ internal sealed class ExportDirectory
 
     /// <summary>
     /// Runs an export. The directory gets its name when all files are finished, since a statement that is cut off may
-    /// have lost its condition.
+    /// have lost its condition. It is durable by then, because a rewind may follow at once.
     /// </summary>
     public static async Task<DataDivergence> WriteAsync(string path, Func<ExportDirectory, Task<DataDivergence>> export)
     {
@@ -45,19 +45,23 @@ internal sealed class ExportDirectory
         if (Directory.Exists(partial))
             throw new IOException($"'{partial}' is an unfinished export. Delete it, or name another directory.");
         var directory = Create(partial);
+        DataDivergence result;
         try
         {
-            var result = await export(directory);
+            result = await export(directory);
             directory.WriteList(GapsName, result.NotCovered);
             directory.WriteList(UnappliedName, result.Unapplied.Select(change => change.ToString()));
+            DurableFile.SyncTree(partial);
+            DurableFile.SyncDirectory(partial);
             Directory.Move(partial, target);
-            return result;
         }
         catch
         {
             Directory.Delete(partial, recursive: true);
             throw;
         }
+        DurableFile.SyncDirectory($"{target}/..");
+        return result;
     }
 
     /// <summary>Returns the first thing that an export in or below a directory lacks; null if there is none.</summary>

@@ -37,7 +37,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     readonly bool _hasHistory = export.IsForkKnown && side.Wal.HasAllCommits;
 
     /// <summary>The conflicts that have files of their own, by the OID of the table.</summary>
-    public Dictionary<uint, TableConflicts> Conflicts { get; } = [];
+    public Dictionary<uint, TableConflicts> Conflicts { get; init; } = [];
 
     /// <summary>Returns why the rows of a table cannot be exported; null if they can.</summary>
     public static string? FindObstacle(TableChanges table) =>

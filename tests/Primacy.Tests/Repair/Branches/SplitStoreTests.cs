@@ -5,6 +5,7 @@ using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.RowComparison;
+using Primacy.Rows.Exporting;
 using Primacy.Topology;
 using Xunit;
 
@@ -17,7 +18,6 @@ public sealed class SplitStoreTests : IDisposable
     readonly FakeTimeProvider _time = new(TimeProvider.System.GetUtcNow());
     readonly List<Loss> _losses = [];
     readonly SplitStore _store;
-    readonly SplitRowExport _export;
 
     public SplitStoreTests()
     {
@@ -25,14 +25,20 @@ public sealed class SplitStoreTests : IDisposable
         {
             FindLosses = () => _losses,
         };
-        _export = new SplitRowExport(
-            _store,
-            new ServerLookup(() => []),
-            new(),
-            _time,
-            NullLogger<SplitRowExport>.Instance
-        );
     }
+
+    /// <summary>A new one each time, as after a restart.</summary>
+    ServerExports Exports =>
+        new(
+            _state.Path,
+            _store,
+            _ => _store.Options.PolicyOf(null),
+            new(),
+            new ServerLookup(() => []),
+            new(_time, default),
+            _time,
+            NullLogger<ServerExports>.Instance
+        );
 
     IEnumerable<string> SavedRows =>
         Directory.GetFiles(_store.Root, "*.jsonl", SearchOption.AllDirectories).Order().Select(File.ReadAllText);
@@ -50,10 +56,33 @@ public sealed class SplitStoreTests : IDisposable
         Assert.Equal(["second", "after a fence"], SavedRows);
         Assert.Contains(
             _store.GetDirectory("orders"),
-            _export.Describe("orders", "incident"),
+            Exports.Describe("orders", "incident"),
             StringComparison.Ordinal
         );
-        Assert.Equal("No rows were exported since Primacy started.", _export.Describe("orders", "another incident"));
+        Assert.Equal("No rows of this split were exported.", Exports.Describe("orders", "another incident"));
+    }
+
+    [Fact]
+    public async Task Export_SameGapInOtherWords_ReplacesTheFormerOne_AndACompleteOneReplacesAll()
+    {
+        await ExportAsync(1, "complete");
+        await ExportAsync(2, "timed out", "Database shop did not answer.");
+        await ExportAsync(3, "closed", "Database shop is closed.");
+        Assert.Equal(["complete", "closed"], SavedRows);
+
+        await ExportAsync(3, "reopened");
+
+        Assert.Equal(["reopened"], SavedRows);
+    }
+
+    [Fact]
+    public async Task Export_OfAnotherIncidentWithTheSameFork_IsNeitherUsedNorDeleted()
+    {
+        await ExportAsync(5, "former cluster", incident: "earlier");
+        await ExportAsync(2, "first");
+        await ExportAsync(6, "second");
+
+        Assert.Equal(["former cluster", "second"], SavedRows);
     }
 
     [Fact]
@@ -226,7 +255,7 @@ public sealed class SplitStoreTests : IDisposable
         return directory;
     }
 
-    Task ExportAsync(int commits, string rows, params string[] gaps)
+    async Task ExportAsync(int commits, string rows, string? gap = null, string incident = "incident")
     {
         _time.Advance(TimeSpan.FromMinutes(1));
         var result = new DataDivergence
@@ -245,19 +274,29 @@ public sealed class SplitStoreTests : IDisposable
                     Sides = [],
                 },
             ],
-            Gaps = [.. gaps.Select(text => new Gap(GapKind.UnreadDatabase, "db1/shop", text))],
+            Gaps = gap is null ? [] : [new(GapKind.UnreadDatabase, "db1/shop", gap)],
         };
-        return _export.UpdateAsync(
+        await using var exports = Exports;
+        await exports.SaveSidesAsync(
             "orders",
-            "incident",
+            incident,
             result,
-            (directory, _) =>
-            {
-                using var file = directory.CreateFile("t", "jsonl");
-                file.Write(rows);
-                return Task.FromResult(result);
-            },
+            new FixedSource(result, rows),
             TestContext.Current.CancellationToken
         );
+    }
+
+    sealed record FixedSource(DataDivergence Result, string Rows) : ExportSource
+    {
+        public override Task<DataDivergence> ReadAsync(
+            ExportDirectory files,
+            long spaceBytes,
+            CancellationToken cancellation
+        )
+        {
+            using var file = files.CreateFile("t", "jsonl");
+            file.Write(Rows);
+            return Task.FromResult(Result);
+        }
     }
 }

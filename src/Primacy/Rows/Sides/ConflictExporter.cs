@@ -4,13 +4,11 @@ using Primacy.Rows.Reading;
 
 namespace Primacy.Rows.Sides;
 
-/// <summary>
-/// Exports both sides of a database. Rows that both have changed, and rows with clashing keys, get a file of their own.
-/// </summary>
-internal sealed class PairExporter(DatabaseExport export, ExportedSide one, ExportedSide other)
+/// <summary>Writes the rows that both sides have changed, and rows with clashing keys, to files of their own.</summary>
+internal sealed class ConflictExporter(DatabaseExport export, ExportedSide one, ExportedSide other)
 {
-    readonly RowExporter _ones = new(export, one, other);
-    readonly RowExporter _others = new(export, other, one);
+    readonly Dictionary<uint, TableConflicts> _ones = [];
+    readonly Dictionary<uint, TableConflicts> _others = [];
     readonly List<(ComparedTable Table, string Name, IReadOnlyList<KeyClash> Clashes)> _conflicting = [];
 
     public void Add(ComparedTable table, IReadOnlyList<KeyClash> clashes)
@@ -21,17 +19,19 @@ internal sealed class PairExporter(DatabaseExport export, ExportedSide one, Expo
         HashSet<RowPosition> rows = hasFile ? [.. table.Conflicts] : [];
         clashes = hasFile ? clashes : [];
         if (table.One.Relation is { } first)
-            _ones.Conflicts[first.Oid] = new(name, rows, [.. clashes.Select(clash => clash.One)]);
+            _ones[first.Oid] = new(name, rows, [.. clashes.Select(clash => clash.One)]);
         if (table.Other.Relation is { } second)
-            _others.Conflicts[second.Oid] = new(name, rows, [.. clashes.Select(clash => clash.Other)]);
+            _others[second.Oid] = new(name, rows, [.. clashes.Select(clash => clash.Other)]);
         if (rows.Count + clashes.Count > 0)
             _conflicting.Add((table, name, clashes));
     }
 
-    public async Task ExportAsync(bool oneHasDefinitions, bool otherHasDefinitions, CancellationToken cancellation)
+    /// <summary>Returns the rows that the files of a side leave out, by the OID of the table.</summary>
+    public Dictionary<uint, TableConflicts> Of(ExportedSide side) => side.Wal == one.Wal ? _ones : _others;
+
+    /// <summary>Follows the export of both sides, which finds the values at the fork.</summary>
+    public async Task ExportAsync()
     {
-        await _ones.ExportAsync(oneHasDefinitions, cancellation);
-        await _others.ExportAsync(otherHasDefinitions, cancellation);
         foreach (var (table, name, clashes) in _conflicting)
         {
             var error = await DatabaseSession.TryReadTableAsync(

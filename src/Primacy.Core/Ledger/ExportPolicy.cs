@@ -1,0 +1,47 @@
+using Primacy.Losses;
+using Primacy.Topology;
+
+namespace Primacy.Ledger;
+
+/// <summary>
+/// Decides when running servers are exported. <see cref="RecordingPolicy"/> does the same for recordings.
+/// </summary>
+internal static class ExportPolicy
+{
+    /// <summary>A terminated session or a restarting standby makes one reading incomplete.</summary>
+    const int AttemptsMax = 3;
+
+    /// <summary>Checks whether the sides of a split have something that no export has.</summary>
+    /// <param name="counted">The sides in the latest reading without rows.</param>
+    /// <param name="earlier">The sides of each export of this split.</param>
+    /// <param name="fenced">The exports of fenced servers. With the loser's, the other side needs none.</param>
+    public static bool IsDueInSplit(
+        SavingPolicy saving,
+        IReadOnlyList<SavedCopy> counted,
+        IEnumerable<IReadOnlyList<SavedCopy>> earlier,
+        IEnumerable<SavedCopy> fenced
+    ) =>
+        saving.SavesRows
+        && !earlier.Any(export => CopyPolicy.Replaces(export, counted))
+        && !(counted.Count == 2 && fenced.Any(loser => counted.Any(side => HasAllOf(loser, side))));
+
+    /// <summary>Checks whether a fenced server that was exported, or is being exported, needs another export.</summary>
+    /// <param name="commits">Its client transactions as counted now; null if they are unknown.</param>
+    /// <param name="exported">That count at the start of the former export.</param>
+    /// <param name="hasFailed">True if the former export has ended, and is incomplete.</param>
+    public static bool IsDueAfterFence(long? commits, long? exported, bool hasFailed) =>
+        hasFailed || !(commits <= exported);
+
+    /// <summary>Checks whether the export of a fenced server is tried again at once.</summary>
+    public static bool IsRepeated(int attempts, bool isComplete) => !isComplete && attempts < AttemptsMax;
+
+    /// <summary>Returns what may have more of a loss than its exports, and so is exported for a download.</summary>
+    public static (InstanceId[] Members, string? Wal) FindSources(Loss loss, ClusterView view) =>
+        (
+            [.. loss.Holders.Where(one => loss.IsReadable && view[one] is { State: not null })],
+            loss.FindUnexportedWal() is { Replica: null } wal ? wal.Path : null
+        );
+
+    static bool HasAllOf(SavedCopy export, SavedCopy side) =>
+        export.Gaps is [] && (export.Instance, export.From, export.Commits) == (side.Instance, side.From, side.Commits);
+}

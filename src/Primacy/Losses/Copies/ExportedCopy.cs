@@ -1,0 +1,93 @@
+using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
+using Primacy.Topology;
+
+namespace Primacy.Losses.Copies;
+
+/// <summary>The merge scripts of one server in an export.</summary>
+internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Files)
+{
+    /// <summary>Scripts can be large, so they are read only for a comparison that needs them.</summary>
+    readonly Lazy<ScriptContent> _content = new(() =>
+        new(
+            Files.SelectMany(ReadCommits).ToHashSet(),
+            Files.Sum(file => MergeScriptReader.CountApplicable(file.FullName))
+        )
+    );
+
+    public string Directory => Saved.Path;
+
+    /// <summary>The name of that server.</summary>
+    public string Side => Saved.Instance.Name;
+
+    /// <summary>The directory of WAL from which this recovery has decoded it; null for a saved export.</summary>
+    public string? Wal { get; init; }
+
+    /// <summary>The value of --side that selects it among the timelines of <see cref="Wal"/>.</summary>
+    public string? Branch { get; init; }
+
+    /// <summary>The reason why a download advises against this export; null if it does not.</summary>
+    public string? Staleness => ReadStaleness(Directory);
+
+    public bool HasCommits => _content.Value.Commits.Count > 0;
+
+    /// <summary>Returns the best copy of each branch.</summary>
+    public static List<ExportedCopy> SelectBest(IEnumerable<ExportedCopy> copies) =>
+        CopyPolicy.SelectBest(copies, (one, other) => one.Covers(other));
+
+    /// <summary>Only the commits of a decoded copy show whether it has more than an export that was merged.</summary>
+    public ExportedCopy AsDecodedFrom(string wal, TimelineId timeline) =>
+        this with
+        {
+            Saved = Saved with { IsUnidentified = true },
+            Wal = wal,
+            Branch = $"timeline-{timeline}",
+        };
+
+    /// <inheritdoc cref="CopyPolicy.Covers"/>
+    public bool Covers(ExportedCopy other) => CopyPolicy.Covers(Saved, _content, other.Saved, other._content);
+
+    /// <summary>The note of a recording, or of an export with three sides, is in the directory above.</summary>
+    public static string? ReadStaleness(string export) =>
+        ReadLines(export, CopyCatalog.StaleFile).FirstOrDefault()
+        ?? ReadLines(Path.Combine(export, ".."), CopyCatalog.StaleFile).FirstOrDefault();
+
+    /// <summary>Returns what an export lacks, one sentence each.</summary>
+    public static string[] ReadGaps(string export) => ReadLines(export, ExportDirectory.GapsFile);
+
+    /// <summary>Returns the changes of an export that are not rows.</summary>
+    public static string[] ReadUnapplied(string export) => ReadLines(export, ExportDirectory.UnappliedFile);
+
+    /// <summary>Returns those of this side, whose lines begin with its name.</summary>
+    public string[] ReadUnapplied() =>
+        Array.FindAll(
+            ReadUnapplied(Directory),
+            line =>
+                line.StartsWith($"{Side}, ", StringComparison.Ordinal)
+                || line.StartsWith($"{Side}: ", StringComparison.Ordinal)
+        );
+
+    public IReadOnlyList<SavedScript> ReadScripts() =>
+        [.. Files.Select(file => new SavedScript(file.FullName, MergeStatements.DatabaseOf(file.FullName)))];
+
+    /// <summary>A script that cannot be read has no commits; its merge reports the cause.</summary>
+    static string[] ReadCommits(FileInfo script)
+    {
+        try
+        {
+            return [.. MergeScriptReader.ReadCommits(script.FullName)];
+        }
+        catch (InvalidDataException)
+        {
+            return [];
+        }
+    }
+
+    static string[] ReadLines(string directory, string name)
+    {
+        var path = Path.Combine(directory, name);
+        return File.Exists(path) ? File.ReadAllLines(path) : [];
+    }
+}
+
+internal sealed record SavedScript(string Path, string Database);

@@ -1,0 +1,87 @@
+using Primacy.Losses;
+using Primacy.RowComparison;
+using Xunit;
+
+namespace Primacy.Ledger;
+
+/// <summary>What is saved of a cluster, and when its servers are exported.</summary>
+public sealed class ExportPolicyTests
+{
+    static SavingPolicy Protected => new(HasBudget: true, ExportRows: null, IsProtected: true, AllowsCatchUp: false);
+
+    static SavedCopy[] Counted => [Side("a", 3), Side("b", 7)];
+
+    [Theory]
+    [InlineData(true, null, true, false, "reads saves continuous records")]
+    [InlineData(true, true, false, false, "reads saves records")]
+    [InlineData(true, false, true, false, "")]
+    [InlineData(true, null, false, true, "records")]
+    [InlineData(false, null, true, true, "reads")]
+    public void SavingPolicy_FollowsFromTheFourSettings(
+        bool hasBudget,
+        bool? rows,
+        bool protect,
+        bool catchUp,
+        string expected
+    )
+    {
+        var policy = new SavingPolicy(hasBudget, rows, protect, catchUp);
+        (bool IsOn, string Name)[] parts =
+        [
+            (policy.ReadsRows, "reads"),
+            (policy.SavesRows, "saves"),
+            (policy.ExportsContinuously, "continuous"),
+            (policy.RecordsUnreplicatedWal, "records"),
+        ];
+
+        Assert.Equal(expected, string.Join(' ', parts.Where(one => one.IsOn).Select(one => one.Name)));
+    }
+
+    [Fact]
+    public void Split_IsExported_UntilOneExportHasAllSides()
+    {
+        Assert.True(
+            ExportPolicy.IsDueInSplit(
+                Protected,
+                Counted,
+                [
+                    [Side("a", 3), Side("b", 6)],
+                ],
+                []
+            )
+        );
+        Assert.False(ExportPolicy.IsDueInSplit(Protected, Counted, [Counted], []));
+        Assert.False(ExportPolicy.IsDueInSplit(Protected with { ExportRows = false }, Counted, [], []));
+    }
+
+    [Fact]
+    public void Split_WithAFencedLoser_IsNotExported_IfThatExportIsCompleteAndCurrent()
+    {
+        var loser = Side("a", 3);
+
+        Assert.False(IsDue(Counted, loser));
+        Assert.True(IsDue(Counted, loser with { Commits = 2 }));
+        Assert.True(IsDue(Counted, loser with { From = new(1) }));
+        Assert.True(IsDue(Counted, loser with { Gaps = [Gap.Unknown("")] }));
+        Assert.True(IsDue([.. Counted, Side("c", 1)], loser));
+
+        static bool IsDue(SavedCopy[] sides, SavedCopy fenced) =>
+            ExportPolicy.IsDueInSplit(Protected, sides, [], [fenced]);
+    }
+
+    [Theory]
+    [InlineData(3, 3, false, false)]
+    [InlineData(3, 3, true, true)]
+    [InlineData(4, 3, false, true)]
+    [InlineData(null, 3, false, true)]
+    [InlineData(3, null, false, true)]
+    public void FencedServer_IsExportedAgain_UnlessTheFormerExportHasItsCommits(
+        int? commits,
+        int? exported,
+        bool hasFailed,
+        bool isDue
+    ) => Assert.Equal(isDue, ExportPolicy.IsDueAfterFence(commits, exported, hasFailed));
+
+    static SavedCopy Side(string name, long commits) =>
+        new(CopyKind.Export, new(name), "", default) { Commits = commits };
+}
