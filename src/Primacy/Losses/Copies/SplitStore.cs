@@ -251,6 +251,9 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
+    /// <summary>Checks whether an entry has data of at least this age. One of unknown age has not.</summary>
+    public bool IsOlderThan(string entry, TimeSpan age) => time.GetUtcNow() - TimeOf(entry) >= age;
+
     public long MeasureAll() => Roots.Sum(Measure);
 
     /// <summary>Returns the number of bytes that a new recording could not take over.</summary>

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
@@ -27,6 +28,8 @@ internal sealed class PruneRoutes(
     {
         if (body is { Force: true, Cluster: null })
             throw new RequestException(422, "'force' needs the name of a cluster.");
+        if (body.OlderThanSeconds is < 0 or > uint.MaxValue * 2L)
+            throw new RequestException(422, $"'olderThanSeconds' must be an age, got {body.OlderThanSeconds}.");
         string[] entries = [.. body.Cluster is null ? store.AllEntries : ListEntries(body.Cluster)];
         if (body.Cluster is { } name && entries is [] && lookup.FindCluster(name) is null)
             throw new RequestException(404, $"'{name}' is not a cluster, and has no saved data.");
@@ -77,6 +80,8 @@ internal sealed class PruneRoutes(
         try
         {
             var bytes = SplitStore.Measure(entry);
+            if (body.OlderThanSeconds > 0 && !store.IsOlderThan(entry, TimeSpan.FromSeconds(body.OlderThanSeconds)))
+                return new(store.NameOf(entry), PrunedEntry.Recent, bytes, 0);
             var (state, freed) = store.Prune(entry, body.Force, body.DryRun);
             var word = state switch
             {
@@ -98,12 +103,21 @@ internal sealed class PruneRoutes(
 /// <summary>A request to free space.</summary>
 /// <param name="Cluster">Null for all. It need not be monitored any more.</param>
 /// <param name="Force">True to delete unmerged data, too. That of open losses always stays.</param>
-internal sealed record PruneBody(string? Cluster = null, bool Force = false, bool DryRun = false);
+/// <param name="OlderThanSeconds">The age below which data stays. Earlier releases reject this field.</param>
+internal sealed record PruneBody(
+    string? Cluster = null,
+    bool Force = false,
+    bool DryRun = false,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] long OlderThanSeconds = 0
+);
 
 /// <summary>The saved data, and how much of it was deleted.</summary>
 internal sealed record PruneReport(bool DryRun, IReadOnlyList<PrunedEntry> Entries);
 
 /// <summary>A recording or an export.</summary>
 /// <param name="Path">Its directory within the state directory.</param>
-/// <param name="State">in-use, open-loss, unmerged, spare or merged.</param>
-internal sealed record PrunedEntry(string Path, string State, long Bytes, long FreedBytes);
+/// <param name="State">in-use, open-loss, unmerged, spare, merged or recent.</param>
+internal sealed record PrunedEntry(string Path, string State, long Bytes, long FreedBytes)
+{
+    public const string Recent = "recent";
+}

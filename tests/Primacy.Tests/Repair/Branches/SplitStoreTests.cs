@@ -228,6 +228,17 @@ public sealed class SplitStoreTests : IDisposable
         Assert.Equal(left, string.Join(' ', entries.Where(Directory.Exists).Select(Path.GetFileName)));
     }
 
+    [Fact]
+    public void IsOlderThan_CountsFromTheLastWrite()
+    {
+        var entry = Record("spare", isSpare: true);
+
+        _time.Advance(TimeSpan.FromDays(29));
+        Assert.False(_store.IsOlderThan(entry, TimeSpan.FromDays(30)));
+        _time.Advance(TimeSpan.FromDays(1));
+        Assert.True(_store.IsOlderThan(entry, TimeSpan.FromDays(30)));
+    }
+
     string Record(string instance, bool isSpare)
     {
         var directory = Directory.CreateDirectory(Path.Combine(_store.GetDirectory("orders"), instance)).FullName;

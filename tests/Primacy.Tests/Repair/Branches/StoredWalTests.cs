@@ -47,6 +47,9 @@ public sealed class StoredWalTests : IDisposable
 
         var kept = await service.CommandAsync("prune", "--force");
         Assert.Contains("open-loss", kept.ToString(), StringComparison.Ordinal);
+        var young = await service.CommandAsync("prune", "--force", "--older-than", "1d");
+        Assert.Contains("recent", young.Out, StringComparison.Ordinal);
+        Assert.DoesNotContain("open-loss", young.Out, StringComparison.Ordinal);
         await MergeAsync(servers, service);
         Assert.Equal("{20}", await servers.QueryAsync(2, Rows));
         await service.NotifiedAsync("The merge has brought back");

@@ -1,0 +1,71 @@
+using Primacy.DataDirectory;
+using Primacy.Hooks;
+using Primacy.Web.Api;
+
+namespace Primacy.Cli;
+
+/// <summary><c>primacy prune -D DIR</c> deletes what the hook has saved on a member.</summary>
+internal static class MemberPruning
+{
+    /// <summary>Returns null after an error.</summary>
+    public static async Task<PruneReport?> RunAsync(CommandCall call, string data, PruneBody body)
+    {
+        try
+        {
+            // The owner of the directory can replace its entries by links.
+            LocalServer.RefuseRoot();
+            if (!Directory.Exists(data))
+                throw new RejoinException($"{data} is not a directory");
+            if (body.Force && !await AreLossesClosedAsync(call, body))
+                return null;
+            var before = call.Time.GetUtcNow().AddSeconds(-body.OlderThanSeconds);
+            var kept = KeptRescue.List($"{RejoinDirectories.ResolveLinks(Path.GetFullPath(data))}.rescue");
+            return new(body.DryRun, [.. kept.Select(one => Prune(one, body, one.SavedAt <= before))]);
+        }
+        catch (Exception fault) when (fault is RejoinException or IOException or UnauthorizedAccessException)
+        {
+            call.Report(ConsoleOutput.Sanitize(fault.Message));
+            return null;
+        }
+    }
+
+    /// <summary>A member cannot know which rows were recovered. The dry run fails during a failover or split.</summary>
+    static async Task<bool> AreLossesClosedAsync(CommandCall call, PruneBody body)
+    {
+        var trial = body with { DryRun = true };
+        var request = ServiceRequest.Send(HttpMethod.Post, "/api/v1/prune", trial, ApiJson.Compact.PruneBody);
+        if (await call.Api.RequestAsync(request, ApiJson.Compact.PruneReport) is null)
+            return false;
+        var path = $"/api/v1/losses?cluster={Uri.EscapeDataString(body.Cluster!)}";
+        return await call.Api.GetAsync(path, ApiJson.Compact.IReadOnlyListLossReport) switch
+        {
+            null => false,
+            [] => true,
+            _ => throw new RejoinException(
+                $"{body.Cluster} has an open loss, which may need this data: see 'primacy status'"
+            ),
+        };
+    }
+
+    static PrunedEntry Prune(KeptRescue kept, PruneBody body, bool isOld)
+    {
+        var (bytes, state) = ((long)kept.Bytes, kept.IsExported ? "spare" : "unmerged");
+        var target =
+            !isOld ? null
+            : body.Force || kept.HasNoCommits ? kept.Path
+            : kept.IsExported ? $"{kept.Path}/pg_wal"
+            : null;
+        if (!Directory.Exists(target))
+            return new(kept.Path, isOld ? state : PrunedEntry.Recent, bytes, 0);
+        var freed = (long)new KeptRescue(target).Bytes;
+        // With PRIMACY_RESCUE_DIR, the entry is a link.
+        foreach (var path in body.DryRun ? [] : new[] { RejoinDirectories.ResolveLinks(target), target }.Distinct())
+        {
+            if (new FileInfo(path).LinkTarget is not null)
+                File.Delete(path);
+            else if (Directory.Exists(path))
+                Directory.Delete(path, recursive: true);
+        }
+        return new(kept.Path, state, bytes, freed);
+    }
+}
