@@ -1,3 +1,5 @@
+using CliWrap.Buffered;
+using Primacy.Lab;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
@@ -30,11 +32,25 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             Ann,
             "SELECT"
         ),
+        ["hidden"] = (
+            $"""
+            {Orders}; CREATE TABLE salaries (id serial PRIMARY KEY); CREATE TABLE later (order_id int REFERENCES orders);
+            CREATE ROLE clerk LOGIN; GRANT SELECT ON orders, orders_id_seq TO clerk
+            """,
+            $"{Ann}; INSERT INTO salaries DEFAULT VALUES | INSERT INTO later VALUES (1)",
+            $"{Ann}; INSERT INTO salaries DEFAULT VALUES"
+        ),
+        ["referred"] = (
+            $"{Orders}; {Ann}; {Ann}; CREATE TABLE items (order_id int REFERENCES orders); CREATE TABLE notes (line text)",
+            "DELETE FROM orders WHERE id = 1 | DELETE FROM orders WHERE id = 2 | INSERT INTO notes VALUES ('lost')",
+            "SELECT"
+        ),
         ["large"] = (
             $"""
             {Orders}; CREATE TABLE tags AS SELECT generate_series(1, 20000) AS post; CREATE INDEX ON tags (post);
             CREATE TABLE log AS SELECT -post AS order_id FROM tags; CREATE INDEX ON log (order_id);
-            CREATE TABLE unindexed AS TABLE log; ANALYZE
+            CREATE TABLE unindexed AS TABLE log; CREATE TABLE items (sale int REFERENCES orders);
+            INSERT INTO items SELECT NULL FROM log; ANALYZE
             """,
             $"{Ann}; DELETE FROM tags WHERE post = 7",
             "SELECT"
@@ -113,21 +129,87 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     }
 
     [Fact]
+    public async Task Merge_RoleThatCannotReadATable_SeesNoneOfItsKeys_AndCanStillDump()
+    {
+        const string Database = "hidden";
+        const string Keys =
+            "SELECT string_agg(concat_ws(' ', table_name, old, new), ', ' ORDER BY table_name) FROM primacy_merge.keys";
+        var later = await Lab.RunAsync(Lost, Database, "SELECT xmin FROM later");
+        await Lab.RunAsync(
+            Kept,
+            Database,
+            """
+            CREATE SCHEMA primacy_merge; CREATE TABLE primacy_merge.transactions (id int8, committed timestamptz);
+            CREATE TABLE primacy_merge.keys (id int8, committed timestamptz, table_name text, column_name name, old int8, new int8);
+            INSERT INTO primacy_merge.keys VALUES (3, now(), 'public.later', 'order_id', 8, 9)
+            """
+        );
+
+        await Lab.MergeAsync(Database, $"skip={later}");
+
+        Assert.Equal("public.orders 1 2", await Lab.RunAsync(Kept, Database, "SET ROLE clerk", Keys));
+        Assert.Equal(
+            "public.later 8 9, public.orders 1 2, public.salaries 1 2",
+            await Lab.RunAsync(Kept, Database, Keys)
+        );
+        await DumpAsync("--role=clerk", "--exclude-table=salaries*", "--exclude-table=later");
+        var dump = await DumpAsync("--schema=primacy_merge");
+        await Lab.RunAsync(Kept, Database, "REVOKE ALL ON orders, orders_id_seq FROM clerk; DROP ROLE clerk");
+        Assert.Equal("1 done, 0 held", await Lab.UndoAsync(Database));
+        Assert.Equal("public.later 8 9", await Lab.RunAsync(Kept, Database, Keys));
+
+        // A dump lacks the new key of the order, so the row that refers to it must not follow the old one.
+        await Lab.RunAsync(Kept, Database, "DROP SCHEMA primacy_merge CASCADE");
+        await LabPsql.RunAsync(Lab.Servers.Lab, Kept, Database, dump, [], TestContext.Current.CancellationToken);
+        Assert.Contains("a dump has not kept its new keys", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+
+        async Task<string> DumpAsync(params string[] options)
+        {
+            var (lab, file) = (Lab.Servers.Lab, Lab.FindFile(Database, "dump.sql"));
+            var server = LabPsql.ConnectionOf(lab.Instances[Kept - 1], Database);
+            await CliWrap
+                .Cli.Wrap(Path.Combine(lab.PostgresDirectory, "pg_dump"))
+                .WithArguments([.. options, "--file", file, server])
+                .ExecuteBufferedAsync(TestContext.Current.CancellationToken);
+            return file;
+        }
+    }
+
+    [Fact]
+    public async Task Merge_ClientRefersToARemovedRowBeforeTheLocks_HoldsThatRemoval()
+    {
+        const string Database = "referred";
+        const string Waiting = "SELECT FROM pg_locks WHERE relation = 'notes'::regclass AND NOT granted";
+        await using var client = await Lab.Servers.ConnectAsync(Kept, Database);
+        await WalEvidenceLab.RunAsync(client, "BEGIN; LOCK notes IN ROW EXCLUSIVE MODE");
+
+        var merge = Lab.MergeAsync(Database);
+        await Eventually.Holds(
+            async () => await Lab.ListAsync(Kept, Database, Waiting) is not "",
+            "the merge has searched"
+        );
+        await WalEvidenceLab.RunAsync(client, "INSERT INTO items VALUES (1); COMMIT");
+
+        Assert.Contains("2 carried, 1 held back", await merge, StringComparison.Ordinal);
+        Assert.Equal("orders(1,ann) items(1) notes(lost)", await Lab.DumpAsync(Database));
+    }
+
+    [Fact]
     public async Task MergeAndUndo_ReadIndexedTablesByIndex_AndOthersOnce()
     {
         const string Database = "large";
         var scans = new MergeStatement(
             "SELECT relname || ':' || seq_scan FROM pg_stat_xact_user_tables "
-                + "WHERE relname IN ('tags', 'log', 'unindexed') ORDER BY 1"
+                + "WHERE relname IN ('tags', 'log', 'unindexed', 'items') ORDER BY 1"
         );
         var merge = MergeStatements.ForMerge(Lab.FindFile(Database, "merge.node-1.sql"), new());
 
         Assert.Equal(
-            "log:0\ntags:0\nunindexed:0\n1 done, 0 held",
+            "items:0\nlog:0\ntags:0\nunindexed:0\n1 done, 0 held",
             await Lab.SendAsync(Database, merge.Append(scans), new())
         );
         Assert.Equal(
-            "log:0\ntags:0\nunindexed:1\n1 done, 0 held",
+            "items:1\nlog:0\ntags:0\nunindexed:1\n1 done, 0 held",
             await Lab.SendAsync(Database, MergeStatements.ForUndo(new()).Append(scans), new())
         );
     }
@@ -159,7 +241,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         await Lab.MergeAsync(Database);
         var merged = await Lab.DumpAsync(Database);
 
-        Expect(await RecoverAsync(Database, ["--prune", "1h"]), 0, "No merge of a closed loss");
+        Expect(await RecoverAsync(Database, ["--prune", "30d"]), 0, "No merge of a closed loss");
         Expect(await RecoverAsync(Database, ["--prune", "0s"], "y"), 0, "Deleted the saved rows of 2 merges");
 
         Assert.Equal(

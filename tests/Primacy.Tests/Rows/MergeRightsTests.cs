@@ -79,7 +79,7 @@ public sealed class MergeRightsTests
             await lab.ListAsync(
                 Kept,
                 Database,
-                "SELECT r, has_table_privilege(r, 'primacy_merge.keys', 'SELECT') FROM unnest('{backup,stranger}'::name[]) r"
+                "SELECT r, has_table_privilege(r, 'primacy_merge.transactions', 'SELECT') FROM unnest('{backup,stranger}'::name[]) r"
             )
         );
         Assert.Equal("1 done, 0 held", await lab.UndoAsync(Database));

@@ -16,7 +16,7 @@ CREATE FUNCTION base_type(INOUT type oid, INOUT typmod int) LANGUAGE sql AS $$
     SELECT type, typmod FROM types ORDER BY depth DESC LIMIT 1
 $$;
 
-CREATE FUNCTION is_number(type oid) RETURNS bool STABLE LANGUAGE sql AS $$
+CREATE FUNCTION is_number(type oid) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
     SELECT type = ANY ('{int2,int4,int8,numeric,float4,float8}'::regtype[])
 $$;
 

@@ -66,12 +66,14 @@ BEGIN
             || ' AND ' || lacks(written, f.conpfeqop, f.collations)
             || ' AND ' || lacks(kept(f.parent, list('%I AS "#%s"', f.parent_columns)), f.conpfeqop, f.collations),
         format('refers to a row of %s that does not exist (%I)', f.parent, f.name), 'parent-missing');
-    PERFORM hold_as_owner(f.child,
-        'SELECT g FROM ' || removed || ' AS a WHERE EXISTS (SELECT FROM ' || children || ' AS b WHERE '
-            || matches(f.conpfeqop, f.collations) || ')',
-        format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name), 'referred-to')
-       FROM unnest(ARRAY[kept(f.child, list('%I AS "#%s"', f.child_columns)),
-                         changes(f.child, f.child_columns, '{u}', false)]) AS children
+    PERFORM hold_as_owner(f.child, 'SELECT g FROM ' || removed || ' AS a WHERE ' || condition,
+                          format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name),
+                          'referred-to')
+       FROM (SELECT format('r IN (SELECT unnest(%L::int[]))', rows) FROM find_referred_rows(f) AS rows
+              WHERE rows <> '{}'
+             UNION ALL
+             SELECT 'EXISTS (SELECT FROM ' || changes(f.child, f.child_columns, '{u}', false) || ' AS b WHERE '
+                    || matches(f.conpfeqop, f.collations) || ')') AS c (condition)
       WHERE EXISTS (SELECT FROM merge_places);
 END $$;
 
@@ -88,7 +90,9 @@ BEGIN
         PERFORM check_rows(t) FROM merge_writable
           WHERE (t).staged IN (SELECT staged FROM merge_shares WHERE is_withdrawn);
         PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel;
+        PERFORM mark_parents(t) FROM merge_modified;
         PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
+        PERFORM hold_used_parents(t) FROM merge_modified;
         EXIT WHEN held = (SELECT count(*) FROM merge_held);
     END LOOP;
 END $$;

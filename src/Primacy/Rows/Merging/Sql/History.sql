@@ -1,5 +1,5 @@
 -- Reads and writes the schema primacy_merge. Its tables "transactions" and "keys" repeat a part of the journals, for
--- people, for dumps and for the scripts of earlier releases. So their columns stay.
+-- people, for dumps and for the scripts of earlier releases. So their columns stay. KeyList.sql protects "keys".
 
 -- The transactions of the export that earlier runs have carried. "journal" is null if it cannot be continued.
 CREATE TEMP TABLE merge_carried (id int8 PRIMARY KEY, journal regclass);
@@ -50,6 +50,9 @@ BEGIN
     CALL read_indirect_runs();
     INSERT INTO merge_carried
     SELECT id FROM primacy_merge.transactions JOIN merge_transactions USING (id, committed) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        CALL hold_for_missing_keys();
+    END IF;
     CALL continue_groups();
     SET LOCAL enable_nestloop = on;
 END $$;
@@ -81,26 +84,31 @@ SELECT DISTINCT CASE WHEN NOT rolcanlogin THEN r.oid::regrole::text
  WHERE privilege_type = 'SELECT' AND rolsuper IS NOT TRUE;
 
 -- Releases 0.3 and 0.4 made grants to logins. These are revoked where a group now gives the same.
-CREATE PROCEDURE protect_history() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE grant_to_readers(list regclass) LANGUAGE plpgsql AS $$
 DECLARE
-    tables CONSTANT text := 'primacy_merge.transactions, primacy_merge.keys';
     reader text;
     login oid;
 BEGIN
-    CALL revoke_defaults(to_regnamespace('primacy_merge'));
-    GRANT USAGE ON SCHEMA primacy_merge TO PUBLIC;
     FOR reader IN TABLE merge_history_readers LOOP
-        EXECUTE format('GRANT SELECT ON %s TO %s', tables, reader);
+        EXECUTE format('GRANT SELECT ON %s TO %s', list, reader);
     END LOOP;
     FOR login IN SELECT r.oid FROM pg_class AS c, aclexplode(relacl) JOIN pg_roles AS r ON r.oid = grantee
-                  WHERE c.oid = 'primacy_merge.keys'::regclass AND privilege_type = 'SELECT' AND rolcanlogin
+                  WHERE c.oid = list AND privilege_type = 'SELECT' AND rolcanlogin
                     AND grantee <> relowner AND NOT is_grantable
     LOOP
-        EXECUTE format('REVOKE SELECT ON %s FROM %s', tables, login::regrole);
-        IF NOT has_table_privilege(login, 'primacy_merge.keys', 'SELECT') THEN
-            EXECUTE format('GRANT SELECT ON %s TO %s', tables, login::regrole);
+        EXECUTE format('REVOKE SELECT ON %s FROM %s', list, login::regrole);
+        IF NOT has_table_privilege(login, list, 'SELECT') THEN
+            EXECUTE format('GRANT SELECT ON %s TO %s', list, login::regrole);
         END IF;
     END LOOP;
+END $$;
+
+CREATE PROCEDURE protect_history() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL revoke_defaults(to_regnamespace('primacy_merge'));
+    CALL protect_keys();
+    CALL grant_to_readers('primacy_merge.transactions');
+    GRANT USAGE ON SCHEMA primacy_merge TO PUBLIC;
 END $$;
 
 -- Adds a line to the schema's comment, from which the service learns of the merge. Reading it needs no grant, and runs
@@ -127,9 +135,11 @@ BEGIN
     INSERT INTO primacy_merge.transactions
     SELECT id, committed FROM (SELECT g, id, committed FROM merge_transactions UNION ALL TABLE merge_inherited) AS m
      WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = m.g);
-    INSERT INTO primacy_merge.keys
-    SELECT id, committed, root::text, col, old, new FROM merge_keys AS k
-      JOIN (SELECT DISTINCT ON (g) * FROM merge_transactions WHERE g IN (SELECT g FROM merge_keys)
-             ORDER BY g, committed) AS first USING (g)
-     WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g);
+    IF NOT has_key_view() THEN
+        INSERT INTO primacy_merge.keys
+        SELECT id, committed, root::text, col, old, new FROM merge_keys AS k
+          JOIN (SELECT DISTINCT ON (g) * FROM merge_transactions WHERE g IN (SELECT g FROM merge_keys)
+                 ORDER BY g, committed) AS first USING (g)
+         WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g);
+    END IF;
 END $$;

@@ -22,7 +22,7 @@ BEGIN
         CALL check_history_owner();
         TRUNCATE merge_journal;
         EXECUTE format('INSERT INTO merge_journal SELECT * FROM %s WHERE entry NOT IN (''row'', ''sum'')', old.journal);
-        EXECUTE format('DROP MATERIALIZED VIEW %1$s; DROP FUNCTION %1$s()', old.journal);
+        CALL drop_journal(old.journal);
         CALL create_journal('pruned_' || to_char(old.number, 'FM000000'), 'TABLE merge_journal',
                             'The transactions and keys of a merge, without its rows.');
         CALL protect_history();

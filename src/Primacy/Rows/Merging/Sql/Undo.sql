@@ -221,8 +221,10 @@ BEGIN
     END IF;
     CALL check_history_owner();
     CALL forget_transactions('primacy_merge.transactions');
-    CALL forget_transactions('primacy_merge.keys');
-    EXECUTE format('DROP MATERIALIZED VIEW %1$s; DROP FUNCTION %1$s()', undone.journal);
+    IF NOT has_key_view() THEN
+        CALL forget_transactions('primacy_merge.keys');
+    END IF;
+    CALL drop_journal(undone.journal);
     IF summary.held > 0 THEN
         CALL create_journal(undone.relname, $query$
             SELECT * FROM merge_journal WHERE g IS NULL OR g IN (SELECT g FROM merge_held)
