@@ -1,0 +1,95 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+using Primacy.Lab;
+using Primacy.Recovery;
+using Primacy.Rows.Merging;
+using Primacy.Tests.Evidence;
+using Xunit;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>Runs merges and undos, and records the called routines and the codes of holds.</summary>
+internal sealed partial class MergeRecorder(MergeLab lab)
+{
+    const string Track = "SET track_functions = 'all';";
+
+    /// <summary>A merge and an undo share names of routines, so a hash of the body is added.</summary>
+    const string Called = """
+        SELECT 'called ' || proname || '/' || left(encode(sha256(textsend(prosrc)), 'hex'), 4)
+          FROM pg_proc JOIN pg_stat_xact_user_functions ON funcid = oid
+         WHERE schemaname = 'primacy_merge_run' AND calls > 0
+        """;
+
+    readonly HashSet<string> _called = [];
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    /// <summary>All files of the merge's SQL.</summary>
+    public static string Sql { get; } =
+        string.Concat(
+            from name in typeof(MergeSql).Assembly.GetManifestResourceNames()
+            where name.StartsWith("sql/", StringComparison.Ordinal)
+            select MergeSql.Read(Path.GetFileNameWithoutExtension(name))
+        );
+
+    public HashSet<string> Codes { get; } = [];
+
+    public IEnumerable<string> UncalledRoutines =>
+        Routine().Matches(Sql).Select(one => $"called {one.Groups[1]}/{Hash(one.Groups[2].Value)}").Except(_called);
+
+    /// <summary>Returns the code of each transaction by its ID; "applied" if it is not held back.</summary>
+    public async Task<Dictionary<string, string>> RunAsync(
+        int server,
+        string database,
+        Func<MergeOptions, IEnumerable<MergeStatement>> statements,
+        MergeOptions options
+    )
+    {
+        var login = WalEvidenceLab.Settings(lab.Servers.Lab, server) with
+        {
+            User = LabCluster.SuperuserRole,
+            Database = database,
+        };
+        await using var session = await MergeSession.OpenAsync(login, TimeProvider.System, Cancellation);
+        await session.RunAsync(
+            statements(options).Select(one => one with { Sql = WithoutInlining(one.Sql) }).Prepend(new(Track))
+        );
+        if (options.IsDryRun)
+            await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Rows);
+        var codes = await session.ListAsync(
+            "SELECT id, coalesce(code, 'applied') FROM merge_transactions LEFT JOIN merge_held USING (g)",
+            row => (row[0], row[1])
+        );
+        Codes.UnionWith(await session.ListAsync("SELECT code FROM merge_held", row => row[0]));
+        _called.UnionWith(await session.ListAsync(Called, row => row[0]));
+        await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
+        return codes.ToDictionary();
+    }
+
+    /// <summary>Runs the script of the server that loses with psql, and returns its output.</summary>
+    public async Task<string> RunScriptAsync(string database, string variables)
+    {
+        var (path, commit) = (lab.FindFile(database, "merge.node-1.sql"), MergeSql.Read("Commit"));
+        var script = await File.ReadAllTextAsync(path, Cancellation);
+        script = WithoutInlining(script).Replace(commit, $"{Called};\n{commit}", StringComparison.Ordinal);
+        await File.WriteAllTextAsync(path, $"{Track}\n{script}", Cancellation);
+        var output = await lab.MergeAsync(database, variables);
+        _called.UnionWith(output.Split('\n', StringSplitOptions.TrimEntries));
+        return output;
+    }
+
+    static string Hash(string body) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(body)))[..4];
+
+    /// <summary>The server does not count a function that it has inlined. It inlines none that has a setting.</summary>
+    static string WithoutInlining(string sql) => SqlBody().Replace(sql, "LANGUAGE sql SET jit = off AS $$$$");
+
+    [GeneratedRegex(@"LANGUAGE sql\s+AS \$\$")]
+    private static partial Regex SqlBody();
+
+    [GeneratedRegex(
+        @"^CREATE (?:OR REPLACE )?(?:FUNCTION|PROCEDURE) (\w+).*?\$\$(.*?)\$\$",
+        RegexOptions.Multiline | RegexOptions.Singleline
+    )]
+    private static partial Regex Routine();
+}

@@ -1,0 +1,187 @@
+-- The split of MergeCoverageTests. Each block is a transaction: before the fork, on the kept side, or a lost one with
+-- the code by which the merge must hold it back. The code "applied" stands for none.
+
+-- Rows that both sides change.
+-- fork
+CREATE TABLE log (line text);
+CREATE INDEX ON log (line);
+CREATE TABLE person (name text PRIMARY KEY, role text, visits int, seen_at timestamptz, lock_version int);
+CREATE TABLE session_cache (name text PRIMARY KEY, content text);
+INSERT INTO person SELECT unnest('{ann,bob,cy,di,ed,flo}'::text[]), 'member', 0, now(), 0;
+INSERT INTO log VALUES ('obsolete');
+INSERT INTO session_cache VALUES ('home', 'old');
+-- kept
+UPDATE person SET role = 'guest', visits = 5 WHERE name IN ('ann', 'bob');
+DELETE FROM person WHERE name IN ('cy', 'ed');
+UPDATE person SET role = 'admin' WHERE name = 'di';
+UPDATE person SET seen_at = now(), lock_version = 1 WHERE name = 'flo';
+UPDATE session_cache SET content = 'kept';
+-- lost conflict
+UPDATE person SET role = 'admin', visits = 3 WHERE name = 'ann'
+-- lost conflict
+UPDATE session_cache SET content = 'lost'
+-- lost row-changed
+DELETE FROM person WHERE name = 'bob'
+-- lost row-missing
+UPDATE person SET role = 'admin' WHERE name = 'cy'
+-- lost equal-change
+UPDATE person SET role = 'admin' WHERE name = 'di'; INSERT INTO log VALUES ('promoted')
+-- lost shared-deletion
+DELETE FROM person WHERE name = 'ed'; INSERT INTO log VALUES ('removed')
+-- lost applied
+UPDATE person SET seen_at = now(), lock_version = 1 WHERE name = 'flo'; DELETE FROM log WHERE line = 'obsolete'
+-- lost skipped
+INSERT INTO log VALUES ('a mistake')
+
+-- Partitions.
+-- fork
+CREATE TABLE job (name text, state text, PRIMARY KEY (name, state)) PARTITION BY LIST (state);
+CREATE TABLE job_open PARTITION OF job FOR VALUES IN ('open');
+CREATE TABLE job_done PARTITION OF job FOR VALUES IN ('done');
+INSERT INTO job VALUES ('mail', 'open');
+CREATE TABLE event (id serial PRIMARY KEY) PARTITION BY RANGE (id);
+CREATE TABLE event_first PARTITION OF event FOR VALUES FROM (1) TO (12);
+SELECT setval('event_id_seq', 10);
+-- kept
+UPDATE job SET state = 'done'; INSERT INTO event DEFAULT VALUES;
+-- lost row-moved
+DELETE FROM job
+-- lost no-partition
+INSERT INTO event DEFAULT VALUES
+
+-- Constraints, and sums.
+-- fork
+CREATE TABLE team (name text PRIMARY KEY);
+CREATE TABLE member (email text UNIQUE, team text REFERENCES team);
+CREATE TABLE account (name text PRIMARY KEY, balance int CHECK (balance >= 0));
+INSERT INTO team VALUES ('red'), ('blue'), ('green');
+INSERT INTO account VALUES ('low', 10), ('high', 100), ('idle', 100);
+-- kept
+DELETE FROM team WHERE name = 'red';
+INSERT INTO member VALUES ('gus', 'blue'), ('hal', NULL), ('ida', NULL), ('jo', NULL);
+UPDATE account SET balance = balance - 8;
+-- lost parent-missing
+INSERT INTO member VALUES ('kim', 'red')
+-- lost referred-to
+DELETE FROM team WHERE name = 'blue'
+-- lost applied
+DELETE FROM team WHERE name = 'green'; UPDATE account SET balance = balance + 1 WHERE name = 'high'
+-- lost check
+UPDATE account SET balance = balance - 8 WHERE name = 'low'
+-- lost key-taken
+INSERT INTO team VALUES ('gold'); INSERT INTO member VALUES ('gus', NULL);
+UPDATE account SET balance = balance + 1 WHERE name = 'high'
+-- lost key-taken
+INSERT INTO member VALUES ('hal', NULL); UPDATE account SET balance = balance + 1 WHERE name = 'idle'
+-- lost key-taken
+INSERT INTO member VALUES ('ida', NULL); UPDATE account SET balance = balance + 1 WHERE name = 'idle'
+-- lost dependent
+INSERT INTO member VALUES ('lou', 'gold')
+
+-- New keys, and references without a foreign key.
+-- fork
+CREATE TABLE ticket (id serial PRIMARY KEY, title text);
+CREATE TABLE reply (ticket int REFERENCES ticket);
+CREATE TABLE note (id serial PRIMARY KEY, ticket_id int);
+CREATE TABLE trail (about int);
+CREATE TABLE kind (id int PRIMARY KEY, model text);
+CREATE TABLE tag (content_type_id int REFERENCES kind, object_id int);
+CREATE TABLE file (path text);
+CREATE TABLE link (url text, ticket_ref int);
+CREATE TABLE draft (id serial PRIMARY KEY);
+CREATE TABLE draft_log (draft int);
+CREATE TABLE chapter (book text, number int, UNIQUE (book, number));
+CREATE TABLE outside (id int PRIMARY KEY);
+CREATE TABLE inside (outside int REFERENCES outside);
+CREATE TABLE bean (id int PRIMARY KEY);
+CREATE SEQUENCE hibernate_sequence INCREMENT 50;
+CREATE ROLE reader; GRANT SELECT ON log TO reader;
+INSERT INTO kind VALUES (1, 'ticket');
+INSERT INTO ticket SELECT generate_series(5001, 5020);
+INSERT INTO note SELECT id + 1000, id FROM ticket;
+INSERT INTO trail SELECT id FROM ticket;
+INSERT INTO tag SELECT 1, id FROM ticket;
+SELECT setval('ticket_id_seq', 5020), setval('note_id_seq', 6020),
+       setval('draft_id_seq', 8000), setval('hibernate_sequence', 9000);
+-- kept
+INSERT INTO ticket (title) SELECT 'kept' FROM generate_series(1, 6);
+INSERT INTO draft SELECT FROM generate_series(1, 2);
+INSERT INTO bean VALUES (nextval('hibernate_sequence'));
+-- lost applied
+INSERT INTO ticket (title) SELECT 'lost' FROM generate_series(1, 4);
+INSERT INTO reply VALUES (5021);
+INSERT INTO note (ticket_id) SELECT id FROM ticket WHERE title = 'lost';
+INSERT INTO tag SELECT 1, id FROM ticket WHERE title = 'lost';
+INSERT INTO link VALUES ('/tickets/5021', 5021);
+INSERT INTO chapter VALUES ('guide', 4711);
+-- lost applied
+INSERT INTO draft SELECT FROM generate_series(1, 3); DELETE FROM draft WHERE id = 8002
+-- lost possible-reference
+INSERT INTO file VALUES ('uploads/5021/a.pdf'); INSERT INTO trail VALUES (5021)
+-- lost parent-deleted
+INSERT INTO draft_log VALUES (8002)
+-- lost applied
+INSERT INTO outside VALUES (4242); INSERT INTO log VALUES ('omitted')
+-- lost parent-not-merged
+INSERT INTO inside VALUES (4242)
+-- lost key-reserved
+INSERT INTO bean VALUES (nextval('hibernate_sequence') + 1)
+
+-- Definitions.
+-- fork
+CREATE TYPE mood AS ENUM ('good', 'bad');
+CREATE TABLE schema_migrations (name text);
+CREATE TABLE dropped (line text);
+CREATE TABLE narrowed (line text);
+CREATE TABLE required (line text);
+CREATE TABLE retyped (line text, mood mood);
+CREATE TABLE replaced (line text);
+CREATE TABLE emptied (line text);
+CREATE TABLE failing (divisor int);
+-- kept
+DROP TABLE dropped;
+ALTER TABLE narrowed DROP line;
+ALTER TABLE required ADD reason text NOT NULL;
+ALTER TABLE retyped ALTER line TYPE int USING 0;
+ALTER TYPE mood RENAME VALUE 'bad' TO 'poor';
+ALTER TABLE replaced RENAME TO retired; CREATE TABLE replaced (line text);
+ALTER TABLE failing ADD CHECK (1 / divisor > 0);
+-- lost definitions
+CREATE VIEW roles AS SELECT role FROM person; INSERT INTO log VALUES ('migrated')
+-- lost migration
+INSERT INTO schema_migrations VALUES ('roles')
+-- lost no-table
+INSERT INTO dropped VALUES ('lost')
+-- lost no-column
+INSERT INTO narrowed VALUES ('lost')
+-- lost no-value
+INSERT INTO required VALUES ('lost')
+-- lost invalid-value
+INSERT INTO retyped VALUES ('lost', NULL)
+-- lost invalid-value
+INSERT INTO retyped VALUES (NULL, 'bad')
+-- lost swapped
+INSERT INTO replaced VALUES ('lost')
+-- lost trouble
+INSERT INTO failing VALUES (0)
+-- lost export
+INSERT INTO emptied VALUES ('lost'); TRUNCATE emptied
+
+-- Neighbours.
+-- fork
+CREATE TABLE published (line text); CREATE PUBLICATION news FOR TABLE published;
+-- fork
+BEGIN; INSERT INTO log VALUES ('prepared'); PREPARE TRANSACTION 'both'
+-- kept
+COMMIT PREPARED 'both'
+-- kept
+SELECT pg_create_logical_replication_slot('news', 'pgoutput')::text
+-- lost consumer
+INSERT INTO published VALUES ('lost')
+
+-- decisions
+add account.balance
+omit outside
+reference link.url ticket.id after /tickets/
+reference link.ticket_ref ticket.id
+reference draft_log.draft draft.id
