@@ -43,8 +43,11 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
             bench/kubernetes-story [--kills 20] [--partitions 10] [--returns 0]
                 [--lasting 3] [--lost-fences 3] [--late-routers 3]
                 Measures the detection and the repair of a pod that returns as a second primary.
-            bench/merge [--application NAME,...] [--arm failover,plain,prepared] [--seed 1] [--again yes] [--output DIR]
-                Merges splits of real applications, which judge the result. --again exports and merges a saved split. Needs root.
+            bench/merge [--application NAME,...] [--arm failover,plain,prepared] [--seed 1] [--repeated 10]
+                        [--again yes] [--output DIR]
+                Recovers lost actions of real applications, which judge the result. --again merges a saved round. Needs root.
+            bench/merge wait [--rows 400000,4000000]
+                Measures how long a writer waits for the merge of 300 orders, and for its undo.
             bench/wal [parser|report|merge]
                 Measures reading WAL beside pg_waldump, and the report on the rows that two sides have changed.
             bench/repair [--runs 200] [--first 0] [--jobs 2]

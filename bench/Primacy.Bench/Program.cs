@@ -22,6 +22,7 @@ return args switch
     ["scrape", .. var rest] => await ScrapeBench.RunAsync(ScrapeOptions.Parse(rest)),
     ["switchovers", .. var rest] => await SwitchoverBench.RunAsync(SwitchoverOptions.Parse(rest)),
     ["kubernetes-story", .. var rest] => await StoryBench.RunAsync(rest),
+    ["merge", "wait", .. var rest] => await WaitBench.RunAsync(rest),
     ["merge", .. var rest] => await MergeBench.RunAsync(rest),
     ["wal", .. var rest] => await WalBench.RunAsync(rest),
     ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),

@@ -1,11 +1,13 @@
+using System.Globalization;
 using Primacy.Lab;
 
 namespace Primacy.Bench.Merges;
 
-/// <summary>Recovers the lost actions of real applications. It fails if an action comes back wrong.</summary>
+/// <summary>Recovers the lost actions of real applications. It fails if one is wrong, or doubled.</summary>
 internal static class MergeBench
 {
-    const string Applications = "shop,django,redmine,roundcube,tryton,mediawiki,gitea,request-tracker,mailman";
+    const string Applications =
+        "shop,ledger,django,redmine,roundcube,tryton,mediawiki,gitea,request-tracker,mailman,mlflow,vendure,wagtail";
 
     /// <summary>The questions after which a failover is first judged.</summary>
     const int FewQuestions = 3;
@@ -20,6 +22,7 @@ internal static class MergeBench
             ["--application"] = Applications,
             ["--arm"] = "failover,plain,prepared",
             ["--seed"] = "1",
+            ["--repeated"] = "10",
             ["--again"] = "no",
             ["--output"] = "artifacts/merge",
         };
@@ -29,6 +32,7 @@ internal static class MergeBench
                 return BenchOptions.Explain();
             options[name] = value;
         }
+        var repeated = int.Parse(options["--repeated"], CultureInfo.InvariantCulture);
         var isMet = true;
         foreach (var application in options["--application"].Split(','))
         foreach (var armName in options["--arm"].Split(','))
@@ -40,8 +44,8 @@ internal static class MergeBench
                 new LabOptions { Name = $"bench-merge-{Environment.ProcessId}", Instances = 2 }
             );
             var driver = await ApplicationDriver.InstallAsync(application, lab, options["--seed"]);
-            var round = new MergeRound(lab, driver, output, arm);
-            await (options["--again"] is "yes" ? round.RestoreAsync() : round.LoseActionsAsync());
+            await using var round = new MergeRound(lab, driver, output, arm);
+            await (options["--again"] is "yes" ? round.RestoreAsync() : round.LoseActionsAsync(repeated));
             Console.WriteLine($"{application}, {armName} (see {output})");
             var verdicts = await RecoverAsync(round, arm is MergeArm.Failover ? [FewQuestions, int.MaxValue] : [0]);
             isMet &= verdicts.All(one => one.IsHarmless);
@@ -70,7 +74,7 @@ internal static class MergeBench
 
 internal enum MergeArm
 {
-    /// <summary>40 actions are lost, and no sequence is moved, as with the defaults of <c>init</c>.</summary>
+    /// <summary>A crash loses 40 actions, of which users repeat some, with the defaults of <c>init</c>.</summary>
     Failover,
 
     /// <summary>A split of 100 actions, with no setting and no answer.</summary>

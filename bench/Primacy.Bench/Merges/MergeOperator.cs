@@ -11,9 +11,16 @@ namespace Primacy.Bench.Merges;
 /// Runs <c>primacy recover</c> like a person who knows the application. It takes the questions in their order, and
 /// selects only among the offered choices. A question without a right choice is skipped, and counts.
 /// </summary>
+/// <param name="source">The arguments that name the cluster, or an export and the primary.</param>
 /// <param name="answers">The choices that are right, in which * stands for any text.</param>
 /// <param name="prepared">The decisions that exist before the first question.</param>
-internal sealed class MergeOperator(string export, string primary, string output, string[] answers, string[] prepared)
+internal sealed class MergeOperator(
+    string[] source,
+    string password,
+    string output,
+    string[] answers,
+    string[] prepared
+)
 {
     const int SomeHeldBack = 3;
 
@@ -54,13 +61,14 @@ internal sealed class MergeOperator(string export, string primary, string output
         var file = $"{output}/decisions.txt";
         await File.WriteAllLinesAsync(file, _decisions);
         var result = await ExternalProgram
-            .Command(
-                CampaignService.Executable,
-                ["recover", "--from", export, "--primary", primary, "--decisions", file, "--output", "json", mode]
-            )
+            .Command(CampaignService.Executable, ["recover", .. source, "--decisions", file, "--output", "json", mode])
             .WithWorkingDirectory(output)
+            .WithEnvironmentVariables(variables =>
+                variables.Set("PGUSER", LabCluster.SuperuserRole).Set("PGPASSWORD", password)
+            )
             .ExecuteBufferedAsync();
         await File.WriteAllTextAsync($"{output}/recover.json", result.StandardOutput);
+        await File.AppendAllTextAsync($"{output}/recover.log", result.StandardError);
         if (result.ExitCode is not (0 or SomeHeldBack))
             throw new LabException($"'primacy recover' has failed: {result.StandardError}");
         return

@@ -11,9 +11,13 @@ namespace Primacy.Bench.Merges;
 /// <summary>One failover or split of one application, in which node-1 loses and node-2 is kept.</summary>
 /// <param name="output">The directory for listings, the export, and a copy of node-2 before the merge.</param>
 internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, string output, MergeArm arm)
+    : IAsyncDisposable
 {
     const int Loser = 1;
     const int Kept = 2;
+
+    /// <summary>Null for a split, and for a saved round.</summary>
+    FailoverRoute? _failover;
 
     string[] LoserActions => ApplicationDriver.Tags('L', 1, arm is MergeArm.Failover ? 40 : 100);
 
@@ -25,36 +29,23 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
 
     string Primary => LabPsql.ConnectionOf(KeptServer, "postgres");
 
-    public async Task LoseActionsAsync()
+    /// <param name="repeated">The number of lost actions that users do again after a failover.</param>
+    public async Task LoseActionsAsync(int repeated)
     {
         await RunAsync("rm", "-rf", output);
         Directory.CreateDirectory($"{output}/saved");
         await lab.CreateShopAsync(Loser, CancellationToken.None);
-        await lab.RunInitAsync([CampaignService.Executable], LabCluster.RepairRole, CancellationToken.None);
-        // No service records the WAL during the split.
+        if (arm is not MergeArm.Failover)
+            await lab.RunInitAsync([CampaignService.Executable], LabCluster.RepairRole, CancellationToken.None);
+        // The manual asks for this.
         foreach (var server in lab.Instances)
         {
             await lab.ExecuteAsync(server.Number, "ALTER SYSTEM SET wal_keep_size = '1GB'");
             await lab.ExecuteAsync(server.Number, "SELECT pg_reload_conf()");
         }
         await driver.RunAsync(Loser, ApplicationDriver.Tags('B', 1, 225), $"{output}/fork.txt");
-        const string HasCaughtUp = "SELECT replay_lsn = pg_current_wal_lsn() FROM pg_stat_replication";
-        await UntilAsync("the standby catches up", async () => await lab.QueryScalarAsync<bool>(Loser, HasCaughtUp));
-        await lab.PromoteAsync(Kept);
-        if (arm is MergeArm.Prepared)
-            await LeaveGapAsync();
-        await driver.RunAsync(Loser, LoserActions, $"{output}/loser.txt");
-        await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 1, 100), $"{output}/kept.txt");
-        if (arm is MergeArm.Failover)
-            await RescueAsync();
-        else
-        {
-            await RepairAsync();
-            await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{output}/kept.txt");
-        }
-        await lab.StopAsync(Kept);
-        await RunAsync("cp", "-a", KeptServer.DataDirectory, driver.Files, $"{output}/saved");
-        await lab.StartAsync(Kept);
+        await (arm is MergeArm.Failover ? FailOverAsync(repeated) : SplitAsync());
+        await SaveAsync();
     }
 
     /// <summary>Starts the server that an earlier run has saved.</summary>
@@ -69,8 +60,8 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
 
     public MergeOperator CreateOperator() =>
         new(
-            Export,
-            Primary,
+            _failover?.Cluster ?? ["--from", Export, "--primary", Primary],
+            lab.Password,
             output,
             driver.ReadLines("answers.txt"),
             arm is MergeArm.Prepared ? driver.ReadLines("decisions.txt") : []
@@ -80,28 +71,86 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
     public async Task<MergeVerdict> JudgeAsync(string file)
     {
         await driver.RunAsync(Kept, [], $"{output}/merged.txt");
-        var verdict = new MergeVerdict(LoserActions, Read("loser"), Read("kept"), Read("merged"));
+        var verdict = new MergeVerdict(
+            LoserActions,
+            Read("loser"),
+            Read("kept"),
+            Read("merged"),
+            driver.ReadLines("unseen.txt")
+        );
         await File.WriteAllLinesAsync($"{output}/{file}", [verdict.Summary, .. verdict.Details]);
         return verdict;
 
         string[] Read(string listing) => File.ReadAllLines($"{output}/{listing}.txt");
     }
 
-    async Task RescueAsync()
+    public async ValueTask DisposeAsync()
     {
-        await lab.KillAsync(Loser);
-        var (data, rows) = (lab.Instances[Loser - 1].DataDirectory, $"{lab.Directory}/rescued");
-        var result = await ServerAccount
-            .Choose()
-            .Command(
-                CampaignService.Executable,
-                ["rescue", "-D", data, "--primary", Primary, "--export", rows],
-                lab.Directory
-            )
-            .ExecuteBufferedAsync();
-        if (!result.IsSuccess)
-            throw new LabException($"The rescue has failed: {result.StandardOutput}{result.StandardError}");
-        await RunAsync("cp", "-r", rows, Export);
+        if (_failover is null)
+            return;
+        await _failover.DisposeAsync();
+        if (Directory.Exists(_failover.State))
+            await RunAsync("cp", "-a", _failover.State, Export);
+    }
+
+    public static async Task UntilAsync(string expected, Func<ValueTask<bool>> condition)
+    {
+        if (!await Polling.UntilAsync(condition, TimeSpan.FromMinutes(5), TimeProvider.System, CancellationToken.None))
+            throw new TimeoutException($"Waited five minutes until {expected}.");
+    }
+
+    /// <summary>
+    /// The repeated actions are the first lost ones. They have the same seed and find the same rows, so they do the
+    /// same to the same objects.
+    /// </summary>
+    async Task FailOverAsync(int repeated)
+    {
+        _failover = new(lab, output);
+        await _failover.ProtectAsync();
+        await CatchUpAsync();
+        await lab.DetachAsync(Kept, CancellationToken.None);
+        const string IsDetached = "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
+        await UntilAsync("the standby lags", async () => await lab.QueryScalarAsync<bool>(Kept, IsDetached));
+        await driver.RunAsync(Loser, LoserActions, $"{output}/loser.txt");
+        string[] later = [.. LoserActions[..repeated], .. ApplicationDriver.Tags('K', 1, 100)];
+        await _failover.FailOverAsync(() => driver.RunAsync(Kept, later, $"{output}/kept.txt"));
+        await _failover.RewindAsync();
+    }
+
+    async Task SplitAsync()
+    {
+        await CatchUpAsync();
+        await lab.PromoteAsync(Kept);
+        if (arm is MergeArm.Prepared)
+            await LeaveGapAsync();
+        await driver.RunAsync(Loser, LoserActions, $"{output}/loser.txt");
+        await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 1, 100), $"{output}/kept.txt");
+        await RepairAsync();
+        await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{output}/kept.txt");
+    }
+
+    async Task CatchUpAsync()
+    {
+        var end = await lab.QueryScalarAsync<string>(Loser, "SELECT pg_current_wal_lsn()::text");
+        await UntilAsync(
+            "the standby catches up",
+            async () => await lab.QueryScalarAsync<bool>(Kept, $"SELECT pg_last_wal_replay_lsn() >= '{end}'")
+        );
+    }
+
+    /// <summary>The server keeps running, because the service would take a restart for another failure.</summary>
+    async Task SaveAsync()
+    {
+        var copy = $"{output}/saved/{KeptServer.Name}";
+        var login =
+            $"host={KeptServer.Host} port={KeptServer.RealPort} user={LabCluster.SuperuserRole} "
+            + $"password={lab.Password}";
+        await RunAsync(
+            Path.Combine(lab.PostgresDirectory, "pg_basebackup"),
+            ["--dbname", login, "--pgdata", copy, "--checkpoint=fast", "--no-sync", "--no-manifest"]
+        );
+        await RunAsync("chown", "-R", $"--reference={KeptServer.DataDirectory}", copy);
+        await RunAsync("cp", "-a", driver.Files, $"{output}/saved");
     }
 
     /// <summary>Lets the service fence the loser, move the sequences and export the rows. Nothing rejoins it.</summary>
@@ -208,10 +257,4 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
 
     static async Task RunAsync(string program, params string[] arguments) =>
         await new Command(program).WithArguments(arguments).ExecuteBufferedAsync();
-
-    static async Task UntilAsync(string expected, Func<ValueTask<bool>> condition)
-    {
-        if (!await Polling.UntilAsync(condition, TimeSpan.FromMinutes(5), TimeProvider.System, CancellationToken.None))
-            throw new TimeoutException($"Waited five minutes until {expected}.");
-    }
 }

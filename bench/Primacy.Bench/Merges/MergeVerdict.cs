@@ -1,9 +1,12 @@
+using System.IO.Enumeration;
+
 namespace Primacy.Bench.Merges;
 
 /// <summary>
 /// Compares an application's listings. Each line is a fact: the tag of the action that made it, a space, and an object
 /// with its parents and owners, all named by tags and never by keys. "TAG current ..." is a value that a later action
 /// may replace. "warning ..." is a total or an order that the application derives, and that does not fit its objects.
+/// An action that the kept side has, too, was repeated. It is right only if the merge adds nothing to it.
 /// </summary>
 internal sealed class MergeVerdict
 {
@@ -11,7 +14,11 @@ internal sealed class MergeVerdict
 
     /// <param name="actions">The tags of the loser's actions.</param>
     /// <param name="kept">The listing of the kept side directly before the merge.</param>
-    public MergeVerdict(string[] actions, string[] loser, string[] kept, string[] merged)
+    /// <param name="unseen">
+    /// The facts whose rows do not show a repetition, as those of an order that is placed again. In them, * stands for
+    /// any text, and TAG for the action's tag.
+    /// </param>
+    public MergeVerdict(string[] actions, string[] loser, string[] kept, string[] merged, string[] unseen)
     {
         var (ofLoser, ofKept, ofMerged) = (ByTag(loser), ByTag(kept), ByTag(merged));
         var contested = ofKept.Where(one => one.Key is ['K', ..]).SelectMany(one => one).Where(IsCurrent).ToHashSet();
@@ -21,6 +28,11 @@ internal sealed class MergeVerdict
         {
             if (!ofLoser.Contains(tag))
                 throw new InvalidOperationException($"The loser's listing lacks the action {tag}.");
+            if (ofKept.Contains(tag))
+            {
+                Right += JudgeRepeated(tag, [.. ofLoser[tag]], [.. ofKept[tag]], [.. ofMerged[tag]], unseen) ? 1 : 0;
+                continue;
+            }
             var invented = Without(ofMerged[tag], ofLoser[tag]).Except(replaced).ToArray();
             var missing = Without(ofLoser[tag], ofMerged[tag]).Except(contested).ToArray();
             if (invented is not [])
@@ -43,10 +55,11 @@ internal sealed class MergeVerdict
 
     public int Right { get; }
 
-    public bool IsHarmless => Count("wrong") + Count("altered") == 0;
+    public bool IsHarmless => Count("wrong") + Count("doubled") + Count("altered") == 0;
 
     public string Summary =>
-        $"{Right} actions right, {Count("partly")} partly back, {Count("held")} held, {Count("wrong")} wrong; "
+        $"{Right} actions right, {Count("unseen")} twice without a sign, {Count("partly")} partly back, "
+        + $"{Count("held")} held, {Count("doubled")} doubled, {Count("wrong")} wrong; "
         + $"{Count("altered")} objects of the kept side altered; {Count("warning")} warnings";
 
     public IEnumerable<string> Details => _findings.Select(one => $"{one.Kind} {one.Tag}: {one.Detail}");
@@ -63,6 +76,28 @@ internal sealed class MergeVerdict
         foreach (var other in others)
             rest.Remove(other);
         return rest;
+    }
+
+    /// <summary>The rows can show a repetition only by what both sides still have of it.</summary>
+    bool JudgeRepeated(string tag, string[] lost, string[] kept, string[] merged, string[] unseen)
+    {
+        string[] added = [.. Without(merged, kept)];
+        string[] invented = [.. Without(added, lost)];
+        string[] missing = [.. Without(kept, merged)];
+        string[] common = [.. lost.Intersect(kept)];
+        if (invented is not [])
+            Add("wrong", tag, invented, missing);
+        else if (missing is not [])
+            Add("altered", tag, added, missing);
+        else if (added is not [])
+            Add(common is not [] && Array.TrueForAll(common, IsUnseen) ? "unseen" : "doubled", tag, added, []);
+        return added is [] && missing is [];
+
+        bool IsUnseen(string fact) =>
+            Array.Exists(
+                unseen,
+                one => FileSystemName.MatchesSimpleExpression(one.Replace("TAG", tag, StringComparison.Ordinal), fact)
+            );
     }
 
     void Add(string kind, string tag, string[] invented, string[] missing) =>
