@@ -1,4 +1,5 @@
 using System.IO.Compression;
+using CliWrap;
 using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Tests.Cli;
@@ -52,15 +53,18 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     [Theory]
     [InlineData("gz")]
     [InlineData("zst")]
+    [InlineData("lz4")]
+    [InlineData("bz2")]
+    [InlineData("xz")]
     public async Task Archive_OfBothTimelines_AsPgBackRestStoresIt_YieldsTheLostRows(string suffix)
     {
         await _lab.Servers.SplitAsync(Kept);
         await RunAsync(Lost, Order, Switch);
         await Servers.KillAsync(Lost, Cancellation);
         await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", Switch);
-        Archive(Kept, "00000002", suffix);
+        await ArchiveAsync(Kept, "00000002", suffix);
         Expect(await RecoverAsync(_home["archive"]), 1, "No lost rows are in");
-        Archive(Lost, "00000001", suffix);
+        await ArchiveAsync(Lost, "00000001", suffix);
 
         var run = await RecoverAsync(_home["archive"]);
 
@@ -117,7 +121,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         Assert.Equal("40 kept", await ReadShopAsync());
     }
 
-    void Archive(int server, string timeline, string suffix)
+    async Task ArchiveAsync(int server, string timeline, string suffix)
     {
         foreach (var file in new DirectoryInfo(WalOf(server)).GetFiles($"{timeline}*"))
         {
@@ -129,11 +133,22 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
             var part = root.CreateSubdirectory(file.Name[..16]);
             using var source = file.OpenRead();
             using var target = File.Create($"{part.FullName}/{file.Name}-{new string('a', 40)}.{suffix}");
-            using Stream packed = suffix is "gz"
-                ? new GZipStream(target, CompressionLevel.Fastest)
-                : new ZstdSharp.CompressionStream(target);
-            source.CopyTo(packed);
+            await CompressAsync(source, target, suffix);
         }
+    }
+
+    static async Task CompressAsync(Stream source, Stream target, string suffix)
+    {
+        if (suffix is not ("gz" or "zst"))
+        {
+            var program = new Command(suffix is "bz2" ? "bzip2" : suffix).WithArguments(["-1", "-c"]);
+            await (source | program | target).ExecuteAsync(Cancellation);
+            return;
+        }
+        await using Stream packed = suffix is "gz"
+            ? new GZipStream(target, CompressionLevel.Fastest)
+            : new ZstdSharp.CompressionStream(target);
+        await source.CopyToAsync(packed, Cancellation);
     }
 
     string WalOf(int server) => Path.Combine(Servers.Instances[server - 1].DataDirectory, "pg_wal");
