@@ -1,31 +1,41 @@
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Losses;
 
 /// <summary>
 /// Decides when a member keeps its WAL since the last checkpoint. Lost updates are decoded with the page images in
-/// that WAL. A standby has all of it, until its first checkpoint as a primary.
+/// that WAL. A standby has all of it, until its first checkpoint as a primary. That checkpoint begins with the
+/// promotion, and a slot that is created later keeps only newer WAL. So keeping starts with the first sign of a loss.
 /// </summary>
 internal static class RetentionPolicy
 {
-    /// <summary>The time for which one reason keeps WAL.</summary>
+    /// <summary>The time for which one reason keeps WAL, unless that lasts as long as a recording.</summary>
     public static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(15);
 
     /// <summary>The time from a promotion until the ledger has its loss.</summary>
     static readonly TimeSpan LedgerDelay = TimeSpan.FromSeconds(30);
 
     /// <summary>Returns the state after a check; null if the member has no reason to keep WAL.</summary>
+    /// <param name="findWal">Returns the state of a primary's WAL; null if it is not followed.</param>
     /// <param name="awaitsRows">Checks whether rows of the cluster are still to be decoded.</param>
-    public static Retention? Step(Retention? before, ClusterView view, Member member, Func<bool> awaitsRows)
+    public static Retention? Step(
+        Retention? before,
+        ClusterView view,
+        Member member,
+        Func<Member, UnreplicatedWal?> findWal,
+        Func<bool> awaitsRows
+    )
     {
-        if (FindReason(before, view, member) is not { } reason)
+        if (FindReason(before, view, member, findWal) is not { } reason)
             return null;
         if (reason != before?.Reason)
             // A promotion removes the WAL, so a slot that has ended is of no use after it.
             return new(reason, view.At) { IsOver = reason is RetentionReason.Promoted && before is { IsOver: true } };
         var age = (view.At - before.Since).Duration();
         var isDone = reason is RetentionReason.Promoted && !before.IsOver && age > LedgerDelay && !awaitsRows();
-        return before with { IsOver = before.IsOver || isDone || age > TimeMax };
+        var isExpired = age > TimeMax && !(reason is RetentionReason.Endangered && member.State is not null);
+        return before with { IsOver = before.IsOver || isDone || isExpired };
     }
 
     /// <summary>Checks for a loss whose rows may still have to be decoded.</summary>
@@ -33,14 +43,21 @@ internal static class RetentionPolicy
         loss is { Outcome: null, IsMerged: false }
         && !(loss.LocalExport is { HasAllRows: true } && loss.FindUnexportedWal() is null);
 
-    static RetentionReason? FindReason(Retention? before, ClusterView view, Member member) =>
+    static RetentionReason? FindReason(
+        Retention? before,
+        ClusterView view,
+        Member member,
+        Func<Member, UnreplicatedWal?> findWal
+    ) =>
         member.State switch
         {
             // One missed probe must not end it, but a smart shutdown would wait for its session.
             null => member.IsShuttingDown ? null : before?.Reason,
             { Role: ServerRole.Primary } => before is null ? null : RetentionReason.Promoted,
             _ when view.Primaries.Count == 0 => view.Members.Any(view.WasPrimary) ? RetentionReason.NoPrimary : null,
-            { Upstream.IsStreaming: true } => null,
+            { Upstream.IsStreaming: true } => view.Primaries.Any(one => findWal(one) is { IsEndangered: true })
+                ? RetentionReason.Endangered
+                : null,
             _ => RetentionReason.CutOff,
         };
 }
@@ -55,6 +72,9 @@ internal sealed record Retention(RetentionReason Reason, DateTimeOffset Since)
 /// <summary>The steps of a failover, as its new primary goes through them.</summary>
 internal enum RetentionReason
 {
+    /// <summary>A member lacks WAL of the primary. One that was cut off reports a stream for another minute.</summary>
+    Endangered,
+
     /// <summary>It does not stream, so it may be promoted while the primary still answers.</summary>
     CutOff,
     NoPrimary,

@@ -4,20 +4,11 @@ using Primacy.Topology;
 namespace Primacy.CatchUp;
 
 /// <summary>
-/// A temporary replication slot on a standby that catches up. It keeps the WAL for the other standbys, which a
-/// checkpoint would remove. PostgreSQL drops the slot with the session, so it cannot be left behind.
+/// A <see cref="TemporarySlot"/> on a standby that catches up. It keeps the WAL for the other standbys, which a
+/// checkpoint would remove.
 /// </summary>
 internal sealed class WalReservation(TimeProvider time)
 {
-    /// <summary>A slot must not fill the disk of a busy primary.</summary>
-    const string IsFullSql = """
-        SELECT CASE WHEN pg_is_in_recovery() THEN false
-                    ELSE pg_current_wal_lsn() - pg_last_wal_replay_lsn() > pg_size_bytes(current_setting('max_wal_size'))
-               END::text
-        """;
-
-    static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
     /// <summary>The time for which it waits for a transfer. None follows a dry run.</summary>
     static readonly TimeSpan Unused = TimeSpan.FromSeconds(30);
 
@@ -69,33 +60,27 @@ internal sealed class WalReservation(TimeProvider time)
         TaskCompletionSource created
     )
     {
-        var sql = $"""
-            SELECT max((pg_create_physical_replication_slot(
-                       'primacy_catch_up_' || pg_backend_pid(), true, true)).lsn::text)
-             WHERE (SELECT count(*) FROM pg_replication_slots) + {spareSlots}
-                   < current_setting('max_replication_slots')::int
-            """;
-        using var deadline = new Deadline(wait, time);
+        var slot = new TemporarySlot(
+            "'primacy_catch_up_' || pg_backend_pid()",
+            $"(SELECT count(*) + {spareSlots} < current_setting('max_replication_slots')::int "
+                + "FROM pg_replication_slots)",
+            WalShare: 1
+        );
         try
         {
-            await using var session = await PostgresConnection.OpenAsync(standby, Used, deadline.Token);
-            await session.QueryAsync(SessionQueries.BeginGuard);
-            if (!Lsn.TryParse((await session.QueryRowAsync(sql))[0], out var from))
-                return;
-            deadline.Restart(Timeout.InfiniteTimeSpan);
-            From = from;
-            created.SetResult();
-            while (time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < (_isUsed ? Used : Unused) && isNeeded())
-            {
-                await session.QueryAsync(SessionQueries.RenewGuard);
-                await Task.Delay(Interval, time, deadline.Token);
-                if (await session.QueryRowAsync(IsFullSql) is ["true"])
-                    return;
-            }
+            await slot.HoldAsync(standby, wait, OnCreated, IsNeeded, time, CancellationToken.None);
         }
-        catch (Exception fault) when (deadline.HasExpired || ReplicationErrors.IsExpected(fault))
+        catch (Exception fault) when (fault is OperationCanceledException || ReplicationErrors.IsExpected(fault))
         {
             // Without a slot, a catch-up is limited to what wal_keep_size keeps.
         }
+
+        void OnCreated(Lsn from)
+        {
+            From = from;
+            created.SetResult();
+        }
+
+        bool IsNeeded() => time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < (_isUsed ? Used : Unused) && isNeeded();
     }
 }

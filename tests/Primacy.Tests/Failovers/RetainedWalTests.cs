@@ -1,3 +1,5 @@
+using Primacy.Postgres;
+using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Repair;
 using Xunit;
@@ -14,7 +16,47 @@ public sealed class RetainedWalTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Update_WhosePageImageOnlyTheStandbyHas_ComesBack_AndTheSlotEndsAtItsLimit()
+    public async Task Slot_FollowsTheRestartpointsOfAStandby_AndStaysAfterItsPromotion()
+    {
+        const string IsAtCheckpoint =
+            "SELECT (restart_lsn = redo_lsn)::text FROM pg_replication_slots, pg_control_checkpoint() WHERE temporary";
+        await using var servers = await WalEvidenceLab.StartAsync();
+        var (checks, isNeeded) = (0, true);
+        var hold = new TemporarySlot("'kept'", "true", WalShare: 1) { FollowsRestartpoints = true }.HoldAsync(
+            WalEvidenceLab.Settings(servers.Lab, 2),
+            TimeSpan.FromMinutes(1),
+            _ => { },
+            () => Interlocked.Increment(ref checks) > 0 && Volatile.Read(ref isNeeded),
+            TimeProvider.System,
+            Cancellation
+        );
+        await ChecksAsync(1);
+
+        await servers.RunAsync(1, "INSERT INTO t VALUES (1)", "CHECKPOINT");
+        await servers.CatchUpAsync(1, 2);
+        await servers.RunAsync(2, "CHECKPOINT");
+        await ChecksAsync(2);
+        Assert.Equal("true", await servers.QueryAsync(2, IsAtCheckpoint));
+
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await servers.RunAsync(2, "CHECKPOINT");
+        await ChecksAsync(2);
+        Assert.Equal("false", await servers.QueryAsync(2, IsAtCheckpoint));
+        Volatile.Write(ref isNeeded, false);
+        Assert.Equal(SlotEnding.NotNeeded, await hold);
+
+        Task ChecksAsync(int count)
+        {
+            var goal = Volatile.Read(ref checks) + count;
+            return Eventually.Holds(() => Task.FromResult(Volatile.Read(ref checks) >= goal), "the slot is checked");
+        }
+    }
+
+    /// <param name="seemsToStream">True if nothing but its position shows that the standby may be promoted.</param>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Update_WhosePageImageOnlyTheStandbyHas_ComesBack_AndTheSlotEndsAtItsLimit(bool seemsToStream)
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
         var lab = servers.Lab;
@@ -31,9 +73,34 @@ public sealed class RetainedWalTests
         await service.HealthyAsync();
         await SlotsAreAsync("0");
 
-        await lab.DetachAsync(2, Cancellation);
-        await SlotsAreAsync("1");
+        if (seemsToStream)
+        {
+            var sender = await servers.QueryAsync(
+                1,
+                "SELECT pid::text FROM pg_stat_replication WHERE replay_lsn > '0/0'"
+            );
+            await new RejoinedServer(lab).ShellAsync($"kill -STOP {sender}");
+        }
+        else
+            await lab.DetachAsync(2, Cancellation);
         await servers.RunAsync(1, "UPDATE products SET stock = stock - 1");
+        await SlotsAreAsync("1");
+        if (!seemsToStream)
+        {
+            var holder = await servers.QueryAsync(
+                2,
+                "SELECT active_pid::text FROM pg_replication_slots WHERE temporary"
+            );
+            await servers.RunAsync(2, $"SELECT pg_terminate_backend({holder})");
+            await Eventually.Holds(
+                async () => await servers.QueryAsync(2, $"{Slots} AND active_pid <> {holder}") == "1",
+                "the slot is created again"
+            );
+        }
+        Assert.Equal(
+            seemsToStream,
+            await servers.QueryAsync(2, "SELECT status FROM pg_stat_wal_receiver") == "streaming"
+        );
         var segment = await servers.QueryAsync(1, "SELECT pg_walfile_name(pg_current_wal_lsn())");
         var wal = Directory.CreateDirectory(Path.Combine(lab.Directory, "saved")).FullName;
         await lab.KillAsync(1, Cancellation);

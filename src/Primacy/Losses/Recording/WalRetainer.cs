@@ -1,14 +1,10 @@
-using System.Globalization;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Recording;
 
-/// <summary>
-/// Carries out <see cref="RetentionPolicy"/> with temporary replication slots. Such a slot delays neither replay nor a
-/// promotion, and ends with its session.
-/// </summary>
+/// <summary>Carries out <see cref="RetentionPolicy"/> with a <see cref="TemporarySlot"/> on each member.</summary>
 internal sealed partial class WalRetainer(
     SnapshotFeed feed,
     IServerLookup lookup,
@@ -16,21 +12,15 @@ internal sealed partial class WalRetainer(
     LossRegistry losses,
     FindSavingPolicy saving,
     EndedRecordings recordings,
+    UnreplicatedWalTracker unreplicated,
     TimeProvider time,
     ILogger<WalRetainer> logger
 )
 {
     const string Slot = "primacy_decoding";
 
-    /// <summary>Returns the end of the server's WAL, and how far that may move while the slot exists.</summary>
-    const string PositionSql = """
-        SELECT CASE WHEN pg_is_in_recovery() THEN GREATEST(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
-                    ELSE pg_current_wal_lsn() END::text,
-               (pg_size_bytes(current_setting('max_wal_size')) / 2)::text
-        """;
-
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
-    static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+    static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(10);
 
     readonly Dictionary<(string Cluster, InstanceId Member), Hold> _holds = [];
 
@@ -50,14 +40,26 @@ internal sealed partial class WalRetainer(
         {
             var key = (snapshot.Cluster, member.Id);
             var hold = _holds.GetValueOrDefault(key);
-            var state = RetentionPolicy.Step(hold?.State, snapshot.View, member, () => AwaitsRows(snapshot));
+            var state = RetentionPolicy.Step(
+                hold?.State,
+                snapshot.View,
+                member,
+                one => unreplicated.Find(snapshot.Cluster, one),
+                () => AwaitsRows(snapshot)
+            );
             if (state is null || !saving(snapshot.Cluster).SavesRows || !isLeader())
                 continue;
             needless.Remove(key);
             hold ??= _holds[key] = new();
-            var isNew = state.Reason != hold.State?.Reason && state.Reason is not RetentionReason.Promoted;
+            if (state.Reason != hold.State?.Reason)
+                hold.FailedAt = null;
             hold.State = state;
-            if (isNew && hold.Run.IsCompleted)
+            if (
+                state is { IsOver: false, Reason: not RetentionReason.Promoted }
+                && member.State is not null
+                && hold.Run.IsCompleted
+                && (hold.FailedAt is not { } failed || time.GetElapsedTime(failed) >= RetryPause)
+            )
                 hold.Run = Task.Run(() => RunAsync(snapshot.View, member.Id, hold, stop), CancellationToken.None);
         }
         foreach (var key in needless)
@@ -80,37 +82,38 @@ internal sealed partial class WalRetainer(
     {
         if (lookup.FindInstance(view.Cluster, member) is not { Connection: var settings })
             return;
+        var slot = new TemporarySlot($"'{Slot}'", HasSpareSlot(view.Members.Count), WalShare: 0.5)
+        {
+            FollowsRestartpoints = true,
+        };
+        string? obstacle;
         try
         {
-            using var deadline = new Deadline(Timeout, time, stop);
-            await using var session = await PostgresConnection.OpenAsync(settings, Timeout, deadline.Token);
-            await using var abort = session.AbortOn(deadline.Token);
-            await session.QueryAsync(SessionQueries.BeginGuard);
-            var created = await session.QueryAsync(
-                $"SELECT pg_create_physical_replication_slot('{Slot}', true, true) WHERE "
-                    + HasSpareSlot(view.Members.Count)
+            var ending = await slot.HoldAsync(
+                settings,
+                Timeout,
+                _ => LogKept(view.Cluster, member, Slot),
+                () => hold.State is { IsOver: false },
+                time,
+                stop
             );
-            if (created.Rows.Count == 0)
-                throw new IOException("it has no replication slot to spare");
-            LogKept(view.Cluster, member, Slot);
-            Lsn? first = null;
-            while (hold.State is { IsOver: false })
+            obstacle = ending switch
             {
-                deadline.Restart(RetentionPolicy.TimeMax);
-                var row = await session.QueryRowAsync(PositionSql);
-                var position = Lsn.Parse(row[0]);
-                if (position.BytesSince(first ??= position) > ulong.Parse(row[1]!, CultureInfo.InvariantCulture))
-                    throw new IOException("it has written half of max_wal_size since");
-                await session.QueryAsync(SessionQueries.RenewGuard);
-                await Task.Delay(CheckInterval, time, stop);
-            }
+                SlotEnding.NoSpareSlot => "it has no replication slot to spare",
+                SlotEnding.Full => "it has written half of max_wal_size since its promotion",
+                _ => null,
+            };
         }
         // Whatever has failed, the slot ends with its session, and the export names the rows that this costs.
         catch (Exception fault)
         {
-            if (!stop.IsCancellationRequested)
-                LogNotKept(view.Cluster, member, fault.Message);
+            obstacle = fault is OperationCanceledException ? "it did not answer in time" : fault.Message;
         }
+        if (obstacle is null || stop.IsCancellationRequested)
+            return;
+        if (hold.FailedAt is null)
+            LogNotKept(view.Cluster, member, obstacle);
+        hold.FailedAt = time.GetTimestamp();
     }
 
     [LoggerMessage(
@@ -131,5 +134,8 @@ internal sealed partial class WalRetainer(
         public Retention? State { get; set; }
 
         public Task Run { get; set; } = Task.CompletedTask;
+
+        /// <summary>The timestamp at which the last attempt for this reason has failed; null if none has.</summary>
+        public long? FailedAt { get; set; }
     }
 }
