@@ -155,9 +155,17 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             var reader = new WalReader(new Lsn(_start.Value - (ulong)back * segment));
             try
             {
-                while (!replay.IsDone && reader.Error is null && await ReadIntoAsync(reader, cancellation))
-                    replay.AddAll(reader);
-                search.MarkRead(back);
+                if (search.IsProbing)
+                {
+                    await ReadIntoAsync(reader, cancellation);
+                    search.MarkPresent(back);
+                }
+                else
+                {
+                    while (!replay.IsDone && reader.Error is null && await ReadIntoAsync(reader, cancellation))
+                        replay.AddAll(reader);
+                    search.MarkRead(back);
+                }
                 if (replay.HasCheckpoint)
                     search.Stop();
             }
