@@ -62,6 +62,9 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
             bench/rescue [--managers patroni,repmgr] [--faults crash,cut-off,far-side,demotion] [--loads idle,pgbench]
                          [--arms alone,service,stand-in] [--sizes 15] [--jobs 4] [--timeout 3] [--output DIR]
                 Counts the acknowledged commits that are missing after a failover, a rewind and the merge. Needs root.
+            bench/rescue busy [--routes recording,hook] [--wal 200,2000] [--orders 4000000] [--tables 6000]
+                              [--timeout 9] [--output DIR]
+                Loses 300 orders of a busy shop under Patroni, and measures the time and memory of their recovery. Needs root.
             bench/wall [--clusters 2000] [--onlookers 10] [--window 30]
                 Measures the overview page: time to first byte, and live updates for a number of viewers.
             bench/parts [BenchmarkDotNet options]

@@ -10,6 +10,8 @@ internal static class RescueBench
 {
     public static async Task<int> RunAsync(string[] arguments)
     {
+        if (arguments is ["busy", .. var rest])
+            return await BusyBench.RunAsync(rest);
         var defaults = new Dictionary<string, string>
         {
             ["--managers"] = "patroni,repmgr",
@@ -87,7 +89,7 @@ internal static class RescueBench
         ];
 
     /// <summary>Returns the values in a list such as "crash,cut-off"; none if one of them is unknown.</summary>
-    static T[] Select<T>(string list, T[] known)
+    public static T[] Select<T>(string list, T[] known)
     {
         var names = list.Replace("-", "", StringComparison.Ordinal).Split(',');
         var found = Array.FindAll(known, one => names.Contains($"{one}", StringComparer.OrdinalIgnoreCase));

@@ -29,7 +29,10 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
             ["archive_mode"] = options.Archives ? "on" : "off",
             ["archive_command"] = "/bin/true",
             ["log_line_prefix"] = "%n ",
-        };
+        }
+            .ExceptBy(options.Settings.Keys, one => one.Key)
+            .Concat(options.Settings)
+            .ToDictionary();
 
     protected static readonly IReadOnlyList<string> AccessRules =
     [

@@ -20,6 +20,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     readonly HttpListener _receiver = new();
     readonly List<Process> _processes = [];
 
+    /// <summary>True gives the service and its commands the heap and the budget of the chart's pod.</summary>
+    public bool HasLimitsOfChart { get; init; }
+
     public string StateDirectory => Path.Combine(Home, "state");
 
     public IEnumerable<TimelineEvent> Notifications => timeline.Events.Where(one => one.Source == NotificationSource);
@@ -145,6 +148,10 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             select $"{one["key"]}",
         ];
 
+    /// <summary>Checks whether the service has rows of an open loss.</summary>
+    public async Task<bool> HasExportAsync() =>
+        Items(await GetJsonAsync("api/v1/losses")).Any(one => one["exportPath"] is not null);
+
     /// <summary>Returns the state of protection, as JSON.</summary>
     public async Task<string> ProtectionAsync() => (await GetJsonAsync(Cluster))?["protection"]?.ToJsonString() ?? "";
 
@@ -225,6 +232,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         };
         foreach (var name in start.Environment.Keys.Where(name => Overriding().IsMatch(name)).ToList())
             start.Environment.Remove(name);
+        // .NET takes three quarters of a container's limit, which is 512 MiB.
+        if (HasLimitsOfChart)
+            start.Environment["DOTNET_GCHeapHardLimit"] = $"{384 << 20:X}";
         foreach (var (name, value) in variables)
             start.Environment[name] = value;
         var process = new Process { StartInfo = start };
@@ -321,6 +331,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         $$"""
             listen: 0.0.0.0:{{Port}}
             state: {{StateDirectory}}
+            {{(HasLimitsOfChart ? "splits: { maxMiB: 256 }" : "")}}
             web: { tokens: [{ name: operator, file: operator.token }] }
             notify: [{ webhook: "{{webhook}}" }]
             clusters:

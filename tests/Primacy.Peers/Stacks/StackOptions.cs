@@ -22,6 +22,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True sets <c>archive_mode</c>, with a command that stores nothing.</summary>
     public bool Archives { get; init; }
 
+    /// <summary>Settings of PostgreSQL that replace those of the lab.</summary>
+    public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
+
     /// <summary>True runs <c>primacy hooks install</c> on each member, in the arm with Primacy.</summary>
     public bool HasHooks { get; init; }
 
