@@ -292,6 +292,11 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         await AssertRecoversAsync();
         Assert.Equal("[]", await Service.GetAsync(Losses));
+        var fetched = Assert.Single(
+            Service.Services.GetRequiredService<SplitStore>().Entries,
+            entry => entry.Contains("-fetched-", StringComparison.Ordinal)
+        );
+        Assert.Equal($"{ReadFork().SegmentStart(1 << 20)}", BranchDirectory.ReadManifest(fetched)?.From);
     }
 
     [Fact]

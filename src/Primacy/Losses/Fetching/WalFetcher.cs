@@ -181,6 +181,17 @@ internal sealed partial class WalFetcher(
 
     bool Adds(Request request, FoundWal found) => FetchPolicy.Adds(found, request.Loss, catalog.List(request.Cluster));
 
+    /// <summary>Checks for a complete export, beside which WAL before the fork would only fill the budget.</summary>
+    bool HasRowsUpTo(Request request, Lsn commit) =>
+        catalog
+            .List(request.Cluster)
+            .Exists(copy =>
+                copy is { Kind: CopyKind.Export, Gaps.Count: 0 }
+                && copy.Applicable == copy.Commits
+                && copy.To >= commit
+                && copy.IsOf(request.Loss)
+            );
+
     /// <summary>Saves the fullest export beside that WAL. Returns why that has failed; null if it has not.</summary>
     async Task<string?> SaveRowsAsync(Request request, List<(RemoteBranch Branch, FoundWal Wal)> all)
     {
@@ -260,7 +271,7 @@ internal sealed partial class WalFetcher(
             var saved = obstacle is null ? found : found with { End = download.To, Ending = BranchEnding.Damage };
             if (obstacle is not null && (saved.End <= request.Fork || !Adds(request, saved)))
                 return obstacle;
-            if (found.LastCommit is not null)
+            if (found.LastCommit is { } commit && !HasRowsUpTo(request, commit))
                 await download.CopyEarlierAsync();
             Directory.Move(partial, directory);
             DurableFile.SyncDirectory(store.GetDirectory(request.Cluster));
