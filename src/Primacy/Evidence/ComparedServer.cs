@@ -37,6 +37,9 @@ internal sealed class ComparedServer(
     /// <summary>Local copies of the server's WAL; null if there are none.</summary>
     public RecordedWal? Recording { get; set; }
 
+    /// <summary>Another source of the server's WAL, which is asked first; null if there is none.</summary>
+    public WalSupplier? Supplier { get; set; }
+
     /// <summary>The positions at which its history changes the timeline; known once WAL has been requested.</summary>
     public IEnumerable<Lsn> Promotions => (_switches ?? []).Select(one => one.At);
 
@@ -72,7 +75,10 @@ internal sealed class ComparedServer(
             await StopStreamAsync();
             return false;
         }
-        if (Recording?.TryReadInto(reader, Info.FlushedLsn) is true)
+        if (
+            Recording?.TryReadInto(reader, Info.FlushedLsn) is true
+            || (Supplier is { } supply && await supply(reader, Info.FlushedLsn, cancellation))
+        )
         {
             cancellation.ThrowIfCancellationRequested();
             await StopStreamAsync();
@@ -236,3 +242,6 @@ internal sealed class ComparedServer(
             : $"{instance} could not be read: {ConnectionErrors.Describe(e)}";
     }
 }
+
+/// <summary>Supplies the next data to a reader, up to an end position; false if it lacks them.</summary>
+internal delegate Task<bool> WalSupplier(WalReader reader, Lsn end, CancellationToken cancellation);

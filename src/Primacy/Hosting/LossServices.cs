@@ -46,6 +46,9 @@ internal static class LossServices
             var policy = provider.GetRequiredService<RepairPolicy>();
             return ActivatorUtilities.CreateInstance<WalRetainer>(provider, () => policy.IsLeader);
         });
+        services.AddSingleton<FindEarlierWal>(provider =>
+            (manifest, directory) => new MemberWal(manifest, directory, provider.GetRequiredService<IServerLookup>())
+        );
         services.AddSingleton<LossEvidenceReader>();
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<WalFetcher>(provider, AllSites(provider)));
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LossWorker>(provider, AllSites(provider)));

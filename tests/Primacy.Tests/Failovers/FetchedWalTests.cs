@@ -27,6 +27,9 @@ public sealed class FetchedWalTests : IAsyncLifetime
     RejoinedServer _server = null!;
     ConfiguredRepairService? _service;
 
+    /// <summary>Further statements between the last checkpoint and the fork.</summary>
+    string[] _traffic = [];
+
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     ConfiguredRepairService Service => _service!;
@@ -330,6 +333,39 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task KeptWal_SinceTheCheckpoint_ExceedsTheBudget_IsReadOnTheMember()
+    {
+        await InitAsync();
+        _traffic =
+        [
+            "CREATE TABLE products (id int PRIMARY KEY, details jsonb, stock int)",
+            "INSERT INTO products VALUES (1, '[1, 2, 3]', 40)",
+            """
+                SELECT count(pg_logical_emit_message(false, 'traffic', noise)) FROM generate_series(1, 10),
+                       (SELECT string_agg(decode(md5(n::text), 'hex'), '') FROM generate_series(1, 65536) AS n) t (noise)
+                """,
+        ];
+        await CrashAsync("UPDATE products SET stock = stock - 1");
+        await _server.ShellAsync($"mkdir -p {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal {Data}.rescue/rescue-1");
+        await RewindAsync();
+        // The new primary has recycled the WAL before the fork.
+        var first = WalSegmentWriter.GetFileName(new(1), ReadFork().SegmentStart(1 << 20), 1 << 20);
+        foreach (var file in Directory.GetFiles($"{_server.DirectoryOf(2)}/pg_wal", "0000000100*"))
+        {
+            if (string.CompareOrdinal(Path.GetFileName(file), first) < 0)
+                File.Delete(file);
+        }
+        Service.Configure("mode: protect", "\nsplits: { maxMiB: 8 }");
+        await Service.RestartAsync();
+        await Service.PageShowsAsync(Losses, "\"1 transaction of node-1 is missing");
+
+        var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+
+        Assert.True(run.Exit == 0, run.Out + run.Error);
+        Assert.Equal("39\n", await _server.ShellAsync(_server.Psql(2, "SELECT stock FROM products")));
+    }
+
+    [Fact]
     public async Task KeptWal_WithDamageOrAMissingSegment_HasNoEnd()
     {
         await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
@@ -423,6 +459,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
             Switch,
             "INSERT INTO orders VALUES (2, 'open')"
         );
+        await _server.SqlAsync(1, _traffic);
         await _server.WaitForReplayAsync(2, 1);
         _service = await ConfiguredRepairService.StartAsync(_lab, "mode: protect");
         await Service.StopAsync();

@@ -211,6 +211,10 @@ internal sealed record BranchManifest
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? DecodedFor { get; init; }
 
+    /// <summary>The place of the WAL before a fetched branch; null if it is not needed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public MemberPlace? EarlierWal { get; init; }
+
     public bool IsValid() =>
         SegmentBytes > 0
         && ulong.TryParse(SystemIdentifier, CultureInfo.InvariantCulture, out _)
@@ -231,3 +235,6 @@ internal sealed record BranchManifest
             )
         );
 }
+
+/// <summary>A directory of a member, whose path follows the name of its data directory.</summary>
+internal sealed record MemberPlace(string Member, string Place);

@@ -38,6 +38,9 @@ internal sealed class RecordingDecoder
         _start = Segments.Keys.Append(Lsn.Parse(_manifest.From)).Min();
     }
 
+    /// <inheritdoc cref="RecordedServer.EarlierWal"/>
+    public WalSupplier? EarlierWal { get; init; }
+
     /// <summary>The files by the position of their start.</summary>
     public Dictionary<Lsn, string> Segments { get; }
 
@@ -82,7 +85,10 @@ internal sealed class RecordingDecoder
             lineage.Switches,
             new(Segments, _server.SegmentBytes) { Holes = holes },
             start
-        );
+        )
+        {
+            EarlierWal = EarlierWal,
+        };
         var branch = new RecordedBranch(recorded, fork ?? Lsn.Parse(_manifest.Fork), time)
         {
             // Earlier releases have noted an unknown fork as the start.

@@ -31,11 +31,13 @@ internal sealed class BranchDownload(RemoteBranch source, Lsn fork, SplitStore s
     /// <summary>
     /// Updates are decoded with the page images since the last checkpoint. One further segment has the start of the
     /// transactions that were open then. This WAL is common, so that of the running server serves as well.
+    /// As in a recording, it may take half of the budget before its compression. <see cref="MemberWal"/> has the rest.
     /// </summary>
     public async Task CopyEarlierAsync()
     {
         var running = source with { Place = MemberFiles.OwnWal };
-        while (From.Value > _size && !(From < _checkpoint?.SegmentStart(_size)))
+        var bytesMax = (ulong)store.Options.BytesMax / 2;
+        while (From.Value > _size && !(From < _checkpoint?.SegmentStart(_size)) && fork.BytesSince(From) < bytesMax)
         {
             var start = new Lsn(From.Value - _size);
             if (

@@ -271,13 +271,17 @@ internal sealed partial class WalFetcher(
             var saved = obstacle is null ? found : found with { End = download.To, Ending = BranchEnding.Damage };
             if (obstacle is not null && (saved.End <= request.Fork || !Adds(request, saved)))
                 return obstacle;
-            if (found.LastCommit is { } commit && !HasRowsUpTo(request, commit))
+            var needsImages = found.LastCommit is { } commit && !HasRowsUpTo(request, commit);
+            if (needsImages)
                 await download.CopyEarlierAsync();
             Directory.Move(partial, directory);
             DurableFile.SyncDirectory(store.GetDirectory(request.Cluster));
             BranchDirectory.WriteManifest(
                 directory,
-                Describe(request, saved, download.From, branch.Files.SegmentBytes, obstacle)
+                Describe(request, saved, download.From, branch.Files.SegmentBytes, obstacle) with
+                {
+                    EarlierWal = needsImages ? new(request.Member.Name, branch.Place) : null,
+                }
             );
             LogFetched(request.Cluster, request.Member, request.Fork, saved.End, branch.Place, directory);
             recordings.Add(request.Cluster);

@@ -18,6 +18,7 @@ internal sealed partial class EndedRecordings(
     SplitStore store,
     CopyCatalog catalog,
     FindSavingPolicy saving,
+    FindEarlierWal findEarlier,
     UnreplicatedWalTracker unreplicated,
     TimeProvider time,
     ILogger<EndedRecordings> logger
@@ -227,7 +228,9 @@ internal sealed partial class EndedRecordings(
         catalog.Synchronize(snapshot.Cluster);
         var exporter = Exporter.OutsideBudget(target, store.Root, time) with { SpaceBytes = store.FindRoomToDecode() };
         var ofEntry = entries.LastOrDefault(one => one.Outcome is null && wal.IsOf(one))?.Fork;
-        var source = new RecordingDecoder(path).ToSource((primary.Id, settings), ofEntry, time, cancellation);
+        await using var earlier = findEarlier(manifest, path);
+        var decoder = new RecordingDecoder(path) { EarlierWal = earlier.TryReadIntoAsync };
+        var source = decoder.ToSource((primary.Id, settings), ofEntry, time, cancellation);
         await exporter.ExportAsync(source, cancellation);
         BranchDirectory.WriteManifest(path, manifest with { Spare = false, DecodedFor = fork?.ToString() });
         if (ExportSummary.Read(target) is { Sides: [{ Databases: not null }] })

@@ -233,6 +233,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         }
         kept.LimitTo(recorded.Start);
         kept.Recording = recorded.HasEarlierWal ? recorded.Wal : null;
+        kept.Supplier = recorded.EarlierWal;
         var branch = new BranchReader(
             kept,
             Limits.SizeMax + Limits.SizeMax / 4 + CatalogRowsMin,

@@ -301,4 +301,7 @@ internal sealed record RecordedServer(
 
     /// <summary>True if <see cref="Wal"/> may have common WAL before the start, which is read on demand.</summary>
     public bool HasEarlierWal { get; init; }
+
+    /// <summary>A source of common WAL before the start, beside the primary; null if there is none.</summary>
+    public WalSupplier? EarlierWal { get; init; }
 }
