@@ -104,6 +104,11 @@ internal sealed class BusyRound : IAsyncDisposable
         await _hosts.CreateAsync();
         await _hosts.LinkProgramsAsync();
         await _stack.StartAsync();
+        // An autovacuum beside the lost orders can exceed the default, and Patroni would then promote no member.
+        await _hosts.RunAsync(
+            Old,
+            "patronictl -c patroni.yml edit-config --force --quiet --set maximum_lag_on_failover=1000000000"
+        );
         foreach (var node in HasHook ? _stack.Nodes : [])
             await _service.InstallHookAsync(node);
         Note("the shop is created");
