@@ -100,9 +100,16 @@ internal sealed class InitCommand(CommandCall call)
         if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return false;
         var cluster =
-            options.Clusters.FirstOrDefault(one => one.Instances.Any(member => survey.Has(member.Instance)))
+            survey
+                .Members.OrderBy(one => one != survey.Primary)
+                .SelectMany(server =>
+                    options.Clusters.Where(one =>
+                        one.Instances.Any(member => ClusterSurvey.IsAt(server, member.Instance))
+                    )
+                )
+                .FirstOrDefault()
             ?? throw new SetupException($"no cluster in the file has {survey.Primary}: add one, and run this again");
-        if (await survey.FindUnlistedAsync(cluster, call.Cancellation) is [_, ..] unlisted)
+        if (await survey.FindUnlistedAsync(cluster, options.Clusters, call.Cancellation) is [_, ..] unlisted)
         {
             var name = cluster.Name;
             await files.AddMembersAsync(name, survey, unlisted);

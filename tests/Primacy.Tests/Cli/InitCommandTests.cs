@@ -137,6 +137,32 @@ public sealed partial class InitCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Init_StandbyOfAnotherSiteInTheFile_IsNotAdded()
+    {
+        var (east, west) = (_lab.Instances[0].Port, _lab.Instances[1].Port);
+        var sites = $$"""
+            defaults: { user: primacy, password: secret }
+            clusters:
+              - name: west
+                standbyCluster: true
+                instances:
+                  - { name: node-2, host: 127.0.0.1, port: {{west}} }
+              - name: east
+                instances:
+                  - { name: node-1, host: 127.0.0.1, port: {{east}} }
+
+            """;
+        await File.WriteAllTextAsync(_files["primacy.yaml"], sites, Cancellation);
+
+        var both = $"host=127.0.0.1,127.0.0.1 port={east},{west} user=postgres password={_lab.Password}";
+        var run = await InitAsync(both, null, "--yes");
+
+        Assert.DoesNotContain("one cluster only", run.Error, StringComparison.Ordinal);
+        Assert.Contains("east", run.Out, StringComparison.Ordinal);
+        Assert.Equal(sites, ReadFiles()[_files["primacy.yaml"]]);
+    }
+
+    [Fact]
     public async Task Init_KeepsTheChecksOfItsLogin_AndSendsNoClearTextToADiscoveredStandby()
     {
         await _lab.ExecuteAsync(2, "ALTER SYSTEM SET log_connections = on", Cancellation);

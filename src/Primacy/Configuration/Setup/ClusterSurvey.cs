@@ -42,21 +42,25 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             );
     }
 
-    public bool Has(Instance instance) =>
-        Members.Any(one => (one.Host, one.Login.Port) == (instance.Host, instance.Port));
+    public static bool IsAt(SurveyedServer server, Instance instance) =>
+        (server.Host, server.Login.Port) == (instance.Host, instance.Port);
 
     /// <summary>
     /// Returns the members that a configured cluster lacks. One server can have several addresses, so none is returned
     /// if a configured instance runs and cannot be identified. The checklist then reports the undeclared standbys.
     /// </summary>
-    public async Task<SurveyedServer[]> FindUnlistedAsync(ClusterOptions cluster, CancellationToken cancellation)
+    /// <param name="all">The clusters of the file. A standby that another one lists is at another site.</param>
+    public async Task<SurveyedServer[]> FindUnlistedAsync(
+        ClusterOptions cluster,
+        IEnumerable<ClusterOptions> all,
+        CancellationToken cancellation
+    )
     {
-        var unlisted = Members.ToList();
+        var elsewhere = all.Where(one => one.Name != cluster.Name).SelectMany(one => one.Instances).ToList();
+        var unlisted = Members.Where(one => !elsewhere.Exists(other => IsAt(one, other.Instance))).ToList();
         foreach (var (instance, _) in cluster.Instances)
         {
-            var matches = unlisted.RemoveAll(one =>
-                (one.Host, one.Login.Port) == (instance.Host, instance.Port) || NameOf(one) == instance.Id.Name
-            );
+            var matches = unlisted.RemoveAll(one => IsAt(one, instance) || NameOf(one) == instance.Id.Name);
             if (matches > 0 || unlisted.Count == 0)
                 continue;
             var server = await Primary.ReadOtherAsync(instance.Host, instance.Port, cancellation);
