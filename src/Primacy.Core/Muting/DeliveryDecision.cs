@@ -27,6 +27,16 @@ internal abstract record DeliveryDecision
 /// </summary>
 internal static class DeliveryDecisions
 {
+    /// <summary>The time in which a person who has merged a loss can deal with the warning about its unknown rest.</summary>
+    static readonly TimeSpan ReminderDelay = TimeSpan.FromHours(1);
+
+    /// <summary>Returns the mute that makes the warning after a merge a reminder; null for other incidents.</summary>
+    public static Mute? FindReminderDelay(Incident incident, DateTimeOffset now) =>
+        incident is { Loss.HasOnlyUnknownRest: true, Verdict.IsUnconfirmed: true }
+        && (now - incident.Since).Duration() < ReminderDelay
+            ? new(MuteKind.Merge, incident.Key, By: "", Reason: "", incident.Since + ReminderDelay)
+            : null;
+
     /// <summary>Decides about the oldest undelivered event.</summary>
     /// <param name="undelivered">Undelivered events of one incident for one receiver, oldest first.</param>
     /// <param name="wasNotified">True if the receiver was notified that the incident is firing.</param>
@@ -58,6 +68,7 @@ internal static class DeliveryDecisions
         {
             MuteKind.Silence => $"silenced by {mute.By} ({mute.Id})",
             MuteKind.OtherReplica => $"left to {mute.By}",
+            MuteKind.Merge => "told by the end of the alert before it",
             MuteKind.Acknowledgement => $"acknowledged by {mute.By}",
             _ => $"maintenance, planned by {mute.By} ({mute.Id})",
         };

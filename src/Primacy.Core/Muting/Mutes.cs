@@ -104,6 +104,9 @@ internal enum MuteKind
 
     /// <summary>Another replica sends the notification.</summary>
     OtherReplica,
+
+    /// <summary>The end of the critical alert, and the command that merged, have just told what this warning says.</summary>
+    Merge,
 }
 
 /// <summary>The states of a silence, an acknowledgement or a window, named as in Alertmanager.</summary>

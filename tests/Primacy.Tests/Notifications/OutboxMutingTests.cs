@@ -2,6 +2,8 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses;
 using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Alertmanager;
@@ -67,6 +69,35 @@ public sealed class OutboxMutingTests : IAsyncDisposable
         await Eventually.Holds(() => receiver.Received.Count > 0, "it is sent without an action");
         Assert.Equal([$"{Orders.Key} firing"], receiver.Received);
         Assert.DoesNotContain(_acts.Mutes.Silences, one => one.EndsAt > TimeProvider.System.GetUtcNow());
+    }
+
+    [Theory]
+    [InlineData(59, "dismissed", 0)]
+    [InlineData(59, "more commits", 1)]
+    [InlineData(61, "dismissed", 2)]
+    public async Task WarningAfterAMerge_IsOnlySentAfterAnHour_OrWhenItBecomesCritical(int age, string next, int sent)
+    {
+        await using var receiver = await RecordingReceiver.Start();
+        Start(receiver);
+        var now = TimeProvider.System.GetUtcNow();
+        var merged = new Loss(new("a"), new("b"), new(1), null)
+        {
+            Commits = 1,
+            Merges = [new("shop", now, Carried: 1, Held: 0, Exported: 1)],
+        };
+        var ledger = new LossLedger("orders", [], now.AddMinutes(-age)).Add(merged) with { Now = now };
+        ledger = ledger.Fire(BranchTracker.None);
+        Append(ledger.Changes[^1].Event!);
+        await Eventually.Holds(() => receiver.Received.Count + Held(receiver) == 1, "the warning is sent or held");
+
+        var key = ledger.Incidents[^1].Key;
+        ledger = next is "dismissed"
+            ? ledger.Dismiss(key, "Checked.")
+            : ledger.Update(key, one => one with { Commits = 2 });
+        Append(ledger.Changes[^1].Event!);
+
+        await Eventually.Holds(() => Waiting(receiver) == 0, "nothing waits");
+        Assert.Equal(sent, receiver.Received.Count);
     }
 
     [Fact]

@@ -109,7 +109,9 @@ internal sealed class MuteStage(PipelineContext context, bool needsResend)
     }
 
     Mute? FindMute(Incident incident, DateTimeOffset now) =>
-        context.Mutes?.FindMute(incident, now) ?? FindDeferral(incident, now);
+        context.Mutes?.FindMute(incident, now)
+        ?? DeliveryDecisions.FindReminderDelay(incident, now)
+        ?? FindDeferral(incident, now);
 
     Mute? FindDeferral(Incident incident, DateTimeOffset now) =>
         context.Replicas?.FindDeferral(context.Receiver, incident, now);
