@@ -59,8 +59,11 @@ internal sealed partial class RecoveryService
 
     async Task<bool> HasLossAsync(string site)
     {
-        var request = ServiceRequest.Get($"/api/v1/losses?cluster={Uri.EscapeDataString(site)}");
-        var losses = await RequestAsync(request, ApiJson.Compact.IReadOnlyListLossReport);
-        return losses.Any(loss => loss is { Merged: false } and ({ Commits: > 0 } or { Bytes: > 0 }));
+        var losses = await RequestAsync(ServiceRequest.Get(LossesOf(site)), ApiJson.Compact.IReadOnlyListLossReport);
+        return losses.Any(IsUnmerged);
     }
+
+    static string LossesOf(string site) => $"/api/v1/losses?cluster={Uri.EscapeDataString(site)}";
+
+    static bool IsUnmerged(LossReport loss) => loss is { Merged: false } and ({ Commits: > 0 } or { Bytes: > 0 });
 }

@@ -81,8 +81,17 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
     public async Task<List<string>> ListRemainingAsync(bool isEmpty)
     {
         List<string> steps = [];
-        if (await TryGetAsync(_path, ApiJson.Compact.ClusterReport) is { Primaries.Count: > 1 })
+        var report = await TryGetAsync(_path, ApiJson.Compact.ClusterReport);
+        if (report is { Primaries.Count: > 1 })
             steps.Add($"The split is not over yet. See how to end it: primacy plan {cluster}");
+        foreach (var site in report?.Sites ?? [])
+        {
+            if (
+                await TryGetAsync(LossesOf(site), ApiJson.Compact.IReadOnlyListLossReport) is { } open
+                && open.Any(IsUnmerged)
+            )
+                steps.Add($"The site {site} has an open loss, too. Get its rows back: primacy recover {site}");
+        }
         var dismissed = isEmpty
             ? await TryGetAsync("/api/v1/dismissals", ApiJson.Compact.IReadOnlyListLossReport)
             : null;
@@ -104,10 +113,7 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
         catch (RecoveryException fault)
         {
             call.Report(ConsoleOutput.Sanitize($"warning: the list of losses may be outdated: {fault.Message}"));
-            return await RequestAsync(
-                ServiceRequest.Get($"/api/v1/losses?cluster={Uri.EscapeDataString(cluster)}"),
-                ApiJson.Compact.IReadOnlyListLossReport
-            );
+            return await RequestAsync(ServiceRequest.Get(LossesOf(cluster)), ApiJson.Compact.IReadOnlyListLossReport);
         }
     }
 

@@ -46,6 +46,8 @@ internal sealed partial class RepairWorkers(
             return null;
         if (feed.Newest.GetValueOrDefault(cluster.Name) is not { } snapshot)
             return new(AutomationState.Waiting, $"{cluster.Name} has not been checked yet.");
+        if (snapshot is { Sites.Conflict: not null, Assessment.Split: null })
+            return new(AutomationState.Declined, "Primacy fences nothing across sites, because this may be a drill.");
         try
         {
             var state = _workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial;
