@@ -19,6 +19,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     public IEnumerable<string> Violations(EventResult? alone) =>
         [
             .. Harmless(),
+            .. Sites(),
             .. LastPrimary(),
             .. Incumbent(),
             .. Loser(),
@@ -40,6 +41,21 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             yield return "harmless: Primacy has reported two primaries";
     }
 
+    IEnumerable<string> Sites()
+    {
+        if (!result.Event.IsBetweenSites)
+            yield break;
+        if (result.Samples.Any(one => one.Fenced.Any()))
+            yield return "sites: a server was fenced without a person";
+        if (!result.Notifications.Any(text => SitePromotion().IsMatch(text)))
+            yield return "sites: the promotion was not told";
+        if (
+            result.Samples.Any(one => one.Writable.Count() > 1)
+            != result.Alerts.Any(one => one is { IsSplit: true, IsFiring: true, IsCritical: true })
+        )
+            yield return "sites: the alert about two primaries does not agree with the servers";
+    }
+
     IEnumerable<string> LastPrimary() =>
         from interval in Intervals
         from node in interval.Before.Writable.Intersect(interval.After.Fenced)
@@ -59,7 +75,15 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     IEnumerable<string> Loser()
     {
         var seconds = 2 * Tolerance;
-        if (IsLeftToPerson(result.LoserAt + Tolerance))
+        if (
+            result.Choice is var (kept, at)
+            && result.Missing.Any(one => one.Server != kept && one.SentAt > at + seconds)
+        )
+            yield return $"loser: a server still accepted writes {seconds} s after the choice of {kept}";
+        if (
+            IsLeftToPerson(result.LoserAt + Tolerance)
+            || (MayHaveBeenCutOff && result.Alerts.Any(one => one.AsksForChoice))
+        )
             yield break;
         if (
             result.StopSeconds > seconds
@@ -67,6 +91,14 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
         )
             yield return $"loser: {result.Primary} still accepted writes after {seconds} s";
     }
+
+    /// <summary>
+    /// With two members and no manager, nothing tells afterwards whether a primary was frozen, or was cut off and had no
+    /// commit. Only a Primacy that was running could know.
+    /// </summary>
+    bool MayHaveBeenCutOff =>
+        options is { Manager: PeerKind.ByHand, Nodes: 2 }
+        && result.Event is (EventKind.FrozenHost, EventVariant.PrimacyAway);
 
     /// <summary>Without a quorum, a person chooses if the successor is unused, or has far less work.</summary>
     bool IsLeftToPerson(double? at)
@@ -139,8 +171,11 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     [GeneratedRegex(@"\brepair\.(fence|announce|approve|stop)\b")]
     private static partial Regex Change();
 
-    [GeneratedRegex(@"^firing MultiplePrimaries")]
+    [GeneratedRegex(@"^firing (MultiplePrimaries|UnexpectedPrimary)")]
     private static partial Regex SplitAlert();
+
+    [GeneratedRegex(@"The site \w+ was promoted|are primaries at different sites")]
+    private static partial Regex SitePromotion();
 
     [GeneratedRegex(@", rejoin \([\w-]+\), starts")]
     private static partial Regex RejoinStep();

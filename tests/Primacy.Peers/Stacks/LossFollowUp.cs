@@ -11,8 +11,7 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
     readonly HashSet<ReceivedAlert> _followed = [];
     readonly List<int> _exitCodes = [];
 
-    ReceivedAlert[] Firing =>
-        [.. primacy.Alerts.GroupBy(one => one.Incident, (_, same) => same.Last()).Where(one => one.IsFiring)];
+    ReceivedAlert[] Firing => primacy.Firing;
 
     public async Task<FollowUpResult> RunAsync()
     {
@@ -32,10 +31,13 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
             _exitCodes.Add(await primacy.RunCommandAsync([.. command.Split(' '), "--yes"]));
         }
         var warnings = await primacy.MergedLossesAsync();
+        await WithinReactionTimeAsync(async () =>
+            !Firing.Where(one => one.IsLoss).Select(one => one.Incident).Except(await primacy.OpenLossesAsync()).Any()
+        );
         await run.Hosts.WithinAsync(run.Hosts.DeadlineSeconds, AreLossesNotifiedAsync);
         var after = await run.ReadMarksAsync();
         var staysOpen = Firing.Any(one => one.IsLoss && !warnings.Contains(one.Incident));
-        string[] warned = [.. warnings.Intersect(Firing.Select(one => one.Incident))];
+        var isWarned = primacy.Alerts.Any(one => one.At > run.CurrentEvent.Start && one.TellsOfUnknownRest);
         foreach (var key in await primacy.OpenLossesAsync())
             await primacy.RunCommandAsync(
                 "dismiss",
@@ -56,14 +58,16 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
                 .Count(mark => !run.WasSentAfter(mark, run.CurrentEvent.End)),
             FailedCommands = _exitCodes.Count(code => code != 0),
             StaysOpen = staysOpen,
-            LaterWarnings = warned,
+            LaterWarnings = isWarned ? warnings : [],
         };
     }
 
     static int CountDoubled(List<string> marks) => marks.Count - marks.Distinct().Count();
 
     async Task<bool> AreLossesNotifiedAsync() =>
-        !(await primacy.OpenLossesAsync()).Except(Firing.Select(one => one.Incident)).Any();
+        !(await primacy.OpenLossesAsync())
+            .Except([.. Firing.Select(one => one.Incident), .. await primacy.MergedLossesAsync()])
+            .Any();
 
     /// <summary>Returns the arguments of the next advised command; null if there is none.</summary>
     async Task<string?> WaitForAdviceAsync()
@@ -110,7 +114,7 @@ internal sealed record FollowUpResult
     /// <summary>True if an alert about a loss that is not merged was still firing after the commands.</summary>
     public bool StaysOpen { get; init; }
 
-    /// <summary>The keys of the alerts that were firing after a merge, because the end of its WAL is unknown.</summary>
+    /// <summary>The keys of the losses that stayed open for their unknown rest, of which the receiver was told.</summary>
     public IReadOnlyList<string> LaterWarnings { get; init; } = [];
 }
 
@@ -124,7 +128,13 @@ internal sealed record ReceivedAlert(double At, string Name, string Incident, bo
 {
     public string Description { get; init; } = "";
 
+    public bool AsksForChoice => Description.Contains("--keep NAME", StringComparison.Ordinal);
+
+    public bool TellsOfUnknownRest =>
+        Description.Contains("cannot be ruled out", StringComparison.Ordinal)
+        || Description.Contains("may be unsaved", StringComparison.Ordinal);
+
     public bool IsLoss => Name == "LostCommits";
 
-    public bool IsSplit => Name == "MultiplePrimaries";
+    public bool IsSplit => Name is "MultiplePrimaries" or "UnexpectedPrimary";
 }

@@ -51,8 +51,14 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// <summary>False if the clients use HAProxy with Primacy's checks instead of the usual router.</summary>
     protected bool HasRouter { get; private set; }
 
-    /// <summary>The value of <c>managers</c> in Primacy's configuration.</summary>
-    public abstract string ManagersSetting { get; }
+    public IEnumerable<string> Clusters => Nodes.Select(ClusterOf).Distinct();
+
+    public virtual string ClusterOf(string node) => "orders";
+
+    public string[] MembersOf(string cluster) => [.. Nodes.Where(node => ClusterOf(node) == cluster)];
+
+    /// <summary>Returns the value of <c>managers</c> in Primacy's configuration.</summary>
+    public abstract string ManagersSetting(string cluster);
 
     /// <summary>The commands in the mapping <c>repair</c> of Primacy's configuration.</summary>
     public virtual IEnumerable<string> CommandSettings(string executable) => [];
@@ -168,7 +174,7 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// <summary>
     /// Returns the listed standbys that agree. A primary lists one that has left until wal_sender_timeout.
     /// </summary>
-    public async Task<List<string>> FollowersAsync(ServerState primary)
+    public virtual async Task<List<string>> FollowersAsync(ServerState primary)
     {
         List<string> followers = [];
         foreach (var node in primary.Standbys.Where(hosts.IsOn))
@@ -184,7 +190,7 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
         return followers;
     }
 
-    public Task WaitForStandbysAsync(string primary) =>
+    public virtual Task WaitForStandbysAsync(string primary) =>
         hosts.UntilAsync(
             async () => (await StateAsync(primary)).Standbys.Count == Nodes.Count - 1,
             $"all standbys stream from {primary}"

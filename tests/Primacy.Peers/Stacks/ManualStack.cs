@@ -5,7 +5,7 @@ namespace Primacy.Peers.Stacks;
 /// <summary>Servers without an HA manager behind PgBouncer. A script promotes a standby and moves the router.</summary>
 internal sealed class ManualStack(StackHosts hosts, StackOptions options) : ManagedStack(hosts, options)
 {
-    public override string ManagersSetting => "none";
+    public override string ManagersSetting(string cluster) => "none";
 
     public override IEnumerable<string> CommandSettings(string executable) =>
         [

@@ -4,7 +4,7 @@ using Primacy.Lab;
 namespace Primacy.Peers.Stacks;
 
 /// <summary>Patroni with a short ttl, one etcd, and HAProxy with Patroni's checks.</summary>
-internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : ManagedStack(hosts, options)
+internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedStack(hosts, options)
 {
     const int ApiPort = 8008;
 
@@ -12,7 +12,8 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
 
     int RetrySeconds => Math.Min(Options.TimeoutSeconds, 9);
 
-    public override string ManagersSetting => $"{{ patroni: {JsonSerializer.Serialize(Nodes.Select(Url))} }}";
+    public override string ManagersSetting(string cluster) =>
+        $"{{ patroni: {JsonSerializer.Serialize(MembersOf(cluster).Select(Url))} }}";
 
     public override async Task StartAsync()
     {
@@ -44,11 +45,15 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
     public override async Task PrepareAsync(string primary)
     {
         await WaitForReplicasAsync(primary);
-        if (Options.IsSynchronous)
-            await Hosts.UntilAsync(
-                async () => (await Task.WhenAll(Nodes.Select(node => PassesAsync(node, "sync")))).Contains(true),
-                "a standby is synchronous"
-            );
+        if (!Options.IsSynchronous || await Hosts.WithinAsync(Options.ReactionSeconds, HasSynchronousStandbyAsync))
+            return;
+        // A woken Patroni 3.0.2 that has taken the leader key back cannot update the key of the synchronous standby.
+        await KillManagerAsync(primary);
+        await BootAsync(primary);
+        await Hosts.UntilAsync(HasSynchronousStandbyAsync, "a standby is synchronous");
+
+        async Task<bool> HasSynchronousStandbyAsync() =>
+            (await Task.WhenAll(Nodes.Select(node => PassesAsync(node, "sync")))).Contains(true);
     }
 
     /// <summary>
@@ -75,7 +80,9 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
                 bind *:{RouterPort}
                 option httpchk OPTIONS /primary
                 default-server check port {ApiPort} inter 1s fall 3 rise 2 on-marked-down shutdown-sessions
-            {string.Concat(Nodes.Select(node => $"    server {node} {Hosts.Address(node)}:{Port}\n"))}
+            {string.Concat(
+                MembersOf(ClusterOf(primary)).Select(node => $"    server {node} {Hosts.Address(node)}:{Port}\n")
+            )}
             """
         );
         return Hosts.StartAsync(StackHosts.Router, "haproxy", "haproxy -db -f patroni.cfg");
@@ -109,7 +116,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
                 );
                 var members = cluster.RootElement.GetProperty("members").EnumerateArray();
                 return members.Count(member => $"{member.GetProperty("state")}" is "running" or "streaming")
-                    == Nodes.Count;
+                    == MembersOf(ClusterOf(leader)).Length;
             },
             "Patroni reports all members as running"
         );
@@ -133,6 +140,9 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
             : Task.CompletedTask;
 
     public override Task CloneAsync(string node, string primary) => BootAsync(node);
+
+    /// <summary>Returns a further line of the dynamic configuration with which a node begins its cluster.</summary>
+    protected virtual string BootstrapSetting(string node) => "";
 
     string Url(string node) => $"http://{Hosts.Address(node)}:{ApiPort}";
 
@@ -160,7 +170,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
 
     string Configuration(string node) =>
         $$"""
-            scope: orders
+            scope: {{ClusterOf(node)}}
             name: {{node}}
             restapi: { listen: "{{Hosts.Address(node)}}:{{ApiPort}}", connect_address: "{{Hosts.Address(
                 node
@@ -170,6 +180,7 @@ internal sealed class PatroniStack(StackHosts hosts, StackOptions options) : Man
               dcs:
                 ttl: {{1 + (2 * RetrySeconds)}}
                 loop_wait: 1
+                {{BootstrapSetting(node)}}
                 retry_timeout: {{RetrySeconds}}
                 synchronous_mode: {{(Options.IsSynchronous ? "true" : "false")}}
                 postgresql: { use_pg_rewind: true, parameters: { {{(Options.KeepsWal ? "wal_keep_size: 1GB" : "")}} } }

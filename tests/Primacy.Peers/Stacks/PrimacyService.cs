@@ -14,11 +14,15 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     const int Port = 9432;
     const string LogSource = "primacy";
     const string NotificationSource = "notification";
-    const string Cluster = "api/v1/clusters/orders";
+    const string Clusters = "api/v1/clusters";
 
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(30) };
     readonly HttpListener _receiver = new();
     readonly List<Process> _processes = [];
+    string _webhook = "";
+
+    /// <summary>The members that are left out of the configuration.</summary>
+    string[] _retired = [];
 
     /// <summary>True gives the service and its commands the heap and the budget of the chart's pod.</summary>
     public bool HasLimitsOfChart { get; init; }
@@ -35,17 +39,24 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     StackHosts Hosts => stack.Hosts;
 
+    /// <summary>The path of the only cluster, or of the first site.</summary>
+    string Cluster => $"{Clusters}/{stack.Clusters.First()}";
+
     string Home => Hosts.Home(StackHosts.Monitor);
 
     public string Url => $"http://{Hosts.Address(StackHosts.Monitor)}:{Port}";
+
+    /// <summary>The newest notification of each alert that has not ended.</summary>
+    public ReceivedAlert[] Firing =>
+        [.. Alerts.GroupBy(one => one.Incident, (_, same) => same.Last()).Where(one => one.IsFiring)];
 
     public bool HasLogged(string action, double since) =>
         Actions.Any(one => one.At > since && one.Text.Contains(action, StringComparison.Ordinal));
 
     public async Task StartAsync()
     {
-        var webhook = $"http://{Hosts.Outside}:{PeerEnvironment.Ports(1)[0]}/";
-        _receiver.Prefixes.Add(webhook);
+        _webhook = $"http://{Hosts.Outside}:{PeerEnvironment.Ports(1)[0]}/";
+        _receiver.Prefixes.Add(_webhook);
         _receiver.Start();
         _ = ReceiveAsync();
         foreach (var role in (string[])["primacy", "primacy_repair", "pcp"])
@@ -53,7 +64,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         var token = Guid.NewGuid().ToString("N");
         _http.DefaultRequestHeaders.Authorization = new("Bearer", token);
         Hosts.Write(StackHosts.Monitor, "operator.token", token);
-        Hosts.Write(StackHosts.Monitor, "primacy.yaml", Configuration(webhook));
+        Hosts.Write(StackHosts.Monitor, "primacy.yaml", Configuration());
         var members = string.Join(',', stack.Nodes.Select(Hosts.Address));
         var login = $"host={members} user=postgres password={ManagedStack.PasswordOf("postgres")}";
         // The checklist may have open points, so the exit code is ignored. Without the roles, the wait below fails.
@@ -86,17 +97,28 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             async () =>
                 process.HasExited
                     ? throw new Lab.LabException($"Primacy exited with {process.ExitCode}.")
-                    : Items((await GetJsonAsync(Cluster))?["primaries"]).Any(),
+                    : (await ListInClustersAsync("primaries")).Count > 0,
             "Primacy has observed a primary"
         );
     }
 
+    /// <summary>Declares all members but these, and reloads the configuration if that is a change.</summary>
+    public Task RetireAsync(params string[] nodes)
+    {
+        if (_retired.SequenceEqual(nodes))
+            return Task.CompletedTask;
+        _retired = nodes;
+        Hosts.Write(StackHosts.Monitor, "primacy.yaml", Configuration());
+        return Hosts.SignalAsync(StackHosts.Monitor, HostSignal.Hangup, "primacy");
+    }
+
     /// <summary>Returns the answer that a load balancer gets; null if the service is down.</summary>
-    public async Task<bool?> RoutesToAsync(string node) => (await GetAsync($"clusters/orders/primary/{node}"))?.IsOk;
+    public async Task<bool?> RoutesToAsync(string node) =>
+        (await GetAsync($"clusters/{stack.ClusterOf(node)}/primary/{node}"))?.IsOk;
 
     public async Task<string[]> FencedAsync() =>
         [
-            .. Items((await GetJsonAsync(Cluster))?["instances"])
+            .. (await ListInClustersAsync("instances"))
                 .Where(one => (bool?)one["fenced"] is true)
                 .Select(one => $"{one["name"]}"),
         ];
@@ -104,9 +126,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     /// <summary>Checks that the primary is routed to, and that the end of the last split has been notified.</summary>
     public async Task<bool> HasSettledAsync(string primary) =>
         await RoutesToAsync(primary) is true
-        && Notifications.Select(one => one.Text.Split(' ', ':')).LastOrDefault(words => words[1] == "MultiplePrimaries")
-            is not ["firing", ..]
-        && Items(await GetJsonAsync("api/v1/incidents")).All(one => $"{one["verdict"]}" != "multiple-primaries");
+        && !Firing.Any(one => one.IsSplit)
+        && Items(await GetJsonAsync("api/v1/incidents"))
+            .All(one => $"{one["verdict"]}" is not ("multiple-primaries" or "unexpected-primary"));
 
     /// <summary>Checks whether a plan runs, and has not reached its last step, which only waits.</summary>
     public async Task<bool> IsRepairingAsync() =>
@@ -196,7 +218,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     /// <summary>Returns the marks of the rows in all finished exports.</summary>
     public HashSet<string> ExportedMarks() =>
         [
-            .. from file in Directory.GetFiles(StateDirectory, "public.commits.db?.jsonl", SearchOption.AllDirectories)
+            .. from file in Directory.GetFiles(StateDirectory, "public.commits.*db?.jsonl", SearchOption.AllDirectories)
             where !file.Contains(".partial/", StringComparison.Ordinal)
             from line in File.ReadAllLines(file)
             select $"{JsonNode.Parse(line)?["new"]?["mark"]}",
@@ -216,6 +238,14 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     }
 
     static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];
+
+    async Task<List<JsonNode>> ListInClustersAsync(string name)
+    {
+        List<JsonNode> items = [];
+        foreach (var cluster in stack.Clusters)
+            items.AddRange(Items((await GetJsonAsync($"{Clusters}/{cluster}"))?[name]));
+        return items;
+    }
 
     Process Run(params string[] arguments) => Run(arguments, []);
 
@@ -326,24 +356,29 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             _ => [],
         };
 
-    /// <summary>The waiting times are short, so that automation acts before the operator does.</summary>
-    string Configuration(string webhook) =>
+    string Configuration() =>
         $$"""
             listen: 0.0.0.0:{{Port}}
             state: {{StateDirectory}}
             {{(HasLimitsOfChart ? "splits: { maxMiB: 256 }" : "")}}
             web: { tokens: [{ name: operator, file: operator.token }] }
-            notify: [{ webhook: "{{webhook}}" }]
+            notify: [{ webhook: "{{_webhook}}" }]
             clusters:
-              - name: orders
+            {{string.Concat(stack.Clusters.Select(ClusterSettings))}}
+            """;
+
+    /// <summary>The waiting times are short, so that automation acts before the operator does.</summary>
+    string ClusterSettings(string cluster) =>
+        $$"""
+              - name: {{cluster}}
                 instances: [{{string.Join(
                 ", ",
-                stack.Nodes.Select(node => $"{{ name: {node}, host: {Hosts.Address(node)} }}")
+                stack.MembersOf(cluster).Except(_retired).Select(node => $"{{ name: {node}, host: {Hosts.Address(node)} }}")
             )}}]
                 keepFiringFor: 1s
                 user: primacy
                 passwordFile: primacy.password
-                managers: {{stack.ManagersSetting}}
+                managers: {{stack.ManagersSetting(cluster)}}
                 repair:
                   mode: protect
                   user: primacy_repair

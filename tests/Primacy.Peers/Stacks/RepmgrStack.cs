@@ -6,7 +6,7 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
     const string Repmgr = "repmgr -f ~/repmgr.conf";
     const int PcpPort = 9898;
 
-    public override string ManagersSetting =>
+    public override string ManagersSetting(string cluster) =>
         HasRouter
             ? $"{{ repmgr: true, pgpool: [\"host={Hosts.Address(StackHosts.Router)} port={RouterPort}\"], "
                 + $"pcp: {{ port: {PcpPort}, user: pcp, passwordFile: pcp.password }} }}"

@@ -56,6 +56,9 @@ internal sealed record EventResult(StackEvent Event, string Primary, double Star
 
     public double ShutdownSeconds { get; set; }
 
+    /// <summary>The primary to keep in the plan that a person has approved; null if none has.</summary>
+    public (string Kept, double At)? Choice { get; set; }
+
     public List<string> OperatorActions { get; init; } = [];
 
     public IReadOnlyList<Acknowledgement> Commits { get; init; } = [];
@@ -92,6 +95,9 @@ internal sealed record EventResult(StackEvent Event, string Primary, double Star
             return times.Zip(times.Skip(1), (earlier, later) => later - earlier).Max();
         }
     }
+
+    /// <summary>The commits that no client has logged: the test row of a drill.</summary>
+    public int TestRows => Event.Kind is EventKind.Drill or EventKind.SiteDrill ? 1 : 0;
 
     public void TakeOver() => UnattendedUntil = Math.Min(UnattendedUntil, Timeline.Now);
 }

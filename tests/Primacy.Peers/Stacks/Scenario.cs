@@ -11,7 +11,7 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
     /// <summary>From this seed on, scenarios follow up on losses. Lower seeds keep their measured scenarios.</summary>
     public const int FirstSeedWithLosses = 100_000;
 
-    /// <summary>From this seed on, the members of most managed clusters have hooks.</summary>
+    /// <summary>From this seed on, the members of most managed clusters have hooks, and some databases two sites.</summary>
     public const int FirstSeedWithHooks = 200_000;
 
     public static Scenario Draw(int seed)
@@ -21,10 +21,13 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
         var random = new Random(BinaryPrimitives.ReadInt32LittleEndian(hash));
         var options = DrawOptions(random) with { FollowsUpLosses = seed >= FirstSeedWithLosses };
         if (seed >= FirstSeedWithHooks)
+        {
+            options = random.Next(4) == 0 ? AtTwoSites(options) : options;
             options = options with { HasHooks = options.Manager is not PeerKind.ByHand && random.Next(4) > 0 };
+        }
         var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options)).ToArray();
         var harmful = Array.FindAll(possible, kind => !new StackEvent(kind).IsHarmless);
-        var fault = options.FollowsUpLosses && random.Next(3) == 0 ? LossyChain : Pick(random, harmful);
+        var fault = possible.Contains(LossyChain) && random.Next(3) == 0 ? LossyChain : Pick(random, harmful);
         EventKind[] kinds = [fault, .. random.GetItems(possible, Pick(random, 1, 1, 2))];
         random.Shuffle(kinds);
         return new(options, [.. kinds.Select(kind => new StackEvent(kind, Pick(random, VariantsOf(kind, options))))]);
@@ -63,9 +66,22 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
         };
     }
 
+    /// <summary>A site may have one member, so no commit waits for a standby. A person moves the router.</summary>
+    static StackOptions AtTwoSites(StackOptions options) =>
+        options with
+        {
+            Manager = PeerKind.Patroni,
+            HasSites = true,
+            IsSynchronous = false,
+            Rejoin = RejoinSetup.Missing,
+            RoutedClient = options.RoutedClient with { Route = ClientRoute.Router },
+        };
+
     static bool IsPossible(EventKind kind, StackOptions options) =>
         kind switch
         {
+            Restart or PrimacyRestart => true,
+            _ when options.HasSites != new StackEvent(kind).IsBetweenSites => false,
             // A manager's own sessions would hold the shutdown.
             SmartRestart => options.Manager is PeerKind.ByHand,
             // repmgr would need ssh.
@@ -96,7 +112,10 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
 
 internal sealed record StackEvent(EventKind Kind, EventVariant Variant = EventVariant.Plain)
 {
-    public bool IsHarmless => Kind is Restart or SmartRestart or StandbyCrash or PrimacyRestart or Switchover;
+    public bool IsHarmless =>
+        Kind is Restart or SmartRestart or StandbyCrash or PrimacyRestart or Switchover or SiteSwitch;
+
+    public bool IsBetweenSites => Kind is SiteSwitch or SiteDrill or SiteLoss or SiteReturn;
 
     public override string ToString() => Variant is EventVariant.Plain ? $"{Kind}" : $"{Kind} ({Variant})";
 }
@@ -145,6 +164,18 @@ internal enum EventKind
 
     /// <summary>Lossy failovers in a row, before any rows are recovered. Two members fail over and back.</summary>
     LossyChain,
+
+    /// <summary>The serving site is shut down, the other one is promoted, and the first one follows it.</summary>
+    SiteSwitch,
+
+    /// <summary>The standby cluster is promoted beside the serving site, and gets one test row.</summary>
+    SiteDrill,
+
+    /// <summary>The serving site fails with commits that the other one lacks, and returns as a standby cluster.</summary>
+    SiteLoss,
+
+    /// <summary>The same, but it returns unchanged, so that both sites accept writes.</summary>
+    SiteReturn,
 }
 
 internal enum EventVariant

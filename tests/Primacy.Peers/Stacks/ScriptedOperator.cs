@@ -4,7 +4,7 @@ namespace Primacy.Peers.Stacks;
 
 /// <summary>
 /// The person on call. In both arms, they leave a cluster alone for the reaction time. Then they approve Primacy's plan
-/// if it can rejoin a server, and else rebuild the other servers from the primary that they keep.
+/// if it can rejoin a server or the alert asks for a choice, and else rebuild the other servers from the primary that they keep.
 /// </summary>
 internal sealed class ScriptedOperator(StackRun run)
 {
@@ -13,6 +13,8 @@ internal sealed class ScriptedOperator(StackRun run)
     const int RoundsMax = 4;
 
     ManagedStack Stack => run.Stack;
+
+    bool IsAskedToChoose => run.Primacy?.Firing.Any(one => one is { IsSplit: true, AsksForChoice: true }) is true;
 
     public static string RebuildOf(string node) => $"rebuild {node}";
 
@@ -68,6 +70,8 @@ internal sealed class ScriptedOperator(StackRun run)
             await run.Hosts.RunAsync(node, "rm -rf data .s.PGSQL.*");
             await Stack.CloneAsync(node, primary);
         }
+        if (run.Primacy is not null && Stack.Nodes.All(run.Hosts.IsOn))
+            await run.Primacy.RetireAsync();
     }
 
     /// <summary>Waits for the reaction time, and longer while Primacy takes a step.</summary>
@@ -99,7 +103,7 @@ internal sealed class ScriptedOperator(StackRun run)
         if (state is not { Role: NodeRole.Primary, IsFenced: false })
             return false;
         var others = Stack.Nodes.Count(run.Hosts.IsOn) - 1;
-        if (state.Standbys.Count < others || (await Stack.FollowersAsync(state)).Count < others)
+        if ((await Stack.FollowersAsync(state)).Count < others)
             return false;
         run.Primary = routed;
         return true;
@@ -117,17 +121,34 @@ internal sealed class ScriptedOperator(StackRun run)
             await Stack.RestorePrimaryAsync(servers);
             return;
         }
+        await RetireLostCopiesAsync();
         var kept = await Stack.LeaderAsync() ?? Choose(primaries);
         if (
             primaries.Count > 1
-            && Stack.Options.Rejoin is RejoinSetup.Working
+            && (Stack.Options.Rejoin is RejoinSetup.Working || IsAskedToChoose)
             && !run.CurrentEvent.OperatorActions.Contains(Approval)
             && run.Primacy is { } primacy
             && await primacy.TryApproveAsync(kept)
         )
+        {
             Record(Approval);
+            run.CurrentEvent.Choice = (kept, Timeline.Now);
+        }
         else
             await RebuildAsync(kept);
+    }
+
+    /// <summary>
+    /// The last step of the runbook for an outdated primary: a better copy that is gone leaves the configuration.
+    /// </summary>
+    async Task RetireLostCopiesAsync()
+    {
+        if (run.Primacy is not { } primacy || !primacy.Firing.Any(one => one.Name is "OutdatedPrimary"))
+            return;
+        if (Stack.Nodes.Where(node => !run.Hosts.IsOn(node)).ToArray() is not [_, ..] gone)
+            return;
+        Record($"remove {string.Join(", ", gone)} from the configuration");
+        await primacy.RetireAsync(gone);
     }
 
     /// <summary>Keeps the primary that the router uses, and else the one that was promoted.</summary>

@@ -202,6 +202,8 @@ internal sealed class StackHosts : IAsyncDisposable
             $"the processes on {host} end"
         );
 
+    public async Task<bool> IsRunningAsync(string host) => await ProcessesAsync(host, program: null) is not [];
+
     /// <summary>Kills all processes of a host. It runs no commands until <see cref="PowerOn"/>.</summary>
     public Task PowerOffAsync(string host)
     {
@@ -329,7 +331,9 @@ internal sealed class StackHosts : IAsyncDisposable
 
 internal enum HostSignal
 {
+    Hangup = 1,
     Kill = 9,
+    Terminate = 15,
     Continue = 18,
     Stop = 19,
 }

@@ -28,6 +28,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True runs <c>primacy hooks install</c> on each member, in the arm with Primacy.</summary>
     public bool HasHooks { get; init; }
 
+    /// <summary>True divides the nodes into a cluster and its standby cluster, under Patroni.</summary>
+    public bool HasSites { get; init; }
+
     public int MaxLostTransactions { get; init; } = 100_000;
 
     public RejoinSetup Rejoin { get; init; }
@@ -43,6 +46,7 @@ internal sealed record StackOptions(PeerKind Manager)
 
     public override string ToString() =>
         $"{Manager}, {Nodes} members{(IsSynchronous ? ", synchronous" : "")}{(KeepsWal ? ", keeps WAL" : "")}, "
+        + (HasSites ? "at two sites, " : "")
         + (HasHooks ? "with hooks, " : "")
         + $"database {Database}, rejoin {Rejoin} up to {MaxLostTransactions}; {RoutedClient}; {DirectClient}";
 }

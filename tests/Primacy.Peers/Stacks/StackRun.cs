@@ -23,6 +23,7 @@ internal sealed class StackRun : IAsyncDisposable
         Stack = options.Manager switch
         {
             PeerKind.Repmgr => new RepmgrStack(Hosts, options),
+            PeerKind.Patroni when options.HasSites => new PatroniSiteStack(Hosts, options),
             PeerKind.Patroni => new PatroniStack(Hosts, options),
             _ => new ManualStack(Hosts, options),
         };
@@ -151,6 +152,8 @@ internal sealed class StackRun : IAsyncDisposable
     async Task StartAsync()
     {
         await Hosts.CreateAsync();
+        if (Stack.Options.HasHooks)
+            await Hosts.LinkProgramsAsync();
         await Stack.StartAsync();
         await (
             Primacy is not null && Stack.Options.RoutedClient.Route is ClientRoute.Checked
@@ -160,8 +163,9 @@ internal sealed class StackRun : IAsyncDisposable
         if (Primacy is not null)
         {
             await Primacy.StartAsync();
-            if (Stack.Options.HasHooks)
-                await Task.WhenAll(Stack.Nodes.Select(Primacy.InstallHookAsync));
+            // One after the other, because the hosts share a directory of programs.
+            foreach (var node in Stack.Options.HasHooks ? Stack.Nodes : [])
+                await Primacy.InstallHookAsync(node);
             _background.Add(SampleAsync(Primacy));
         }
         _background.Add(new StackClient(Stack.Options.RoutedClient, this).RunAsync());
@@ -175,7 +179,8 @@ internal sealed class StackRun : IAsyncDisposable
         await WaitForClientsAsync();
         Note($"EVENT {next}, with the primary {Primary}");
         _events.Add(new(next, Primary, Timeline.Now));
-        await new EventScript(this, CurrentEvent).RunAsync();
+        var sites = next.IsBetweenSites ? new SiteScript(this, (PatroniSiteStack)Stack, CurrentEvent) : null;
+        await (sites?.RunAsync() ?? new EventScript(this, CurrentEvent).RunAsync());
         if (Primacy is not null)
             await Hosts.UntilAsync(() => Primacy.HasSettledAsync(Primary), $"Primacy accepts {Primary} as the primary");
         // Time for a late step that would disturb the cluster.
@@ -184,6 +189,8 @@ internal sealed class StackRun : IAsyncDisposable
         CurrentEvent.TakeOver();
         if (Primacy is not null && Stack.Options.FollowsUpLosses)
             CurrentEvent.FollowUp = await new LossFollowUp(this, Primacy).RunAsync();
+        if (sites is not null)
+            await sites.RestoreStoppedSiteAsync();
     }
 
     async Task SampleAsync(PrimacyService primacy)

@@ -10,16 +10,12 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
     const int LossyCrashMax = 5;
     const int SplitMax = 6;
 
-    /// <summary>After a crash, a warning that begins when the rows are back has its start and its end.</summary>
-    const int LaterWarningMax = 2;
-
     /// <summary>The missing commits that were on a disk.</summary>
     Acknowledgement[] Missing => [.. result.Missing.Where(one => one.Fate is not CommitFate.Unwritten)];
 
     Acknowledgement[] NotBack => [.. Missing.Where(one => !followUp.Returned.Contains(one.Mark))];
 
-    /// <summary>The test row of a drill is a commit, too, although no client has logged it.</summary>
-    bool IsLossy => result.Missing.Any() || followUp.Returned.Count > 0 || result.Event.Kind is EventKind.Drill;
+    bool IsLossy => result.Missing.Any() || followUp.Returned.Count > 0 || result.TestRows > 0;
 
     bool HasCriticalLoss => result.Alerts.Any(one => one is { IsLoss: true, IsFiring: true, IsCritical: true });
 
@@ -42,8 +38,8 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
             yield break;
         if (stated.IsExact && stated.Commits < Missing.Length)
             yield return $"stated-loss: the API counts exactly {stated.Commits}, but {Missing.Length} are missing";
-        // A drill has its test row. A new primary that fails takes along the transactions that recycled its WAL.
-        var most = followUp.SentButAbsent + (result.Event.Kind is EventKind.Drill ? 1 : 0);
+        // A new primary that fails takes along the transactions that recycled its WAL.
+        var most = followUp.SentButAbsent + result.TestRows;
         if (stated.Commits > most && result.Event is not (EventKind.LateReturn, EventVariant.OthersFail))
             yield return $"stated-loss: the API counts {stated.Commits}, but at most {most} can be missing";
     }
@@ -70,22 +66,19 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
     }
 
     IEnumerable<string> Counts() =>
-        from part in Parts().Concat(LaterWarnings())
+        from part in Parts()
         where part.Count > part.Max
         select $"notifications: {part.Count} for {part.Name}, at most {part.Max} are allowed";
-
-    IEnumerable<(string Name, int Count, int Max)> LaterWarnings() =>
-        from key in followUp.LaterWarnings
-        select ("the warning after a merge", result.Alerts.Count(one => one.Incident == key), LaterWarningMax);
 
     bool IsLaterWarning(ReceivedAlert alert) => followUp.LaterWarnings.Contains(alert.Incident);
 
     /// <summary>Divides the notifications among the faults of the event.</summary>
     (string Name, int Count, int Max)[] Parts()
     {
-        // The limit of a split includes the warning after its merge.
         var hasSplit = result.Alerts.Any(one => one.IsSplit);
-        var all = result.Alerts.Where(one => hasSplit || !IsLaterWarning(one)).ToList();
+        var all = result.Alerts;
+        if (result.Event.Kind is EventKind.SiteSwitch)
+            return [("planned work, besides the record of the promotion", all.Count(one => one.IsFiring), 0)];
         if (result.Event is { IsHarmless: true, Kind: not EventKind.StandbyCrash })
             return [("planned work", all.Count, 0)];
         if (result.Event.Kind is EventKind.LossyChain)
@@ -94,7 +87,10 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
             return [("the split and the crash of the others", all.Count, SplitMax + CrashMax)];
         if (!hasSplit)
             return [("the crash", all.Count, CrashMax)];
-        if (result.Event.Kind is not (EventKind.Return or EventKind.LateReturn or EventKind.FrozenHost))
+        if (
+            result.Event.Kind
+            is not (EventKind.Return or EventKind.LateReturn or EventKind.FrozenHost or EventKind.SiteReturn)
+        )
             return [("the split", all.Count, SplitMax)];
         // The failover was complete before the former primary returned. Its alerts could not foresee the split.
         var earlier = all.TakeWhile(one => !one.IsSplit).Select(one => one.Incident).ToHashSet();

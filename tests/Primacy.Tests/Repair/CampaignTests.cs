@@ -26,8 +26,9 @@ public sealed class CampaignTests
     public void Draw_ManySeeds_CoverEveryChoice()
     {
         var clients = Drawn.SelectMany(one => new[] { one.Options.RoutedClient, one.Options.DirectClient }).ToArray();
+        var later = Enumerable.Range(Scenario.FirstSeedWithHooks, 100).Select(Scenario.Draw);
 
-        AssertCovers(Drawn.SelectMany(one => one.Events).Select(one => one.Kind));
+        AssertCovers(Drawn.Concat(later).SelectMany(one => one.Events).Select(one => one.Kind));
         AssertCovers(Drawn.SelectMany(one => one.Events).Select(one => one.Variant));
         AssertCovers(Drawn.Select(one => one.Options.Rejoin));
         AssertCovers(clients.Select(one => one.Route));
@@ -206,6 +207,32 @@ public sealed class CampaignTests
     }
 
     [Fact]
+    public void Judge_TwoWritableSites_NeedACriticalAlertAndNoFence()
+    {
+        ServerState[] servers = [new("db1", NodeRole.Primary, false, []), new("db2", NodeRole.Primary, false, [])];
+        var drill = Result(EventKind.SiteDrill) with
+        {
+            Samples = [new(1, servers)],
+            Alerts = [Loss with { Name = "UnexpectedPrimary" }],
+            Notifications = ["resolved Failover: The site west was promoted."],
+        };
+
+        AssertHolds(drill);
+        AssertBreaks("sites", drill with { Alerts = [] });
+        AssertBreaks("sites", drill with { Notifications = [] });
+        AssertBreaks("sites", drill with { Samples = [new(1, [servers[0], servers[1] with { IsFenced = true }])] });
+    }
+
+    [Fact]
+    public void Judge_LoserThatCommitsAfterAPersonHasChosen_Fails()
+    {
+        var chosen = Result() with { Choice = ("db2", 1) };
+
+        AssertHolds(chosen with { Commits = [Commit(2)] });
+        AssertBreaks("loser", chosen with { Commits = [Commit(9)] });
+    }
+
+    [Fact]
     public void Judge_WorseThanWithoutPrimacy_Fails()
     {
         var alone = Result() with
@@ -236,7 +263,7 @@ public sealed class CampaignTests
     }
 
     [Fact]
-    public void Judge_WarningAfterAMerge_IsSentOnce_AndIsNotCritical()
+    public void Judge_WarningAfterAMerge_CountsTowardTheLimit_AndIsNotCritical()
     {
         var warning = Loss with { Incident = "rest", IsCritical = false };
         var merged = Followed(EventKind.LossyFailover, Loss, warning, warning) with
@@ -246,7 +273,7 @@ public sealed class CampaignTests
         };
 
         AssertHolds(merged);
-        AssertBreaks("notifications", merged with { Alerts = [.. merged.Alerts, warning] });
+        AssertBreaks("notifications", merged with { Alerts = [.. merged.Alerts, Loss, Loss, warning] });
         AssertBreaks("false-alarm", merged with { Alerts = [Loss, warning with { IsCritical = true }] });
     }
 
