@@ -17,6 +17,13 @@ internal sealed class ReplacedProgram(ManagedMember member)
 
     const string Divert = """dpkg-divert --local --no-rename "$@" """;
 
+    /// <summary>The installation for another server of this host may have replaced the program since the plan.</summary>
+    const string Keep = $"""
+        ln -Pf "$1" "$2.$$" || exit
+        trap 'rm "$2.$$"' EXIT
+        grep -q {RewindWrapper.Signature} "$2.$$" || ln -Pf "$2.$$" "$2"
+        """;
+
     readonly string _directory = RejoinDirectories.ResolveLinks(member.Programs);
 
     public string Path => $"{_directory}/pg_rewind";
@@ -43,7 +50,7 @@ internal sealed class ReplacedProgram(ManagedMember member)
             && Files.FileIdentity.Of(Real) != Files.FileIdentity.Of(Path)
         )
             throw new HookException($"{Path} is diverted for another program: see 'dpkg-divert --list'");
-        var keep = writer.Run($"Keep the real pg_rewind as {Real}", """ln -Pf "$1" "$2" """, Path, Real);
+        var keep = writer.Run($"Keep the real pg_rewind as {Real}", Keep, Path, Real);
         return await Account.Current.SucceedsAsync("""dpkg-query -S "$1" """, Path, cancellation)
             ? [keep, writer.Run("Make dpkg upgrade it there, by dpkg-divert", Divert, "--add", Path), write]
             : [keep, write];

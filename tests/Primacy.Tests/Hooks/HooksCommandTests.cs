@@ -161,6 +161,23 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Install_WhileAnotherOneReplacesPgRewind_KeepsTheRealProgram()
+    {
+        await SetVersionAsync("3.0.2");
+        // The last question of the plan is one to dpkg, so the other installation comes between plan and changes.
+        await _host.ShellAsync(
+            $"""
+            printf '#!/bin/sh\nrm "$0"; {TestedProgram.Path} hooks install --manager-config p.yml; exit 1' >dpkg-query
+            chmod +x dpkg-query
+            """
+        );
+
+        await HooksAsync("install", 0, "The rewind hook works");
+
+        await _host.ShellAsync($"[ ! -e dpkg-query ] && cmp programs/pg_rewind.distrib {_host.Programs}/pg_rewind");
+    }
+
+    [Fact]
     public async Task Install_AsRoot_EditsRootsFile_AndLeavesTheRestToTheServersUser()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "this needs root");
