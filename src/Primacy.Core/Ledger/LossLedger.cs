@@ -146,7 +146,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         }
         return ledger
             .Entries.Where(entry => !branches.IsLive(entry.Loss))
-            .Aggregate(ledger, (next, entry) => next.Update(entry.Incident.Key, loss => loss.WithCopies(copies)));
+            .Aggregate(ledger, (next, entry) => next.Update(entry.Incident.Key, loss => loss.WithCopies(copies)))
+            .CloseContained();
     }
 
     /// <summary>Notes for the open entries that a reading is running, or has ended.</summary>
@@ -193,6 +194,20 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     bool IsNewest(Incident incident, Loss loss) => loss.Outcome is null || (Find(loss) ?? incident).Key == incident.Key;
 
     static bool IsRestored(Loss loss) => loss.Outcome?.Kind is LossEnding.Restored;
+
+    /// <summary>Closes the entries whose commits another one has saved, so that none is counted twice.</summary>
+    LossLedger CloseContained()
+    {
+        var ledger = this;
+        foreach (var (incident, loss) in Entries.Where(entry => entry.Loss.Outcome is null))
+        {
+            if (!Losses.Any(later => later.Outcome is null && later.HasSavedAllOf(loss)))
+                continue;
+            var text = $"{loss.Instance} has continued that branch, and its later loss includes these commits.";
+            ledger = ledger.Update(incident.Key, one => one with { Outcome = new(LossEnding.Restored, text) });
+        }
+        return ledger;
+    }
 
     /// <summary>A later primary may have all of a branch, or a part of it.</summary>
     LossLedger CompareWithPrimary(string key, Loss loss, ClusterView view, Member primary)

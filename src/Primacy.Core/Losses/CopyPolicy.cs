@@ -151,7 +151,7 @@ internal static class CopyPolicy
                     : $"Another export has the same transactions of {side.Instance}.";
         }
         return sides.Exists(side => losses.LastOrDefault(side.IsOf)?.Outcome?.Kind is LossEnding.Restored)
-            ? "The primary has its branch again."
+            ? "The primary has its branch again, or a later export includes it."
             : null;
     }
 

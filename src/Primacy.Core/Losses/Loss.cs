@@ -207,6 +207,22 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         // Two members on one timeline can have a branch each. Without a position, the name is not that of a member.
         && (Instance == other.Instance || Reached is null || other.Reached is null);
 
+    /// <summary>
+    /// Checks whether its export has all of an earlier branch. A crashed primary that is promoted again, as by Patroni,
+    /// continues its own WAL on a new timeline.
+    /// </summary>
+    public bool HasSavedAllOf(Loss earlier) =>
+        Instance == earlier.Instance
+        && IsOfSystem(earlier.System)
+        && Fork <= earlier.Fork
+        && Lineage is { Switches: [.., var last] } own
+        && own.Before(last) == earlier.Lineage
+        && last.At > earlier.Fork
+        && !(earlier.Reached > last.At)
+        && CountedTo >= last.At
+        && LocalExport is { HasAllRows: true } export
+        && export.Commits >= Commits;
+
     /// <summary>A cluster that is created again under its name has the same timelines and positions.</summary>
     public bool IsOfSystem(SystemIdentifier? system) => System is null || system is null || System == system;
 
@@ -239,7 +255,7 @@ internal enum LossEnding
     /// <summary>All known WAL is merged. An unknown rest has an incident of its own, or was accepted.</summary>
     Merged,
 
-    /// <summary>The history of the primary contains its fork again, so its scripts would double rows.</summary>
+    /// <summary>The history of the primary contains its fork again, or a later entry has its commits. Its scripts are outdated.</summary>
     Restored,
 }
 
