@@ -31,8 +31,15 @@ internal sealed class SiteScript(StackRun run, PatroniSiteStack stack, EventResu
     /// <summary>Makes the stopped site a standby cluster.</summary>
     public async Task RestoreStoppedSiteAsync()
     {
-        if (stack.Nodes.Where(node => !Hosts.IsOn(node)).ToArray() is [_, ..] stopped)
-            await StartAsStandbysAsync(stopped);
+        if (stack.Nodes.Where(node => !Hosts.IsOn(node)).ToArray() is not [_, ..] stopped)
+            return;
+        // Both sites have taken the same timeline number, so Patroni would see no reason for a rewind.
+        foreach (var node in result.Event.Kind is EventKind.SiteReturn ? stopped : [])
+        {
+            Hosts.PowerOn(node);
+            await Hosts.RunAsync(node, "rm -rf data");
+        }
+        await StartAsStandbysAsync(stopped);
     }
 
     async Task SwitchAsync()
