@@ -117,7 +117,9 @@ internal static class ClusterStateMachine
             observations.IsStarting
         );
         assessment = UnsettledSplit.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime);
-        var settlingSince = Story.SettlingSince(step.State.SettlingSince, step.State.Incidents, assessment, step.View);
+        // The members of a site need the same time to follow a promotion at another site.
+        var database = step.Sites?.View ?? step.View;
+        var settlingSince = Story.SettlingSince(step.State.SettlingSince, step.State.Incidents, assessment, database);
         var (incidents, events) = IncidentTracker.Step(
             step.State.Incidents,
             step.View.Cluster,

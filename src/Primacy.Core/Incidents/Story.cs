@@ -51,7 +51,10 @@ internal sealed class Story(
 
         bool IsEndingConflict(Incident incident) =>
             incident.Phase is IncidentPhase.Firing
-            && incident.Code is VerdictCode.MultiplePrimaries or VerdictCode.IsolatedPrimarySuspected
+            && incident.Code
+                is VerdictCode.MultiplePrimaries
+                    or VerdictCode.IsolatedPrimarySuspected
+                    or VerdictCode.UnexpectedPrimary
             && assessment.Of(incident.Code) is Detection.Absent;
     }
 

@@ -49,6 +49,18 @@ public sealed class SiteTests
     }
 
     [Fact]
+    public void FailedSite_GetsTheTimeOfAFailoverToFollow_AndThenAWarning()
+    {
+        FailOver();
+
+        _sites.Run(45);
+        Assert.DoesNotContain(VerdictCode.ReplicationBroken, East.Fired);
+
+        _sites.Run(60);
+        Assert.Contains(VerdictCode.ReplicationBroken, East.Firing);
+    }
+
+    [Fact]
     public void Source_ReturnsAsAPrimary_BothSitesAlertWithoutASplitToRepair_AlsoAfterARestart()
     {
         FailOver();
