@@ -21,6 +21,20 @@ internal static class HostAddresses
         }
     }
 
+    /// <summary>Checks whether two names or addresses are equal, or resolve to a common address.</summary>
+    public static async Task<bool> AreOfOneHostAsync(string one, string other, CancellationToken cancellation)
+    {
+        try
+        {
+            return one == other
+                || (await ResolveAsync(one, cancellation)).Intersect(await ResolveAsync(other, cancellation)).Any();
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>
     /// Returns the addresses of a name that leads to several servers, as a headless Service does; otherwise none. A
     /// single server often has one address for each IP version, and a loopback address for its own name.

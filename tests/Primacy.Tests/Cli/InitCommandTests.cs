@@ -146,7 +146,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
               - name: west
                 standbyCluster: true
                 instances:
-                  - { name: node-2, host: 127.0.0.1, port: {{west}} }
+                  - { name: node-2, host: localhost, port: {{west}} }
               - name: east
                 instances:
                   - { name: node-1, host: 127.0.0.1, port: {{east}} }

@@ -56,8 +56,7 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
         CancellationToken cancellation
     )
     {
-        var elsewhere = all.Where(one => one.Name != cluster.Name).SelectMany(one => one.Instances).ToList();
-        var unlisted = Members.Where(one => !elsewhere.Exists(other => IsAt(one, other.Instance))).ToList();
+        var unlisted = Members.ToList();
         foreach (var (instance, _) in cluster.Instances)
         {
             var matches = unlisted.RemoveAll(one => IsAt(one, instance) || NameOf(one) == instance.Id.Name);
@@ -68,6 +67,15 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
                 unlisted.RemoveAll(one => one["identity"] == identity);
             else if (!server.IsSilent)
                 return [];
+        }
+        // Their addresses are compared, because the superuser's login must not go to servers of other databases.
+        foreach (var (instance, _) in all.Where(one => one.Name != cluster.Name).SelectMany(one => one.Instances))
+        {
+            foreach (var server in unlisted.FindAll(one => one.Login.Port == instance.Port))
+            {
+                if (await HostAddresses.AreOfOneHostAsync(server.Host, instance.Host, cancellation))
+                    unlisted.Remove(server);
+            }
         }
         var others = cluster.Policy.Analysis.OtherStandbys;
         return [.. unlisted.Where(one => !others.Any(name => name is "*" || name == one.Host || name == NameOf(one)))];
