@@ -218,10 +218,13 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         && Lineage is { Switches: [.., var last] } own
         && own.Before(last) == earlier.Lineage
         && last.At > earlier.Fork
-        && !(earlier.Reached > last.At)
+        && !(earlier.Reached > last.At || earlier.LastCommit > last.At || earlier.CountedTo > last.At)
         && CountedTo >= last.At
-        && LocalExport is { HasAllRows: true } export
-        && export.Commits >= Commits;
+        && Exports.Any(export =>
+            export is { HasAllRows: true } and ({ Host: null } or { IsOnReplica: true })
+            && export.Commits >= Commits
+            && !(earlier.Commits > export.Commits)
+        );
 
     /// <summary>A cluster that is created again under its name has the same timelines and positions.</summary>
     public bool IsOfSystem(SystemIdentifier? system) => System is null || system is null || System == system;

@@ -19,16 +19,22 @@ public sealed class ContinuedBranchTests
         var cluster = new PolledLedger();
         cluster.Poll("a refused", "b primary tl=2 lsn=0/5100", "c refused");
         SavedCopy[] copies = [Export("a", "1", "0/5200", 5, true), Export(member, history, "0/5400", 8, isWhole)];
+        var known = copies.Aggregate(cluster.Ledger, (next, copy) => next.Add(LossOf(copy)));
 
-        var ledger = copies
-            .Aggregate(cluster.Ledger, (next, copy) => next.Add(LossOf(copy)))
-            .WithCopies(copies, cluster.View, cluster.Branches);
+        var leader = known.WithCopies(copies, cluster.View, cluster.Branches);
+        var follower = leader
+            .Losses.Aggregate(known, (next, loss) => next.AddShared(loss.AsSharedBy("leader")))
+            .WithCopies([], cluster.View, cluster.Branches);
 
-        Assert.Equal(open, ledger.Losses.Where(one => one.Outcome is null).Sum(one => one.Missing));
+        Assert.Equal((open, open), (CountMissing(leader), CountMissing(follower)));
     }
 
+    static long CountMissing(LossLedger ledger) =>
+        ledger.Losses.Where(one => one.Outcome is null).Sum(one => one.Missing);
+
+    /// <summary>The last probe was before the last commits.</summary>
     static Loss LossOf(SavedCopy copy) =>
-        new(copy.Instance, new("b"), copy.Timeline, Fork) { Lineage = copy.Lineage, Reached = copy.To };
+        new(copy.Instance, new("b"), copy.Timeline, Fork) { Lineage = copy.Lineage, Reached = Lsn.Parse("0/5080") };
 
     static SavedCopy Export(string member, string history, string end, int commits, bool isWhole) =>
         new(CopyKind.Export, new(member), history, Fork)
