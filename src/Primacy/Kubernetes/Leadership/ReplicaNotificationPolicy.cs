@@ -105,7 +105,10 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     /// before it has recorded that. The next leader must then notify of the end, or the incident stays open there.
     /// </summary>
     public static bool MayBeKnown(NotificationLogEntry? entry, Incident incident) =>
-        entry is { State: not NotificationState.Muted } && AppliesTo(entry, incident);
+        entry
+            is { State: not NotificationState.Muted }
+                and not { Kind: NotificationKind.Resolved, State: NotificationState.Delivered }
+        && AppliesTo(entry, incident);
 
     /// <summary>
     /// Returns true if this replica has sent the first notification and the leader has not taken over since, probably

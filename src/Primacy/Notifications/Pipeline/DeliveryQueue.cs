@@ -38,9 +38,24 @@ internal sealed partial class DeliveryQueue(PipelineContext context, int limit, 
     public IReadOnlyList<QueuedDelivery> Refresh(IReadOnlyList<QueuedDelivery> deliveries) =>
         [
             .. deliveries
-                .Select(one => one.Delivery.IsRepeat ? context.Repeats.Refresh(one) : one)
+                .Select(one => one.Delivery.IsRepeat ? context.Repeats.Refresh(one) : RefreshHeldLoss(one))
                 .OfType<QueuedDelivery>(),
         ];
+
+    /// <summary>The next step of a loss changes without an event, as when its member rejoins.</summary>
+    static QueuedDelivery RefreshHeldLoss(QueuedDelivery queued)
+    {
+        if (queued.Delivery is not { HeldBy: not null, Event.Incident: { Loss: not null, ResolvedAt: null } })
+            return queued;
+        try
+        {
+            return queued with { Delivery = queued.Store.Refresh(queued.Delivery) ?? queued.Delivery };
+        }
+        catch (JournalException)
+        {
+            return queued;
+        }
+    }
 
     List<QueuedDelivery> ReadStores(DateTimeOffset now, out JournalException? error)
     {

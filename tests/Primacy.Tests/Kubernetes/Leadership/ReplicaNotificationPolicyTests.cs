@@ -291,6 +291,8 @@ public sealed class ReplicaNotificationPolicyTests
             ReplicaNotificationPolicy.MayBeKnown(announced with { State = NotificationState.Delivered }, SplitIncident)
         );
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(null, SplitIncident));
+        var ended = announced with { Kind = NotificationKind.Resolved, State = NotificationState.Delivered };
+        Assert.False(ReplicaNotificationPolicy.MayBeKnown(ended, SplitIncident));
         Assert.False(ReplicaNotificationPolicy.MayBeKnown(announced.AsMuted(Fired), SplitIncident));
         Assert.False(
             ReplicaNotificationPolicy.MayBeKnown(
