@@ -47,7 +47,11 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             yield break;
         if (result.Samples.Any(one => one.Fenced.Any()))
             yield return "sites: a server was fenced without a person";
-        if (!result.Notifications.Any(text => SitePromotion().IsMatch(text)))
+        // The promotion of a drill is told by the alert about two primaries.
+        if (
+            result.Event.Kind is not EventKind.SiteDrill
+            && !result.Notifications.Any(text => SitePromotion().IsMatch(text))
+        )
             yield return "sites: the promotion was not told";
         if (
             result.Samples.Any(one => one.Writable.Count() > 1)
@@ -82,7 +86,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             yield return $"loser: a server still accepted writes {seconds} s after the choice of {kept}";
         if (
             IsLeftToPerson(result.LoserAt + Tolerance)
-            || (MayHaveBeenCutOff && result.Alerts.Any(one => one.AsksForChoice))
+            || (MayHaveBeenCutOff && result.Choice is not null && result.Alerts.Any(one => one.AsksForChoice))
         )
             yield break;
         if (
@@ -174,7 +178,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     [GeneratedRegex(@"^firing (MultiplePrimaries|UnexpectedPrimary)")]
     private static partial Regex SplitAlert();
 
-    [GeneratedRegex(@"The site \w+ was promoted|are primaries at different sites")]
+    [GeneratedRegex(@"The site \w+ was promoted")]
     private static partial Regex SitePromotion();
 
     [GeneratedRegex(@", rejoin \([\w-]+\), starts")]

@@ -47,9 +47,17 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
         await WaitForReplicasAsync(primary);
         if (!Options.IsSynchronous || await Hosts.WithinAsync(Options.ReactionSeconds, HasSynchronousStandbyAsync))
             return;
-        // A woken Patroni 3.0.2 that has taken the leader key back cannot update the key of the synchronous standby.
-        await KillManagerAsync(primary);
-        await BootAsync(primary);
+        // A woken Patroni 3.0.2 that has taken the leader key back leaves the key of the synchronous standby to its successor.
+        // Only the end of the synchronous mode deletes that key.
+        await SendAsync(HttpMethod.Patch, primary, "config", new { synchronous_mode = false });
+        await Hosts.UntilAsync(
+            () =>
+                Hosts
+                    .Read(primary, "server.log")
+                    .Contains("Disabled synchronous replication", StringComparison.Ordinal),
+            "the synchronous mode has ended"
+        );
+        await SendAsync(HttpMethod.Patch, primary, "config", new { synchronous_mode = true });
         await Hosts.UntilAsync(HasSynchronousStandbyAsync, "a standby is synchronous");
 
         async Task<bool> HasSynchronousStandbyAsync() =>
@@ -159,11 +167,14 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
         }
     }
 
-    async Task PostAsync(string node, string path, object body)
+    Task PostAsync(string node, string path, object body) => SendAsync(HttpMethod.Post, node, path, body);
+
+    async Task SendAsync(HttpMethod method, string node, string path, object body)
     {
         // Patroni needs a Content-Length, which PostAsJsonAsync does not send.
         using var content = new StringContent(JsonSerializer.Serialize(body));
-        using var answer = await Http.PostAsync($"{Url(node)}/{path}", content, Hosts.Cancellation);
+        using var request = new HttpRequestMessage(method, $"{Url(node)}/{path}") { Content = content };
+        using var answer = await Http.SendAsync(request, Hosts.Cancellation);
         if (!answer.IsSuccessStatusCode)
             throw new LabException($"Patroni on {node} refused {path}: {await answer.Content.ReadAsStringAsync()}");
     }

@@ -210,17 +210,17 @@ public sealed class CampaignTests
     public void Judge_TwoWritableSites_NeedACriticalAlertAndNoFence()
     {
         ServerState[] servers = [new("db1", NodeRole.Primary, false, []), new("db2", NodeRole.Primary, false, [])];
-        var drill = Result(EventKind.SiteDrill) with
+        var conflict = Result(EventKind.SiteReturn) with
         {
             Samples = [new(1, servers)],
             Alerts = [Loss with { Name = "UnexpectedPrimary" }],
             Notifications = ["resolved Failover: The site west was promoted."],
         };
 
-        AssertHolds(drill);
-        AssertBreaks("sites", drill with { Alerts = [] });
-        AssertBreaks("sites", drill with { Notifications = [] });
-        AssertBreaks("sites", drill with { Samples = [new(1, [servers[0], servers[1] with { IsFenced = true }])] });
+        AssertHolds(conflict);
+        AssertBreaks("sites", conflict with { Alerts = [] });
+        AssertBreaks("sites", conflict with { Notifications = [] });
+        AssertBreaks("sites", conflict with { Samples = [new(1, [servers[0], servers[1] with { IsFenced = true }])] });
     }
 
     [Fact]
