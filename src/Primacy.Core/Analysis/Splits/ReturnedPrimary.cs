@@ -36,6 +36,12 @@ internal static class ReturnedPrimary
             || view[pair.Older] is not { State.ClockOffset: var offset } older
         )
             return false;
+        // Clients have gone back to it while its successor was down, as after 'plan --reopen'.
+        if (
+            takeover.AbsenceOfNewer is { } later
+            && pair.OlderWrote?.HasPaused(later.From + offset, later.Until + offset) is false
+        )
+            return false;
         // Without probes, a pause in its commits may be a quiet time, unless the cluster has moved on.
         if ((HasMovedOn(view, pair) ? takeover.ShortestAbsence : takeover.Absence) is not { } absence)
             return false;

@@ -18,9 +18,13 @@ internal sealed class Takeover
     /// <summary>The least time after a promotion in which a suspended primary has no commits.</summary>
     static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A shorter silence of the newer primary may be only that of Primacy's network.</summary>
+    static readonly TimeSpan LaterSilenceMin = TimeSpan.FromSeconds(30);
+
     readonly LastKnownState _older;
     readonly LastKnownState _newer;
     readonly DateTimeOffset _olderStart;
+    readonly DateTimeOffset _newerStart;
 
     /// <summary>The earliest possible time of the promotion; null if it is unknown.</summary>
     readonly DateTimeOffset? _earliest;
@@ -33,8 +37,9 @@ internal sealed class Takeover
         var (older, newer) = (view[pair.Older]!, view[pair.Newer]!);
         (_older, _newer) = (older.LastKnown!, newer.LastKnown!);
         _olderStart = older.State!.StartedAt - older.State.ClockOffset;
+        _newerStart = newer.State!.StartedAt - newer.State.ClockOffset;
         (_earliest, _latest) = (_newer.OtherRoleSeenAt, _newer.RoleSince);
-        var written = view.HistoryOf(newer)?.HistoryWrittenAt - newer.State!.ClockOffset;
+        var written = view.HistoryOf(newer)?.HistoryWrittenAt - newer.State.ClockOffset;
         // A time that contradicts the observations is from a copied file, or from before a change of the clock.
         foreach (var bound in new[] { written + Second, pair.NewerWrote?.FirstCommitAt - newer.State.ClockOffset })
         {
@@ -76,6 +81,23 @@ internal sealed class Takeover
                 Until = ReturnBefore(since, _latest + PauseMin),
             }
             : Absence ?? Unobserved;
+
+    /// <summary>A time after the promotion in which the newer primary was down in its turn; null if none is known.</summary>
+    public Absence? AbsenceOfNewer =>
+        _newer switch
+        {
+            { PreviousPostmasterSeenAt: { } seen }
+                when seen >= _latest && _newerStart - seen > ForkDetection.UnobservedMax => new(
+                seen,
+                _newerStart,
+                WasRestarted: true
+            ),
+            { PreviouslyReachableUntil: { } until, ReachableSince: { } answered }
+                when until >= _latest
+                    && answered - until > LaterSilenceMin
+                    && answered - _older.ReachableSince > LaterSilenceMin => new(until, answered, WasRestarted: false),
+            _ => null,
+        };
 
     /// <summary>The moments after a promotion during an outage of Primacy; null if it saw the promotion.</summary>
     Absence? Unobserved =>
