@@ -220,7 +220,13 @@ public sealed class CampaignTests
         AssertHolds(conflict);
         AssertBreaks("sites", conflict with { Alerts = [] });
         AssertBreaks("sites", conflict with { Notifications = [] });
-        AssertBreaks("sites", conflict with { Samples = [new(1, [servers[0], servers[1] with { IsFenced = true }])] });
+        AssertBreaks(
+            "sites",
+            conflict with
+            {
+                Samples = [new(1, servers), new(2, [servers[0], servers[1] with { IsFenced = true }])],
+            }
+        );
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization.Metadata;
+using Primacy.Analysis;
 using Primacy.Recovery;
 using Primacy.Web.Api;
 
@@ -58,10 +59,15 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
         };
     }
 
-    /// <summary>An undecided split has no loss yet, but "no open loss" would hide its transactions.</summary>
+    /// <summary>An undecided split or an outdated primary has no loss yet, but "no open loss" would hide one.</summary>
     public async Task RequireNoUndecidedSplitAsync()
     {
         var report = await ReadLeadingSiteAsync();
+        if (report.Verdict == VerdictCode.OutdatedPrimary.Slug)
+            throw new RecoveryException(
+                $"the primary of {report.Cluster} is outdated: see 'primacy explain {report.Cluster}'. If the better copy "
+                    + "is gone for good, remove its server from the configuration, reload, and repeat this."
+            );
         if (report.Primaries.Count < 2)
             return;
         var kept = await FindPrimaryAsync();

@@ -206,7 +206,9 @@ internal sealed record WebhookAnnotations(
     public static WebhookAnnotations Of(Primacy.Incidents.Incident incident, Uri? page)
     {
         var verdict = incident.Verdict;
-        string[] lines = [verdict.Summary, .. verdict.Evidence.Select(evidence => evidence.Text)];
+        // The verdict is from the poll before, and still shows a fence that has just been lifted.
+        var summary = incident.Repair is { Phase: RepairPhase.Lifted } lifted ? lifted.Summary : verdict.Summary;
+        string[] lines = [summary, .. verdict.Evidence.Select(evidence => evidence.Text)];
         var outcome = Headline.OutcomeOf(incident);
         if (outcome is not null)
             lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. LastFindings(verdict)];
@@ -217,7 +219,7 @@ internal sealed record WebhookAnnotations(
         if (incident.OtherFindings is { } others)
             lines = [.. lines, $"Also: {others}"];
         return new(
-            outcome ?? verdict.Summary,
+            outcome ?? summary,
             string.Join('\n', lines),
             incident.Key,
             (verdict.Recommendation as PrimaryRecommendation.Keep)?.Instance.Name,
