@@ -167,7 +167,8 @@ BEGIN
               WHERE verb = 'add' LOOP
         IF rule_of(d.c) = 'add' AND NOT is_version(d.c) AND NOT may_be_sum(d.c) THEN
             RAISE '%: % is a key or a reference, not a sum', d.place, name_of((d.c).root, (d.c).name)
-                  USING HINT = 'Use kept or loser. If it only looks like a reference, also name it in plain.';
+                  USING ERRCODE = 'config_file_error',
+                        HINT = 'Use kept or loser. If it only looks like a reference, also name it in plain.';
         END IF;
     END LOOP;
 END $$;
