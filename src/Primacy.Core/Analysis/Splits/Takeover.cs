@@ -18,8 +18,8 @@ internal sealed class Takeover
     /// <summary>The least time after a promotion in which a suspended primary has no commits.</summary>
     static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A shorter silence of the newer primary may be only that of Primacy's network.</summary>
-    static readonly TimeSpan LaterSilenceMin = TimeSpan.FromSeconds(30);
+    /// <summary>In a shorter absence of the newer primary, nobody has chosen the older one.</summary>
+    static readonly TimeSpan LaterAbsenceMin = TimeSpan.FromSeconds(30);
 
     readonly LastKnownState _older;
     readonly LastKnownState _newer;
@@ -82,20 +82,19 @@ internal sealed class Takeover
             }
             : Absence ?? Unobserved;
 
-    /// <summary>A time after the promotion in which the newer primary was down in its turn; null if none is known.</summary>
+    /// <summary>A later time in which the newer primary was down in its turn; null if none is known.</summary>
     public Absence? AbsenceOfNewer =>
         _newer switch
         {
-            { PreviousPostmasterSeenAt: { } seen }
-                when seen >= _latest && _newerStart - seen > ForkDetection.UnobservedMax => new(
+            { PreviousPostmasterSeenAt: { } seen } when seen >= _latest && _newerStart - seen > LaterAbsenceMin => new(
                 seen,
                 _newerStart,
                 WasRestarted: true
             ),
             { PreviouslyReachableUntil: { } until, ReachableSince: { } answered }
                 when until >= _latest
-                    && answered - until > LaterSilenceMin
-                    && answered - _older.ReachableSince > LaterSilenceMin => new(until, answered, WasRestarted: false),
+                    && answered - until > LaterAbsenceMin
+                    && answered - _older.ReachableSince > LaterAbsenceMin => new(until, answered, WasRestarted: false),
             _ => null,
         };
 
