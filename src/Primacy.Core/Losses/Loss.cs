@@ -258,7 +258,7 @@ internal enum LossEnding
     /// <summary>All known WAL is merged. An unknown rest has an incident of its own, or was accepted.</summary>
     Merged,
 
-    /// <summary>The history of the primary contains its fork again, or a later entry has its commits. Its scripts are outdated.</summary>
+    /// <summary>The primary or a later entry has its commits, so its scripts are outdated.</summary>
     Restored,
 }
 

@@ -27,7 +27,7 @@ internal abstract record DeliveryDecision
 /// </summary>
 internal static class DeliveryDecisions
 {
-    /// <summary>The time in which a person who has merged a loss can deal with the warning about its unknown rest.</summary>
+    /// <summary>The time that a person gets after a merge to deal with the warning about its rest.</summary>
     static readonly TimeSpan ReminderDelay = TimeSpan.FromHours(1);
 
     /// <summary>Returns the mute that makes the warning after a merge a reminder; null for other incidents.</summary>

@@ -105,7 +105,7 @@ internal enum MuteKind
     /// <summary>Another replica sends the notification.</summary>
     OtherReplica,
 
-    /// <summary>The end of the critical alert, and the command that merged, have just told what this warning says.</summary>
+    /// <summary>The end of the critical alert has just told what this warning says.</summary>
     Merge,
 }
 

@@ -17,7 +17,7 @@ internal sealed class ReplacedProgram(ManagedMember member)
 
     const string Divert = """dpkg-divert --local --no-rename "$@" """;
 
-    /// <summary>The installation for another server of this host may have replaced the program since the plan.</summary>
+    /// <summary>Another installation on this host may have replaced the program since the plan.</summary>
     const string Keep = $"""
         ln -Pf "$1" "$2.$$" || exit
         trap 'rm "$2.$$"' EXIT

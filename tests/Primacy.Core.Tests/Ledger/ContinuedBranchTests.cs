@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Primacy.Ledger;
 
-/// <summary>The primary a crashes and is replaced. Then it is promoted again beside its successor, and stopped.</summary>
+/// <summary>The primary a crashes and is replaced. Then it is promoted again, and stopped.</summary>
 public sealed class ContinuedBranchTests
 {
     static readonly Lsn Fork = Lsn.Parse("0/5000");

@@ -97,8 +97,8 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     }
 
     /// <summary>
-    /// With two members and no manager, nothing tells afterwards whether a primary was frozen, or was cut off and had no
-    /// commit. Only a Primacy that was running could know.
+    /// With two members and no manager, nothing tells afterwards whether a primary was frozen, or was cut off and had
+    /// no commit. Only a Primacy that was running could know.
     /// </summary>
     bool MayHaveBeenCutOff =>
         options is { Manager: PeerKind.ByHand, Nodes: 2 }

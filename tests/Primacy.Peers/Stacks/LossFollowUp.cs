@@ -114,7 +114,7 @@ internal sealed record FollowUpResult
     /// <summary>True if an alert about a loss that is not merged was still firing after the commands.</summary>
     public bool StaysOpen { get; init; }
 
-    /// <summary>The keys of the losses that stayed open for their unknown rest, of which the receiver was told.</summary>
+    /// <summary>The keys of the losses with an unknown rest, of which the receiver was told.</summary>
     public IReadOnlyList<string> LaterWarnings { get; init; } = [];
 }
 

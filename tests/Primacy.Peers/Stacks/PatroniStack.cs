@@ -47,8 +47,8 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
         await WaitForReplicasAsync(primary);
         if (!Options.IsSynchronous || await Hosts.WithinAsync(Options.ReactionSeconds, HasSynchronousStandbyAsync))
             return;
-        // A woken Patroni 3.0.2 that has taken the leader key back leaves the key of the synchronous standby to its successor.
-        // Only the end of the synchronous mode deletes that key.
+        // A woken Patroni 3.0.2 that has taken the leader key back leaves the key of the synchronous standby to its
+        // successor. Only the end of the synchronous mode deletes that key.
         await SendAsync(HttpMethod.Patch, primary, "config", new { synchronous_mode = false });
         await Hosts.UntilAsync(
             () =>

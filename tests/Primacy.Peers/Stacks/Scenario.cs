@@ -11,7 +11,7 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
     /// <summary>From this seed on, scenarios follow up on losses. Lower seeds keep their measured scenarios.</summary>
     public const int FirstSeedWithLosses = 100_000;
 
-    /// <summary>From this seed on, the members of most managed clusters have hooks, and some databases two sites.</summary>
+    /// <summary>From this seed on, most managed clusters have hooks, and some databases two sites.</summary>
     public const int FirstSeedWithHooks = 200_000;
 
     public static Scenario Draw(int seed)
@@ -171,7 +171,7 @@ internal enum EventKind
     /// <summary>The standby cluster is promoted beside the serving site, and gets one test row.</summary>
     SiteDrill,
 
-    /// <summary>The serving site fails with commits that the other one lacks, and returns as a standby cluster.</summary>
+    /// <summary>The serving site fails with commits that the other one lacks, and returns as a standby.</summary>
     SiteLoss,
 
     /// <summary>The same, but it returns unchanged, so that both sites accept writes.</summary>

@@ -4,7 +4,8 @@ namespace Primacy.Peers.Stacks;
 
 /// <summary>
 /// The person on call. In both arms, they leave a cluster alone for the reaction time. Then they approve Primacy's plan
-/// if it can rejoin a server or the alert asks for a choice, and else rebuild the other servers from the primary that they keep.
+/// if it can rejoin a server or the alert asks for a choice, and else rebuild the other servers from the
+/// primary that they keep.
 /// </summary>
 internal sealed class ScriptedOperator(StackRun run)
 {

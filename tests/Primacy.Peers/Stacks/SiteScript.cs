@@ -12,7 +12,7 @@ internal sealed class SiteScript(StackRun run, PatroniSiteStack stack, EventResu
 
     StackHosts Hosts => run.Hosts;
 
-    /// <summary>Ends with one primary. A site that has been given up stays stopped until its rows are recovered.</summary>
+    /// <summary>Ends with one primary. A site that is given up stays stopped until its rows are back.</summary>
     public async Task RunAsync()
     {
         await (

@@ -20,14 +20,20 @@ public sealed partial class ConventionTests
 
     /// <summary>BenchmarkDotNet inherits from benchmarks, so that bench/ is left out.</summary>
     [Fact]
-    public void Classes_AreSealedUnlessInherited() =>
+    public void Classes_AreSealedUnlessInherited()
+    {
+        var files = Repository.In("src").Concat(Repository.In("tests")).ToList();
+        var inherited = files.SelectMany(file => file.All<BaseTypeSyntax>()).Select(one => $"{one.Type}").ToHashSet();
+
         Repository.AssertNone(
-            from file in Repository.In("src").Concat(Repository.In("tests"))
+            from file in files
             from type in file.All<TypeDeclarationSyntax>()
             where type is ClassDeclarationSyntax or RecordDeclarationSyntax { ClassOrStructKeyword.Text: not "struct" }
             where !type.Modifiers.Any(word => word.Text is "sealed" or "static" or "abstract" or "partial")
+            where !inherited.Contains(type.Identifier.Text)
             select $"{file.At(type)}: {type.Identifier.Text}"
         );
+    }
 
     [GeneratedRegex(@"^\s*#(region|pragma)|\bTODO\b|\bFIXME\b|\bSuppressMessage\b")]
     private static partial Regex Evasion();
