@@ -163,6 +163,11 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         await LabPsql.RunAsync(Lab.Servers.Lab, Kept, Database, dump, [], TestContext.Current.CancellationToken);
         Assert.Contains("a dump has not kept its new keys", await Lab.MergeAsync(Database), StringComparison.Ordinal);
 
+        dump = await DumpAsync("--schema=primacy_merge", "--schema-only");
+        await Lab.RunAsync(Kept, Database, "DROP SCHEMA primacy_merge CASCADE");
+        await LabPsql.RunAsync(Lab.Servers.Lab, Kept, Database, dump, [], TestContext.Current.CancellationToken);
+        Assert.Contains(" carried", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+
         async Task<string> DumpAsync(params string[] options)
         {
             var (lab, file) = (Lab.Servers.Lab, Lab.FindFile(Database, "dump.sql"));

@@ -43,10 +43,14 @@ BEGIN
     -- A new journal has no statistics, and would be taken for a few rows.
     SET LOCAL enable_nestloop = off;
     PERFORM read_carried(journal, is_pruned) FROM merge_journals WHERE is_readable;
-    INSERT INTO merge_keys
-    SELECT to_regclass(table_name), column_name, old, new
-      FROM primacy_merge.keys JOIN merge_transactions AS m USING (id, committed)
-     WHERE NOT EXISTS (SELECT FROM merge_carried WHERE id = m.id);
+    -- After a dump without data, the view of the keys cannot be read, and has none.
+    IF NOT EXISTS (SELECT FROM pg_class
+                    WHERE oid = to_regclass('primacy_merge.earlier_keys') AND NOT relispopulated) THEN
+        INSERT INTO merge_keys
+        SELECT to_regclass(table_name), column_name, old, new
+          FROM primacy_merge.keys JOIN merge_transactions AS m USING (id, committed)
+         WHERE NOT EXISTS (SELECT FROM merge_carried WHERE id = m.id);
+    END IF;
     CALL read_indirect_runs();
     INSERT INTO merge_carried
     SELECT id FROM primacy_merge.transactions JOIN merge_transactions USING (id, committed) ON CONFLICT DO NOTHING;
