@@ -32,10 +32,12 @@ internal static class RetentionPolicy
         if (reason != before?.Reason)
             // A promotion removes the WAL, so a slot that has ended is of no use after it.
             return new(reason, view.At) { IsOver = reason is RetentionReason.Promoted && before is { IsOver: true } };
+        // A lag has no time limit while the member answers.
+        if (reason is RetentionReason.Endangered && member.State is not null)
+            return new(reason, view.At);
         var age = (view.At - before.Since).Duration();
         var isDone = reason is RetentionReason.Promoted && !before.IsOver && age > LedgerDelay && !awaitsRows();
-        var isExpired = age > TimeMax && !(reason is RetentionReason.Endangered && member.State is not null);
-        return before with { IsOver = before.IsOver || isDone || isExpired };
+        return before with { IsOver = before.IsOver || isDone || age > TimeMax };
     }
 
     /// <summary>Checks for a loss whose rows may still have to be decoded.</summary>
