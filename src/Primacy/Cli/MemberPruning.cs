@@ -7,6 +7,9 @@ namespace Primacy.Cli;
 /// <summary><c>primacy prune -D DIR</c> deletes what the hook has saved on a member.</summary>
 internal static class MemberPruning
 {
+    /// <summary>The time that the service gets for its fetch, which finds the hook's rows by their WAL.</summary>
+    public const int FetchDays = 7;
+
     /// <summary>Returns null after an error.</summary>
     public static async Task<PruneReport?> RunAsync(CommandCall call, string data, PruneBody body)
     {
@@ -16,7 +19,12 @@ internal static class MemberPruning
             LocalServer.RefuseRoot();
             if (!Directory.Exists(data))
                 throw new RejoinException($"{data} is not a directory");
-            if (body.Force && !await AreLossesClosedAsync(call, body))
+            var mayBeNeeded = body.Force || TimeSpan.FromSeconds(body.OlderThanSeconds).TotalDays < FetchDays;
+            if (mayBeNeeded && body.Cluster is null)
+                throw new RejoinException(
+                    $"with --force or an age under {FetchDays}d, name the cluster, so that its open losses are checked"
+                );
+            if (mayBeNeeded && !await AreLossesClosedAsync(call, body))
                 return null;
             var before = call.Time.GetUtcNow().AddSeconds(-body.OlderThanSeconds);
             var kept = KeptRescue.List($"{RejoinDirectories.ResolveLinks(Path.GetFullPath(data))}.rescue");

@@ -51,7 +51,7 @@ internal static class PruneCommand
 
     static async Task<int> RunAsync(CommandCall call)
     {
-        var text = call.GetValue(OlderThan) ?? "0";
+        var text = call.GetValue(OlderThan) ?? (call.GetValue(Data) is null ? "0" : $"{MemberPruning.FetchDays}d");
         if (AgeSyntax.Parse(text) is not { } age)
             return call.Fail(ConsoleOutput.Sanitize($"--older-than requires an age such as 30d, got '{text}'"));
         var body = new PruneBody(

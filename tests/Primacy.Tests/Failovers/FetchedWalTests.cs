@@ -322,6 +322,8 @@ public sealed class FetchedWalTests : IAsyncLifetime
         );
 
         Assert.Contains("has an open loss", await _server.ShellAsync($"! {forced} 2>&1"), StringComparison.Ordinal);
+        var young = await _server.ShellAsync($"! {prune.Replace("30d", "1d", StringComparison.Ordinal)} 2>&1");
+        Assert.Contains("name the cluster", young, StringComparison.Ordinal);
         Assert.Equal("failed/pg_wal failed/rows recent/pg_wal recent/rows rows/rows\n", await ListAfterAsync(prune));
         Assert.Equal(0, (await Service.CommandAsync("dismiss", "--comment", "entered again")).Exit);
         Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync(forced));
