@@ -37,7 +37,11 @@ internal sealed class SiteScript(StackRun run, PatroniSiteStack stack, EventResu
         foreach (var node in result.Event.Kind is EventKind.SiteReturn ? stopped : [])
         {
             Hosts.PowerOn(node);
-            await Hosts.RunAsync(node, "rm -rf data");
+            await Hosts.RunAsync(
+                node,
+                $"rm -rf data && PGPASSWORD={ManagedStack.PasswordOf("replicator")} pg_basebackup -D data -R -c fast "
+                    + $"--no-sync -U replicator -h {Hosts.Address(run.Primary)}"
+            );
         }
         await StartAsStandbysAsync(stopped);
     }
