@@ -8,6 +8,9 @@ namespace Primacy.Peers.Stacks;
 /// </summary>
 internal sealed class PatroniSiteStack(StackHosts hosts, StackOptions options) : PatroniStack(hosts, options)
 {
+    /// <summary>The site whose files make it begin as a standby cluster.</summary>
+    string _cloned = "west";
+
     public override string ClusterOf(string node) => node == Nodes[^1] ? "west" : "east";
 
     /// <summary>Returns the members of the site to which a node does not belong.</summary>
@@ -18,6 +21,22 @@ internal sealed class PatroniSiteStack(StackHosts hosts, StackOptions options) :
 
     /// <summary>Adds standby_cluster. That works while the site is stopped, because only etcd is needed.</summary>
     public Task DemoteSiteAsync(string member) => SetSourceAsync(member, SourceOf(member));
+
+    /// <summary>Removes a stopped site with its data, so that its next start creates it as a standby cluster.</summary>
+    public async Task RecreateSiteAsync(string[] members)
+    {
+        _cloned = ClusterOf(members[0]);
+        foreach (var node in members)
+        {
+            Hosts.PowerOn(node);
+            await Hosts.RunAsync(node, "rm -rf data");
+            WriteConfiguration(node);
+        }
+        await Hosts.RunAsync(
+            members[0],
+            $"printf '{_cloned}\\nYes I am aware\\n' | {PeerPrograms.PatroniControl} -c patroni.yml remove {_cloned}"
+        );
+    }
 
     /// <summary>Stops the Patroni of a node, which shuts its server down.</summary>
     public async Task StopAsync(string node)
@@ -43,7 +62,7 @@ internal sealed class PatroniSiteStack(StackHosts hosts, StackOptions options) :
         );
 
     protected override string BootstrapSetting(string node) =>
-        ClusterOf(node) is "west" ? $"standby_cluster: {SourceOf(node)}" : "";
+        ClusterOf(node) == _cloned ? $"standby_cluster: {SourceOf(node)}" : "";
 
     string SourceOf(string member) =>
         JsonSerializer.Serialize(

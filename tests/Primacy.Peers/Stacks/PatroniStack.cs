@@ -31,7 +31,7 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
         );
         foreach (var node in Nodes)
         {
-            Hosts.Write(node, "patroni.yml", Configuration(node));
+            WriteConfiguration(node);
             WriteControl(node, "");
         }
         await BootAsync("db1");
@@ -151,6 +151,8 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
 
     /// <summary>Returns a further line of the dynamic configuration with which a node begins its cluster.</summary>
     protected virtual string BootstrapSetting(string node) => "";
+
+    protected void WriteConfiguration(string node) => Hosts.Write(node, "patroni.yml", Configuration(node));
 
     string Url(string node) => $"http://{Hosts.Address(node)}:{ApiPort}";
 

@@ -34,16 +34,7 @@ internal sealed class SiteScript(StackRun run, PatroniSiteStack stack, EventResu
         if (stack.Nodes.Where(node => !Hosts.IsOn(node)).ToArray() is not [_, ..] stopped)
             return;
         // Both sites have taken the same timeline number, so Patroni would see no reason for a rewind.
-        foreach (var node in result.Event.Kind is EventKind.SiteReturn ? stopped : [])
-        {
-            Hosts.PowerOn(node);
-            await Hosts.RunAsync(
-                node,
-                $"rm -rf data && PGPASSWORD={ManagedStack.PasswordOf("replicator")} pg_basebackup -D data -R -c fast "
-                    + $"--no-sync -U replicator -h {Hosts.Address(run.Primary)}"
-            );
-        }
-        await StartAsStandbysAsync(stopped);
+        await StartAsStandbysAsync(stopped, isNew: result.Event.Kind is EventKind.SiteReturn);
     }
 
     async Task SwitchAsync()
@@ -118,10 +109,10 @@ internal sealed class SiteScript(StackRun run, PatroniSiteStack stack, EventResu
             await stack.StopAsync(node);
     }
 
-    async Task StartAsStandbysAsync(string[] site)
+    async Task StartAsStandbysAsync(string[] site, bool isNew = false)
     {
         run.Timeline.Add("OPERATOR", $"starts {stack.ClusterOf(site[0])} as a standby cluster");
-        await stack.DemoteSiteAsync(site[0]);
+        await (isNew ? stack.RecreateSiteAsync(site) : stack.DemoteSiteAsync(site[0]));
         foreach (var node in site.Reverse())
             await stack.BootAsync(node);
         await stack.WaitForStandbysAsync((await stack.StatesAsync()).Single(one => one.Role is NodeRole.Primary).Node);
