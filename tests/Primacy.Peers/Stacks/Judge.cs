@@ -64,8 +64,11 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
         from interval in Intervals
         from node in interval.Before.Writable.Intersect(interval.After.Fenced)
         let recent = result.Samples.Where(one => one.At > interval.Before.At - Tolerance && one.At <= interval.After.At)
+        // A sample waits for a frozen server, and so can miss a short term of its successor. The clients do not.
+        let used = result.Commits.Where(one => one.At > interval.Before.At - Tolerance && one.At <= interval.After.At)
+        let writable = recent.SelectMany(one => one.Writable).Concat(used.Select(one => one.Server))
         // Primacy may not know yet that another server has just failed, but it knows which ones it has fenced.
-        where !recent.SelectMany(one => one.Writable).Except(interval.After.Fenced).Any()
+        where !writable.Except(interval.After.Fenced).Any()
         select $"last-primary: {node} was fenced while no other server accepted writes";
 
     IEnumerable<string> Incumbent()

@@ -60,13 +60,13 @@ public sealed class CampaignTests
     public void Judge_OnlyWritablePrimaryIsFenced_Fails()
     {
         AssertHolds(Result() with { Samples = [Sample(1), Sample(2, isFenced: true, other: NodeRole.Down)] });
-        AssertBreaks(
-            "last-primary",
-            Result() with
-            {
-                Samples = [Sample(1, other: NodeRole.Down), Sample(2, isFenced: true, other: NodeRole.Down)],
-            }
-        );
+        var alone = Result() with
+        {
+            Samples = [Sample(1, other: NodeRole.Down), Sample(2, isFenced: true, other: NodeRole.Down)],
+        };
+        AssertBreaks("last-primary", alone);
+        AssertBreaks("last-primary", alone with { Commits = [Commit(1, CommitFate.Kept)] });
+        AssertHolds(alone with { Commits = [Commit(1, CommitFate.Kept) with { Server = "db2" }] });
     }
 
     [Fact]
