@@ -5,6 +5,11 @@ using Primacy.Wal;
 namespace Primacy.Ledger;
 
 /// <summary>Decides which abandoned WAL is fetched from a rejoined member, and what it proves.</summary>
+/// <remarks>
+/// A copy is complete if it comes from the former primary, reaches every observed position, and its records end inside
+/// a segment. In pg_wal itself, the last record must also be a shutdown, or the new primary's file must be beside it.
+/// These proofs assume that the server did not run as a primary once more, unseen.
+/// </remarks>
 internal static class FetchPolicy
 {
     /// <summary>A former primary may return long after its loss was merged or dismissed.</summary>

@@ -7,6 +7,10 @@ namespace Primacy.Kubernetes.Presets;
 /// CloudNativePG, and EDB Postgres for Kubernetes, which has the same objects with another prefix. The operator manages
 /// pods directly, without StatefulSets. See https://cloudnative-pg.io/documentation/current/labels_annotations/.
 /// </summary>
+/// <remarks>
+/// Repairs do not use the annotation fencedInstances. A former primary that can read it stops anyway, and the
+/// annotation would keep it down afterwards.
+/// </remarks>
 /// <param name="manager">The display name of the operator.</param>
 /// <param name="prefix">The prefix of its labels.</param>
 /// <param name="resource">The kind of its Cluster resource.</param>

@@ -8,6 +8,10 @@ namespace Primacy.Losses.Recording;
 /// <summary>
 /// Copies the WAL of one primary: first what may be lost, and on request, backwards, the earlier WAL for decoding.
 /// </summary>
+/// <remarks>
+/// A server waits with its shutdown until its WAL is received. So WAL is reported as written, but never as flushed,
+/// which would release commits that wait for a synchronous standby.
+/// </remarks>
 /// <param name="root">The directory in which that of the recording is created.</param>
 internal sealed class WalRecording(RepairTarget target, RecordingNeed need, string root, TimeProvider time)
     : IDisposable
