@@ -237,10 +237,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
     async Task LeaveGapAsync()
     {
         var script = $"{output}/hook.sql";
-        await File.WriteAllTextAsync(
-            script,
-            (await File.ReadAllTextAsync("docs/sequences.md")).Split("```")[1]["sql".Length..]
-        );
+        File.Copy("deploy/integrations/sequence-gap.sql", script, overwrite: true);
         var result = await LabPsql.RunAsync(
             lab,
             Kept,

@@ -6,10 +6,10 @@ using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Repair.Sequences;
 using Primacy.Rows.Reading;
-using Primacy.Tests.Documentation;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;
+using Primacy.Tests.Tidy;
 using Xunit;
 
 namespace Primacy.Tests.Repair;
@@ -135,7 +135,10 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         var since = await RunAsync(2, "SELECT txid_current()");
 
         if (way is "hook")
-            await RunAsync(2, ManualText.Pages["sequences"].Split("```")[1]["sql".Length..], LabCluster.MonitorRole);
+        {
+            var script = Path.Combine(Repository.Root, "deploy", "integrations", "sequence-gap.sql");
+            await RunAsync(2, await File.ReadAllTextAsync(script, Cancellation), LabCluster.MonitorRole);
+        }
         else
         {
             var superuser = SettingsOf(2) with { User = LabCluster.SuperuserRole };
