@@ -96,6 +96,8 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Line($"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}");
         }
         _screen.Line("If a standby is missing here, run this command again when that standby streams.");
+        foreach (var limit in LimitedExtensions.Describe(survey.Primary["libraries"] ?? ""))
+            _screen.Paragraph(limit);
         var files = await WriteFilesAsync(survey);
         if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return false;
