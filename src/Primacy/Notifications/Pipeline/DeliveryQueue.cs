@@ -43,19 +43,10 @@ internal sealed partial class DeliveryQueue(PipelineContext context, int limit, 
         ];
 
     /// <summary>The next step of a loss changes without an event, as when its member rejoins.</summary>
-    static QueuedDelivery RefreshHeldLoss(QueuedDelivery queued)
-    {
-        if (queued.Delivery is not { HeldBy: not null, Event.Incident: { Loss: not null, ResolvedAt: null } })
-            return queued;
-        try
-        {
-            return queued with { Delivery = queued.Store.Refresh(queued.Delivery) ?? queued.Delivery };
-        }
-        catch (JournalException)
-        {
-            return queued;
-        }
-    }
+    static QueuedDelivery RefreshHeldLoss(QueuedDelivery queued) =>
+        queued.Delivery is { HeldBy: not null, Event.Incident: { Loss: not null, ResolvedAt: null } }
+            ? queued.Refresh() ?? queued
+            : queued;
 
     List<QueuedDelivery> ReadStores(DateTimeOffset now, out JournalException? error)
     {
@@ -105,4 +96,18 @@ internal sealed partial class DeliveryQueue(PipelineContext context, int limit, 
 internal sealed record QueuedDelivery(IDeliveryStore Store, Delivery Delivery, DateTimeOffset DueAt)
 {
     public string Incident => Delivery.Event.Incident.Key;
+
+    /// <summary>Returns this with the current state of its incident; null if that no longer fires.</summary>
+    public QueuedDelivery? Refresh()
+    {
+        try
+        {
+            return Store.Refresh(Delivery) is { } current ? this with { Delivery = current } : null;
+        }
+        catch (JournalException)
+        {
+            // The state at the last notification is better than none.
+            return this;
+        }
+    }
 }

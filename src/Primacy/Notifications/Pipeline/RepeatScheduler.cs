@@ -61,18 +61,10 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
     {
         if (repeat.Delivery.Event.Incident.Phase is IncidentPhase.Resolved)
             return repeat;
-        try
-        {
-            if (repeat.Store.Refresh(repeat.Delivery) is { } current)
-                return repeat with { Delivery = current };
+        var current = repeat.Refresh();
+        if (current is null)
             _repeats.TryRemove(repeat.Incident, out _);
-            return null;
-        }
-        catch (JournalException)
-        {
-            // The state at the last notification is better than none.
-            return repeat;
-        }
+        return current;
     }
 
     public void ScheduleRetry(QueuedDelivery repeat, DateTimeOffset at) =>
