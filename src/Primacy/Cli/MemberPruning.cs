@@ -1,5 +1,7 @@
+using Primacy.Cli.Recover;
 using Primacy.DataDirectory;
 using Primacy.Hooks;
+using Primacy.Topology;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -24,7 +26,10 @@ internal static class MemberPruning
                 throw new RejoinException(
                     $"with --force or an age under {FetchDays}d, name the cluster, so that its open losses are checked"
                 );
-            if (mayBeNeeded && !await AreLossesClosedAsync(call, body))
+            if (
+                mayBeNeeded
+                && !(await IsMemberAsync(call, data, body.Cluster!) && await AreLossesClosedAsync(call, body))
+            )
                 return null;
             var before = call.Time.GetUtcNow().AddSeconds(-body.OlderThanSeconds);
             var kept = KeptRescue.List($"{RejoinDirectories.ResolveLinks(Path.GetFullPath(data))}.rescue");
@@ -37,6 +42,23 @@ internal static class MemberPruning
         }
     }
 
+    /// <summary>The closed losses of another cluster say nothing about this directory.</summary>
+    static async Task<bool> IsMemberAsync(CommandCall call, string data, string cluster)
+    {
+        var path = $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}";
+        if (await call.Api.GetAsync(path, ApiJson.Compact.ClusterReport) is not { } report)
+            return false;
+        var control =
+            LocalServer.ReadPart(Path.Combine(data, DataFiles.Control), 0, sizeof(ulong))
+            ?? throw new RejoinException($"{data} has no server, so its cluster is unknown: let it rejoin first");
+        var system = new SystemIdentifier(BitConverter.ToUInt64(control)).ToString();
+        return report.Instances.Any(member => member.SystemIdentifier == system)
+            ? true
+            : throw new RejoinException(
+                $"{data} is of another database system than the members of {cluster} that answer"
+            );
+    }
+
     /// <summary>A member cannot know which rows were recovered. The dry run fails during a failover or split.</summary>
     static async Task<bool> AreLossesClosedAsync(CommandCall call, PruneBody body)
     {
@@ -44,7 +66,7 @@ internal static class MemberPruning
         var request = ServiceRequest.Send(HttpMethod.Post, "/api/v1/prune", trial, ApiJson.Compact.PruneBody);
         if (await call.Api.RequestAsync(request, ApiJson.Compact.PruneReport) is null)
             return false;
-        var path = $"/api/v1/losses?cluster={Uri.EscapeDataString(body.Cluster!)}";
+        var path = RecoveryService.LossesOf(body.Cluster!);
         return await call.Api.GetAsync(path, ApiJson.Compact.IReadOnlyListLossReport) switch
         {
             null => false,

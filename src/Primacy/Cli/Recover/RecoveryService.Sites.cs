@@ -44,9 +44,7 @@ internal sealed partial class RecoveryService
             );
         var found = leading is [var only] ? only : sites[0];
         if (found.Cluster != cluster && found.Verdict == VerdictCode.OutdatedPrimary.Slug)
-            throw new RecoveryException(
-                $"the primary at {found.Cluster} is outdated: see 'primacy explain {found.Cluster}'"
-            );
+            throw RefuseOutdated(found.Cluster);
         _leadingSite = found.Cluster;
         return found;
     }
@@ -63,7 +61,7 @@ internal sealed partial class RecoveryService
         return losses.Any(IsUnmerged);
     }
 
-    static string LossesOf(string site) => $"/api/v1/losses?cluster={Uri.EscapeDataString(site)}";
+    public static string LossesOf(string site) => $"/api/v1/losses?cluster={Uri.EscapeDataString(site)}";
 
     static bool IsUnmerged(LossReport loss) => loss is { Merged: false } and ({ Commits: > 0 } or { Bytes: > 0 });
 }

@@ -64,10 +64,7 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
     {
         var report = await ReadLeadingSiteAsync();
         if (report.Verdict == VerdictCode.OutdatedPrimary.Slug)
-            throw new RecoveryException(
-                $"the primary of {report.Cluster} is outdated: see 'primacy explain {report.Cluster}'. If the better copy "
-                    + "is gone for good, remove its server from the configuration, reload, and repeat this."
-            );
+            throw RefuseOutdated(report.Cluster);
         if (report.Primaries.Count < 2)
             return;
         var kept = await FindPrimaryAsync();
@@ -154,6 +151,12 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
             return directory;
         }
     }
+
+    static RecoveryException RefuseOutdated(string site) =>
+        new(
+            $"the primary of {site} is outdated: see 'primacy explain {site}'. If the better copy is gone for good, "
+                + "remove its server from the configuration, reload, and repeat this."
+        );
 
     Task<T> RequestAsync<T>(ServiceRequest request, JsonTypeInfo<T> type)
         where T : class => RequireAsync(errors => call.Api.RequestAsync(request with { Errors = errors }, type));
