@@ -18,7 +18,9 @@ internal sealed class Takeover
     /// <summary>The least time after a promotion in which a suspended primary has no commits.</summary>
     static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>In a shorter absence of the newer primary, nobody has chosen the older one.</summary>
+    /// <summary>
+    /// A shorter absence of the newer primary counts as its crash: the older one is fenced, even if it was reopened.
+    /// </summary>
     static readonly TimeSpan LaterAbsenceMin = TimeSpan.FromSeconds(30);
 
     readonly LastKnownState _older;
