@@ -10,8 +10,11 @@ namespace Primacy.Losses;
 /// </summary>
 internal static class RetentionPolicy
 {
-    /// <summary>The time for which one reason keeps WAL, unless that lasts as long as a recording.</summary>
-    public static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(15);
+    /// <summary>The time for which a new primary keeps WAL.</summary>
+    static readonly TimeSpan PromotedTimeMax = TimeSpan.FromMinutes(15);
+
+    /// <summary>A promotion may wait for a person. Until then, the slot keeps only one more checkpoint's WAL.</summary>
+    static readonly TimeSpan StandbyTimeMax = TimeSpan.FromHours(24);
 
     /// <summary>The time from a promotion until the ledger has its loss.</summary>
     static readonly TimeSpan LedgerDelay = TimeSpan.FromSeconds(30);
@@ -37,7 +40,8 @@ internal static class RetentionPolicy
             return new(reason, view.At);
         var age = (view.At - before.Since).Duration();
         var isDone = reason is RetentionReason.Promoted && !before.IsOver && age > LedgerDelay && !awaitsRows();
-        return before with { IsOver = before.IsOver || isDone || age > TimeMax };
+        var limit = reason is RetentionReason.Promoted ? PromotedTimeMax : StandbyTimeMax;
+        return before with { IsOver = before.IsOver || isDone || age > limit };
     }
 
     /// <summary>Checks for a loss whose rows may still have to be decoded.</summary>

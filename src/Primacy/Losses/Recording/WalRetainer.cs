@@ -35,11 +35,14 @@ internal sealed partial class WalRetainer(
     public void Step(CancellationToken stop)
     {
         var needless = _holds.Keys.ToHashSet();
-        foreach (var snapshot in feed.Newest.Values.Where(one => one.IsComplete && one.View.Members.Count > 1))
+        foreach (var snapshot in feed.Newest.Values.Where(one => one.View.Members.Count > 1))
         foreach (var member in snapshot.View.Members)
         {
             var key = (snapshot.Cluster, member.Id);
             var hold = _holds.GetValueOrDefault(key);
+            // A check that lacks a member's answer starts no slot. It must end none, as after a change of an address.
+            if (!snapshot.IsComplete && hold?.State is null)
+                continue;
             var state = RetentionPolicy.Step(
                 hold?.State,
                 snapshot.View,
