@@ -79,8 +79,11 @@ data:
       [[ ! -e ${out%/*}/done ]] && cd "$PGDATA/pg_wal" && mkdir -p "$kept" || return
       make_room
       mkdir -p "$out" || return
-      # The other half of the free space is left to the server.
-      room=$(($(stat -f -c '%a * %S' "$out") / 2))
+      # All copies together take at most half of the space that the server does not use. Old ones must not keep out
+      # the newest segments, which get half of the free space, up to 256 MiB.
+      half=$(($(stat -f -c '%a * %S' "$out") / 2))
+      ((room = half - $(du -sB1 "$kept" | cut -f 1) / 2, least = half < 1 << 28 ? half : 1 << 28))
+      ((room > least)) || room=$least
       shopt -s nullglob
       for file in *.history; do copy "$file" || return; done
       for file in $(printf '%s\n' * | grep -Ex '[0-9A-F]{24}' | sort -r); do
