@@ -231,6 +231,20 @@ internal static class MergeCases
                 "(3) (plain)",
                 "the column public.t.y does not exist"
             ),
+            ["retired_partitions_get_no_rows"] = new(
+                """
+                CREATE TABLE events (day int, what text) PARTITION BY RANGE (day);
+                CREATE TABLE events_1 PARTITION OF events DEFAULT
+                """,
+                "INSERT INTO events VALUES (1, 'lost')",
+                """
+                CREATE TABLE next (LIKE events) PARTITION BY RANGE (day); CREATE TABLE next_1 PARTITION OF next DEFAULT |
+                ALTER TABLE events RENAME TO retired; ALTER TABLE next RENAME TO events
+                """,
+                "TABLE events_1",
+                "",
+                "public.events may have replaced"
+            ),
             ["values_stay_values"] = new(
                 """
                 CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'fine'); CREATE TYPE pair AS (a int, b json);

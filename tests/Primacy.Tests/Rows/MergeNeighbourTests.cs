@@ -16,12 +16,33 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     const string Orders = "CREATE TABLE orders (id serial PRIMARY KEY, who text)";
     const string Ann = "INSERT INTO orders (who) VALUES ('ann')";
 
+    const string Payment =
+        "UPDATE invoice SET status = 'paid', paid_at = now() WHERE name = 'c'; INSERT INTO log VALUES ('payment')";
+
     /// <summary>The transactions before the fork, on the loser and on the kept side, separated by "|".</summary>
     static readonly Dictionary<string, (string Fork, string Lost, string Kept)> Databases = new()
     {
         ["consumed"] = (
             $"{Orders}; CREATE TABLE notes (line text); CREATE PUBLICATION sales FOR TABLE orders",
             $"{Ann} | INSERT INTO notes VALUES ('private')",
+            "SELECT"
+        ),
+        ["renamed"] = (
+            $"{Orders}; CREATE ROLE typist LOGIN; GRANT SELECT ON orders TO typist; CREATE TABLE wages (id int)",
+            Ann,
+            "SELECT"
+        ),
+        ["overlapping"] = (
+            """
+            CREATE TABLE invoice (name text PRIMARY KEY, status text, paid_at timestamptz); CREATE TABLE log (line text);
+            INSERT INTO invoice VALUES ('a'), ('b'), ('c')
+            """,
+            $"{Overdue("a")} | {Overdue("b")} | {Payment}",
+            $"{Overdue("a")} | {Overdue("b")} | {Payment}"
+        ),
+        ["vacuumed"] = (
+            $"{Orders}; INSERT INTO orders (who) SELECT 'old' FROM generate_series(1, 100000)",
+            Ann,
             "SELECT"
         ),
         ["granted"] = (
@@ -126,6 +147,27 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             $"SET ROLE backup; {Lock}",
             "RESET ROLE; REVOKE ALL ON orders FROM backup; DROP ROLE backup"
         );
+    }
+
+    [Fact]
+    public async Task Merge_ListedTableWasRenamed_ShowsItsKeysToNoFurtherRole()
+    {
+        const string Database = "renamed";
+        const string Count = "SELECT count(*) FROM primacy_merge.keys";
+        await Lab.RunAsync(
+            Kept,
+            Database,
+            """
+            CREATE SCHEMA primacy_merge; CREATE TABLE primacy_merge.transactions (id int8, committed timestamptz);
+            CREATE TABLE primacy_merge.keys (id int8, committed timestamptz, table_name text, column_name name, old int8, new int8);
+            INSERT INTO primacy_merge.keys VALUES (3, now(), 'public.salaries', 'id', 8, 9)
+            """
+        );
+
+        await Lab.MergeAsync(Database);
+
+        Assert.Equal("1", await Lab.RunAsync(Kept, Database, Count));
+        Assert.Equal("0", await Lab.RunAsync(Kept, Database, "SET ROLE typist", Count));
     }
 
     [Fact]
@@ -278,6 +320,39 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
 
         Expect(run, 3, "(1 more question)", "orders/1/a.pdf becomes", "orders/2/a.pdf");
     }
+
+    [Fact]
+    public async Task Questions_SignsThatShareAColumn_AreAnsweredSeparately()
+    {
+        const string Database = "overlapping";
+
+        Expect(await RecoverAsync(Database, [], "2", "1", "y"), 0, "2 transactions are back", "left out for good");
+
+        Assert.Equal("(a) (a) (b) (b) (payment)", await Lab.ListAsync(Kept, Database, "TABLE log"));
+    }
+
+    [Fact]
+    public async Task Merge_DuringAnAutovacuum_GetsItsLocks()
+    {
+        const string Database = "vacuumed";
+        const string Running = "SELECT FROM pg_stat_progress_vacuum WHERE relid = 'orders'::regclass";
+        await Lab.RunAsync(
+            Kept,
+            Database,
+            "ALTER TABLE orders SET (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1)",
+            "DELETE FROM orders",
+            "ALTER SYSTEM SET autovacuum = on",
+            "ALTER SYSTEM SET autovacuum_naptime = 1",
+            "SELECT pg_reload_conf()"
+        );
+        await Eventually.Holds(async () => await Lab.ListAsync(Kept, Database, Running) is not "", "autovacuum runs");
+        await Lab.RunAsync(Kept, Database, "ALTER SYSTEM RESET autovacuum_naptime", "SELECT pg_reload_conf()");
+
+        Assert.Contains("1 carried, 0 held back", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+    }
+
+    static string Overdue(string name) =>
+        $"UPDATE invoice SET status = 'overdue' WHERE name = '{name}'; INSERT INTO log VALUES ('{name}')";
 
     /// <summary>No answer is kept, since the tests share their cluster.</summary>
     Task<Cli.CliRun> RecoverAsync(string? database, string[] options, params string[] answers)

@@ -4,7 +4,9 @@ namespace Primacy.Tests.Rows;
 internal static class MergeRepeatCases
 {
     const string Invoices = """
-        CREATE TABLE invoice (name text PRIMARY KEY, status text DEFAULT 'open', paid_at timestamptz);
+        CREATE TABLE invoice (name text PRIMARY KEY, status text DEFAULT 'open', paid_at timestamptz,
+                              credited_at timestamptz, last_billed_at timestamptz DEFAULT now() - interval '30 days',
+                              updated_at timestamptz, lock_version int DEFAULT 0);
         CREATE TABLE payment (invoice text REFERENCES invoice); CREATE TABLE job (name text PRIMARY KEY);
         INSERT INTO invoice VALUES ('a'), ('b'), ('c'); INSERT INTO job VALUES ('a'), ('b'), ('c')
         """;
@@ -28,6 +30,36 @@ internal static class MergeRepeatCases
         {
             ["repeated_payment_is_held"] = Payments(Paid, "(a) (b)", "same change to public.invoice (status)"),
             ["repeated_event_is_held"] = Payments("paid_at = now()", "(a) (b)", "2 carried, 1 held back"),
+            ["repeated_credit_is_held"] = Payments("credited_at = now()", "(a) (b)", "2 carried, 1 held back"),
+            ["repeated_billing_is_held"] = Payments("last_billed_at = now()", "(a) (b)", "2 carried, 1 held back"),
+            ["time_of_change_is_no_sign"] = Payments("updated_at = now()", "(a) (a) (b)", "3 carried, 0 held back"),
+            ["later_update_hides_no_payment"] = new(
+                Invoices,
+                $"{Touch("paid_at")}; INSERT INTO payment VALUES ('a') | {Touch("updated_at")}",
+                $"{Touch("paid_at")}; INSERT INTO payment VALUES ('a')",
+                "TABLE payment",
+                "(a)",
+                "0 carried, 2 held back"
+            ),
+            ["status_that_moved_on_is_asked_about"] = new(
+                Invoices,
+                $"UPDATE invoice SET {Paid}; INSERT INTO payment VALUES ('a') | UPDATE invoice SET status = 'sent'",
+                $"UPDATE invoice SET {Paid}; INSERT INTO payment VALUES ('a')",
+                "TABLE payment",
+                "(a)",
+                "both sides changed public.invoice (status)"
+            )
+            {
+                Decisions = "loser invoice.status",
+            },
+            ["answer_on_deletions_doubles_nothing"] = Payments(Paid, "(a) (b)", "2 carried, 1 held back") with
+            {
+                Decisions = "independent invoice",
+            },
+            ["answer_of_another_loss_is_ignored"] = Payments(Paid, "(a) (b)", "2 carried, 1 held back") with
+            {
+                Decisions = "independent invoice.status dropped.status at 0/1",
+            },
             ["rule_does_not_double_a_payment"] = Payments(Paid, "(a) (b)", "2 carried, 1 held back") with
             {
                 Decisions = "kept *.*",
@@ -125,6 +157,9 @@ internal static class MergeRepeatCases
             $"INSERT INTO payment VALUES ('{token}'); "
             + "UPDATE account SET balance = balance + 10, version = version + 1, updated_at = now()";
     }
+
+    static string Touch(string time) =>
+        $"UPDATE invoice SET {time} = now(), lock_version = lock_version + 1 WHERE name = 'a'";
 
     static string Consume(string name) =>
         $"DELETE FROM job WHERE name = '{name}'; INSERT INTO payment VALUES ('{name}')";

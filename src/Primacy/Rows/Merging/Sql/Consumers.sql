@@ -11,9 +11,7 @@ SELECT slot_name AS slot, t.staged, t.root FROM pg_replication_slots, merge_tabl
         OR EXISTS (SELECT FROM pg_depend JOIN pg_class ON relnamespace = refobjid
                     WHERE classid = to_regclass('pg_catalog.pg_publication_namespace')
                       AND refclassid = 'pg_namespace'::regclass AND oid = ANY (ancestors)))
-   AND NOT EXISTS (SELECT FROM merge_lines AS l
-                    WHERE verb = 'consumer' AND lower(l.name) IN (slot_name, '*')
-                      AND (prefix IS NULL OR prefix = (SELECT fork FROM merge_branch)));
+   AND NOT EXISTS (SELECT FROM merge_lines AS l WHERE verb = 'consumer' AND lower(l.name) IN (slot_name, '*'));
 
 CREATE PROCEDURE hold_published_rows() LANGUAGE sql AS $$
     SELECT hold(format('SELECT "#group" FROM %I', staged),
@@ -36,6 +34,6 @@ BEGIN
                   'twice. Can it take these rows?', slot, string_agg(DISTINCT root::text, ', ')),
            '', groups, true,
            ARRAY['Yes, it lacks them, or I have removed them there', 'Yes, now and after any loss: it ignores repeats'],
-           ARRAY[concat('consumer ', slot, ' at ' || (SELECT fork FROM merge_branch)), 'consumer ' || slot]
+           ARRAY[for_this_loss('consumer ' || slot), 'consumer ' || slot]
       FROM merge_consumers WHERE slot = wanted GROUP BY slot;
 END $$;

@@ -1,6 +1,6 @@
 -- Reads the operator's decisions from the file and the options.
 
--- One row for each name in a decision. "kind" and "kind_value" are its condition. For a consumer, "prefix" is the fork.
+-- One row for each name in a decision. "kind" and "kind_value" are its condition. After "at", "prefix" is the fork.
 CREATE TEMP TABLE merge_lines (place text, verb text, name text, parent text, kind name, kind_value text, prefix text);
 -- The names by which a decision can mean a table, or a column.
 CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
@@ -23,7 +23,7 @@ BEGIN
     result.place := place;
     result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
-                           'sequence', 'into', 'repeated', 'independent', 'consumer') THEN
+                           'sequence', 'into', 'repeated', 'independent', 'consumer', 'skip') THEN
         RAISE '%: % is not a decision', place, words[1]
               USING ERRCODE = 'config_file_error',
                     HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
@@ -46,7 +46,7 @@ BEGIN
         result.parent := words[last];
         last := last - 1;
     END IF;
-    IF result.verb = 'consumer' AND lower(words[last - 1]) = 'at' AND last > 3 THEN
+    IF result.verb IN ('consumer', 'repeated', 'independent', 'skip') AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
         last := last - 2;
     END IF;
@@ -142,7 +142,8 @@ BEGIN
       FROM merge_decisions AS a
       JOIN merge_decisions AS b ON (a.root, coalesce(a.col, '')) = (b.root, coalesce(b.col, ''))
      WHERE a.ctid < b.ctid
-       AND ((ARRAY[a.verb, b.verb] <@ rules OR ARRAY[a.verb, b.verb] <@ '{repeated,independent}')
+       AND ((ARRAY[a.verb, b.verb] <@ rules
+             OR ARRAY[a.verb, b.verb] <@ '{repeated,independent}' AND num_nulls(a.prefix, b.prefix) = 2)
                AND a.verb <> b.verb AND a.is_pattern = b.is_pattern
             OR a.verb = 'sequence' AND b.verb = 'sequence' AND a.parent IS DISTINCT FROM b.parent
             OR a.verb = 'reference' AND b.verb = 'reference'
@@ -164,6 +165,9 @@ BEGIN
     INSERT INTO merge_lines (place, verb, name)
     SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
     UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
+    DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent') AND prefix IS NOT NULL
+       AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
+    CALL read_kept_skips();
     IF NOT EXISTS (SELECT FROM merge_lines) THEN
         RETURN;
     END IF;

@@ -12,6 +12,10 @@ CREATE FUNCTION name_of(root regclass, col name) RETURNS text LANGUAGE sql AS $$
     SELECT quote_word(concat_ws('.', schema, name, col)) FROM catalog_tables WHERE rel = root
 $$;
 
+CREATE FUNCTION for_this_loss(line text) RETURNS text LANGUAGE sql AS $$
+    SELECT concat(line, ' at ' || (SELECT fork FROM merge_branch))
+$$;
+
 CREATE FUNCTION printable(words text) RETURNS text LANGUAGE sql AS $$
     SELECT regexp_replace(words, '[[:cntrl:]]', ' ', 'g')
 $$;
@@ -42,7 +46,7 @@ CREATE PROCEDURE draft_decisions() LANGUAGE sql AS $$
         '#   plain TABLE.COLUMN... [when COLUMN = VALUE] [after PREFIX]                 is not a reference',
         '#   sequence TABLE.COLUMN... SEQUENCE|none        the client draws these keys from the sequence',
         '#   add|greatest|kept|loser TABLE.COLUMN...       the result if both sides changed it',
-        '#   repeated|independent TABLE[.COLUMN]...        the same change on both sides is the same work, or is not',
+        '#   repeated|independent TABLE[.COLUMN]... [at FORK]   the same change is the same work, or is not',
         '#   consumer SLOT... [at FORK]                    may receive the merged rows',
         '#   omit TABLE...                                 is not merged',
         '#   migrations TABLE...                           records migrations')) FROM merge_options;

@@ -9,6 +9,7 @@ CREATE FUNCTION has_key_view() RETURNS bool LANGUAGE sql AS $$
 $$;
 
 -- Returns whether a reader of the table would see a key, of this run or an earlier one, that it cannot read otherwise.
+-- Nothing is known about the readers of a table that was renamed or dropped since.
 CREATE FUNCTION exposes_keys() RETURNS bool LANGUAGE sql AS $$
     WITH readers AS MATERIALIZED (
         SELECT coalesce(r.rolname, 'public') AS reader, r.oid AS id
@@ -20,9 +21,10 @@ CREATE FUNCTION exposes_keys() RETURNS bool LANGUAGE sql AS $$
         SELECT to_regclass(table_name), column_name FROM primacy_merge.keys
         UNION SELECT root, col FROM merge_keys AS k WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g))
     SELECT EXISTS (
-        SELECT FROM readers, listed JOIN pg_class AS c ON c.oid = root
-          JOIN pg_attribute ON (attrelid, attname) = (c.oid, col)
-         WHERE NOT has_column_privilege(reader, c.oid, attnum, 'SELECT')
+        SELECT FROM readers, listed LEFT JOIN pg_class AS c ON c.oid = root
+          LEFT JOIN pg_attribute ON (attrelid, attname) = (c.oid, col)
+         WHERE attnum IS NULL
+            OR NOT has_column_privilege(reader, c.oid, attnum, 'SELECT')
             OR NOT has_schema_privilege(reader, relnamespace, 'USAGE')
             OR relrowsecurity AND (relforcerowsecurity OR pg_has_role(id, relowner, 'USAGE') IS NOT TRUE))
 $$;

@@ -32,6 +32,11 @@ CREATE FUNCTION renumber(s merge_serials) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     is_rising bool := (SELECT step > 0 FROM merge_counters WHERE seq = s.seq);
     t merge_tables := (SELECT m FROM merge_tables AS m WHERE staged = s.staged);
+    -- The texts compare any type, and nulls. Only the operator can use an index that begins with the rest of the key.
+    has_same_rest text := concat(
+        list('AND ROW(a.%1$I)::text = ROW(n.%1$I)::text', s.rest, ' '),
+        (SELECT string_agg(format(' AND a.%1$I = n.%1$I', name), '') FROM columns_of(t)
+          WHERE name = ANY (s.rest) AND is_required AND NOT is_opaque AND form IS NOT NULL));
     last numeric;
     taken int8[];
     count int8;
@@ -49,7 +54,7 @@ BEGIN
         'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
         'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) %8$s) '
         'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I)', s.col, typed(t, '{i}'), whole(s.root),
-        list('AND ROW(a.%1$I)::text = ROW(n.%1$I)::text', s.rest, ' '), changes(s.root, ARRAY[s.col], '{o,d,m}'),
+        has_same_rest, changes(s.root, ARRAY[s.col], '{o,d,m}'),
         CASE WHEN is_rising THEN '<=' ELSE '>=' END, last,
         -- Even "OR false" keeps the planner from making a join of EXISTS.
         'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false')));

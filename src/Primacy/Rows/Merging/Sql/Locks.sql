@@ -3,7 +3,7 @@
 -- locks it decides again, writes, and gives way if that takes much longer than expected.
 --
 -- It takes all locks at once. Writers queue behind a request for a lock, so an attempt ends after half a second,
--- before a deadlock is detected. The next one follows a pause, and begins with what it had to wait for.
+-- before a client detects a deadlock. The next one follows a pause, and begins with what it had to wait for.
 
 -- One row, with the time that writers are expected to wait. A run that has its locks gives way at the "deadline".
 CREATE TEMP TABLE merge_wait (expected interval, deadline timestamptz);
@@ -63,6 +63,8 @@ BEGIN
     IF (SELECT dry_run FROM merge_options) THEN
         RETURN;
     END IF;
+    -- Autovacuum gives way only to a request that has waited for this time. It needs a superuser.
+    PERFORM set_config('deadlock_timeout', '100ms', true) WHERE current_setting('is_superuser')::bool;
     FOR attempt IN 1..15 LOOP
         deadline := clock_timestamp() + '500ms';
         BEGIN

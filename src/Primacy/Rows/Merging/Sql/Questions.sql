@@ -169,21 +169,22 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
      WHERE rule_of(c) IS NULL
 $$;
 
--- A row whose key is taken cannot be applied, so there is only one answer about it.
+-- A row whose key is taken cannot be applied, so there is only one answer about it. An answer is about
+-- these rows, and not about those of the next loss.
 CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
     INSERT INTO merge_doubts
     SELECT format('%s %s', code, names),
            format('Both servers %s, and the lost transaction also wrote other data. Was the same work done twice?',
-                  CASE code WHEN 'equal-change' THEN 'made the same change to ' || names
+                  CASE code WHEN 'equal-change' THEN equal_change(columns) || ' ' || names
                             WHEN 'shared-deletion' THEN 'deleted the same row of ' || names
                             ELSE 'inserted a row with the same ' || names END),
            (array_agg(format('transaction %s, %s', transaction, example) ORDER BY r))[1], array_agg(DISTINCT g), true,
            array_remove(ARRAY['Yes, leave these transactions out for good', CASE WHEN code <> 'same-key'
                               THEN 'No, each side did its own work: apply the rest of them' END], NULL),
-           array_remove(ARRAY['repeated ' || names, CASE WHEN code <> 'same-key'
-                              THEN 'independent ' || names END], NULL)
+           array_remove(ARRAY[for_this_loss('repeated ' || names), CASE WHEN code <> 'same-key'
+                              THEN for_this_loss('independent ' || names) END], NULL)
       FROM merge_judged_repeats WHERE verb IS NULL AND g IN (SELECT g FROM merge_held WHERE state = 'held')
-     GROUP BY code, names
+     GROUP BY code, names, columns
 $$;
 
 CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$

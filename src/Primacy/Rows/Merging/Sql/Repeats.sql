@@ -2,7 +2,7 @@
 -- is open again is paid once more. The two changes of the invoice agree, but the lost payment would be a second one.
 
 -- The signs of it, by their code:
---   equal-change     both sides have set "columns" of a row to the same values
+--   equal-change     both sides have set "columns" of a row to the same values, or have moved its status on
 --   shared-deletion  both have deleted a row; "columns" is {NULL}
 --   same-key         both have inserted a row with the same unique key in "columns"
 CREATE TEMP TABLE merge_repeats (
@@ -10,31 +10,33 @@ CREATE TEMP TABLE merge_repeats (
 -- Their groups that write something else, too. Only these can double anything.
 CREATE TEMP TABLE merge_effective (g int);
 
--- "verb" is the decision. Work is independent only if each column is decided so. A name precedes a pattern.
+-- "verb" is the decision. The answer to a question names its fork, and decides only the sign with exactly its columns.
+-- By other lines, work is independent only if each column is decided so. A name precedes a pattern.
 CREATE TEMP VIEW merge_judged_repeats AS
-WITH subjects AS MATERIALIZED (
+WITH answers AS MATERIALIZED (
+    SELECT root, array_agg(col ORDER BY col) AS columns, verb FROM merge_decisions
+     WHERE verb IN ('repeated', 'independent') AND prefix IS NOT NULL AND NOT is_pattern GROUP BY place, root, verb),
+subjects AS MATERIALIZED (
     SELECT root, columns, list('%s', array_agg(name_of(root, col) ORDER BY col), ' ') AS names,
-           CASE WHEN bool_or(verb = 'repeated') THEN 'repeated'
-                WHEN count(verb) = count(*) THEN 'independent' END AS verb
+           coalesce((SELECT max(a.verb) FROM answers AS a WHERE (a.root, a.columns) = (s.root, s.columns)),
+                    CASE WHEN bool_or(verb = 'repeated') THEN 'repeated'
+                         WHEN count(verb) = count(*) THEN 'independent' END) AS verb
       FROM (SELECT DISTINCT root, columns FROM merge_repeats) AS s CROSS JOIN unnest(columns) AS c (col)
       LEFT JOIN LATERAL (
            SELECT verb FROM merge_decisions AS d
-            WHERE d.root = s.root AND (d.col = c.col OR d.col IS NULL) AND verb IN ('repeated', 'independent')
-            ORDER BY is_pattern, d.col IS NULL LIMIT 1) AS d ON true
+            WHERE d.root = s.root AND d.col IS NOT DISTINCT FROM c.col AND verb IN ('repeated', 'independent')
+              AND (prefix IS NULL OR is_pattern) ORDER BY is_pattern LIMIT 1) AS d ON true
      GROUP BY 1, 2)
 SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, columns) WHERE g IN (TABLE merge_effective);
 
--- A time that is set for the first time, such as paid_at, records an event. One such as updated_at only dates a change.
-CREATE FUNCTION is_named_as_stamp(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
-    SELECT name ~* 'updat|modif|change|edit|last|seen|touch|login|access|sync|mtime'
-$$;
-
 -- The conflicts whose result is not a write of its own. "is_sign" excludes times of change and unknown values.
+-- If one side has paid an order, and the other has paid and shipped it, only its status shows the common step.
 CREATE TEMP VIEW merge_agreements AS
 SELECT x.*, root, is_known AND fork IS DISTINCT FROM loser
-                  AND (NOT is_time OR fork IS NULL AND NOT is_named_as_stamp(col)) AS is_sign
+                  AND (NOT is_time OR is_named_as_event(col) OR fork IS NULL AND NOT is_named_as_stamp(col)) AS is_sign
   FROM merge_conflicts AS x JOIN merge_tables USING (staged)
- WHERE (rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept)
+ WHERE (rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept
+        OR rule <> 'add' AND is_named_as_status(col) AND kept IS DISTINCT FROM fork)
    AND (root, col) NOT IN (TABLE merge_versions);
 
 -- The row of a sum has a group of its own, so a sign in it belongs to the group of its last transaction.
@@ -88,6 +90,12 @@ BEGIN
       USING t.staged, t.columns, ARRAY(SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c));
 END $$;
 
+CREATE FUNCTION equal_change(columns name[]) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN bool_or(is_named_as_status(col) AND loser IS DISTINCT FROM kept) THEN 'changed'
+                ELSE 'made the same change to' END
+      FROM merge_conflicts WHERE col = ANY (columns) AND rule IS NOT NULL
+$$;
+
 CREATE PROCEDURE hold_repeats() LANGUAGE plpgsql AS $$
 BEGIN
     IF NOT EXISTS (TABLE merge_repeats) THEN
@@ -98,7 +106,7 @@ BEGIN
     ANALYZE merge_effective;
     INSERT INTO merge_held
     SELECT g, format('may repeat work: both sides %s, and it wrote more', CASE code
-                         WHEN 'equal-change' THEN format('made the same change to %s (%s)', root, list('%I', columns))
+                         WHEN 'equal-change' THEN format('%s %s (%s)', equal_change(columns), root, list('%I', columns))
                          ELSE format('deleted the same row of %s', root) END), code, root
       FROM merge_judged_repeats WHERE code <> 'same-key' AND verb IS DISTINCT FROM 'independent' ORDER BY r
         ON CONFLICT DO NOTHING;

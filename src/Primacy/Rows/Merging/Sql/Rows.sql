@@ -24,11 +24,17 @@ CREATE FUNCTION first_after_fork() RETURNS int8 LANGUAGE sql AS $$
       FROM merge_transactions HAVING count(began_before_fork) > 0 AND is_same_system()
 $$;
 
+-- Returns how many IDs this server has used from one on. A quiet server may not have reached that of the loser yet.
+CREATE FUNCTION count_ids_from(first int8) RETURNS int8 STRICT LANGUAGE sql AS $$
+    SELECT CASE WHEN n < 2 ^ 31 THEN n ELSE 0 END
+      FROM without_epoch(txid_snapshot_xmax(txid_current_snapshot()) - first) AS n
+$$;
+
 -- Returns a condition for this server's versions (change k) that the application has written since the fork. Merges and
 -- undos are recognised by the types of their journals, and a rewrite of the table by the columns that it has changed.
 CREATE FUNCTION is_written_since_fork(t merge_tables) RETURNS text LANGUAGE sql AS $$
     SELECT format('without_epoch("#transaction" - %1$L::int8) < %2$L::int8 AND "#transaction" <> ALL (%3$L::int8[])',
-                  first, without_epoch(txid_snapshot_xmax(txid_current_snapshot()) - first), ARRAY(
+                  first, count_ids_from(first), ARRAY(
                       SELECT xmin::text FROM pg_type WHERE typnamespace = to_regnamespace('primacy_merge')
                       UNION SELECT xmin::text FROM pg_attribute WHERE attrelid = t.rel))
       FROM first_after_fork() AS first

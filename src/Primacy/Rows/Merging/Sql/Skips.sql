@@ -7,9 +7,28 @@ CREATE TEMP TABLE merge_skipped (id int8 PRIMARY KEY);
 -- One row if a restore has left the branch, with the place at which its recovery stopped.
 CREATE TEMP TABLE merge_restore (stopped text, needs_choice bool);
 
+-- A failover can lose the merge that has recorded a choice. So "recover" also keeps it among its answers, as the line
+-- "skip ID... at TIME". Branches use the same IDs, so it applies only if one of them was committed at that time.
+CREATE TEMP TABLE merge_kept_skips (id int8, anchor text);
+
+CREATE FUNCTION exact_time(committed timestamptz) RETURNS text LANGUAGE sql AS $$
+    SELECT to_char(committed AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US')
+$$;
+
+CREATE PROCEDURE read_kept_skips() LANGUAGE sql AS $$
+    WITH lines AS (DELETE FROM merge_lines WHERE verb = 'skip' RETURNING *)
+    INSERT INTO merge_kept_skips
+    SELECT unnest(array_agg(id)), prefix FROM lines JOIN merge_transactions ON id::text = name
+     GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix)
+$$;
+
+CREATE TEMP VIEW merge_skip_line AS
+SELECT 'skip ' || string_agg(id::text, ' ' ORDER BY id) || ' at ' || exact_time(min(committed)) AS line
+  FROM merge_skipped JOIN merge_transactions USING (id);
+
 -- Each skipped transaction has a line in the schema's comment, where the service counts them. This is how it ends.
 CREATE FUNCTION skip_mark(id int8, committed timestamptz) RETURNS text LANGUAGE sql AS $$
-    SELECT format('skipped=%s committed=%s', id, to_char(committed AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US'))
+    SELECT format('skipped=%s committed=%s', id, exact_time(committed))
 $$;
 
 -- The lines of that comment, and the transaction of the export that each one skips.
@@ -45,7 +64,8 @@ DECLARE
 BEGIN
     INSERT INTO merge_skipped
     SELECT id FROM merge_choice, unnest(skipped) AS s (id) JOIN merge_transactions USING (id)
-    UNION SELECT id FROM merge_comment_lines WHERE id IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE;
+    UNION SELECT id FROM (SELECT id FROM merge_comment_lines UNION SELECT id FROM merge_kept_skips) AS earlier
+           WHERE id IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE;
     WITH earlier AS (
         DELETE FROM merge_skipped
          WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier') RETURNING id)

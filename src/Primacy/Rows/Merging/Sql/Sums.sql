@@ -9,13 +9,13 @@
 CREATE TEMP TABLE merge_shares (
     staged text, col name, r int, row_group int, g int, difference numeric, is_withdrawn bool DEFAULT false);
 
--- The increments, and whether each can be carried without the others of its row.
+-- The increments, and whether each can be carried without the others of its row. A time such as paid_at cannot.
 CREATE TEMP VIEW merge_judged_increments AS
 WITH rules AS MATERIALIZED (
     SELECT staged, number, name, rule_of(c) AS rule, is_version(c) FROM merge_columns AS c
      WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add'))
 SELECT i.*, name, rule, CASE rule WHEN 'add' THEN differences IS NOT NULL WHEN 'greatest' THEN true
-                                  ELSE is_stamp OR is_version IS TRUE END AS is_separable
+                                  ELSE (is_stamp AND NOT is_named_as_event(name) OR is_version) IS TRUE END AS is_separable
   FROM merge_increments AS i LEFT JOIN rules USING (staged, number);
 
 -- The rows with shares, and their groups, which are below that of earlier runs.

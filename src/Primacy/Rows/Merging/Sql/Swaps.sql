@@ -1,6 +1,7 @@
 -- Asks about a table whose name has gone to another one, as in a migration that copies a table and retires the former.
 
-CREATE TEMP TABLE merge_swaps (staged text, former regclass, named regclass);
+-- The successor "named" is no choice if it has replaced the whole table of a partition.
+CREATE TEMP TABLE merge_swaps (staged text, former regclass, named regclass, is_choice bool DEFAULT true);
 
 CREATE FUNCTION is_chosen(candidate regclass) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (
@@ -27,11 +28,29 @@ BEGIN
     RETURN coalesce(former, (SELECT rel FROM catalog_tables WHERE rel = named AND NOT is_partitioned));
 END $$;
 
+-- A partition keeps its name when its table is retired. But the row of a table in pg_type changes with its name, and a
+-- successor was created or renamed since the fork, too, and has most of the columns.
+CREATE PROCEDURE find_swapped_roots() LANGUAGE sql AS $$
+    WITH renamed AS MATERIALIZED (
+        SELECT rel, ARRAY(SELECT attname FROM pg_attribute
+                           WHERE attrelid = rel AND attnum > 0 AND NOT attisdropped) AS columns
+          FROM catalog_tables JOIN pg_type AS y ON typrelid = rel, first_after_fork() AS first
+         WHERE NOT is_partition AND EXISTS (SELECT FROM merge_tables AS t WHERE t.rel <> root)
+           AND without_epoch(y.xmin::text::int8 - first) < count_ids_from(first))
+    INSERT INTO merge_swaps
+    SELECT DISTINCT ON (staged) staged, t.rel, next.rel, false
+      FROM merge_tables AS t JOIN renamed AS own ON own.rel = root JOIN renamed AS next ON next.rel <> root,
+           LATERAL (SELECT count(*) FROM unnest(own.columns) AS c WHERE c = ANY (next.columns)) AS same (n)
+     WHERE t.rel <> root AND 2 * n > cardinality(own.columns) AND staged NOT IN (SELECT staged FROM merge_swaps)
+       AND NOT is_chosen(t.rel) ORDER BY staged, n DESC, next.rel DESC
+$$;
+
 CREATE PROCEDURE hold_swapped_tables() LANGUAGE plpgsql AS $$
 DECLARE
     s merge_swaps;
     groups int[];
 BEGIN
+    CALL find_swapped_roots();
     -- A trigger of the migration may have written each row to both tables.
     PERFORM hold(format('SELECT "#group" FROM %I', staged), format('two lost tables would both go to %s', rel),
                  'swapped')
@@ -48,6 +67,6 @@ BEGIN
                       s.former, s.named),
                example_of(s.staged, NULL, ''), groups, true, array_agg(rel::text ORDER BY rel = s.former),
                array_agg('into ' || quote_word(schema || '.' || name) ORDER BY rel = s.former)
-          FROM catalog_tables WHERE rel IN (s.former, s.named) AND NOT is_partitioned;
+          FROM catalog_tables WHERE rel = s.former OR rel = s.named AND s.is_choice AND NOT is_partitioned;
     END LOOP;
 END $$;
