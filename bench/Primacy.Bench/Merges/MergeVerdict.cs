@@ -78,7 +78,10 @@ internal sealed class MergeVerdict
         return rest;
     }
 
-    /// <summary>The rows can show a repetition only by what both sides still have of it.</summary>
+    /// <summary>
+    /// The rows can show a repetition only by what both sides still have of it. If an order exists twice without a
+    /// sign, each side has paid its own, so those payments have no row in common either.
+    /// </summary>
     bool JudgeRepeated(string tag, string[] lost, string[] kept, string[] merged, string[] unseen)
     {
         string[] added = [.. Without(merged, kept)];
@@ -94,7 +97,8 @@ internal sealed class MergeVerdict
         return added is [] && missing is [];
 
         bool IsUnseen(string fact) =>
-            Array.Exists(
+            _findings.Exists(one => one.Kind is "unseen" && fact.EndsWith($" of {one.Tag}", StringComparison.Ordinal))
+            || Array.Exists(
                 unseen,
                 one => FileSystemName.MatchesSimpleExpression(one.Replace("TAG", tag, StringComparison.Ordinal), fact)
             );
