@@ -16,6 +16,13 @@ internal static class CopyPolicy
     public static SavedCopy? FindBest(IEnumerable<SavedCopy> copies) =>
         copies.Where(one => one is { Kind: CopyKind.Export, Commits: > 0 }).MaxBy(RankOf);
 
+    /// <summary>
+    /// Returns the export of the same branch that can apply most, if that is more than the best one can. It is merged
+    /// first, and the best one then adds its later commits.
+    /// </summary>
+    public static SavedCopy? FindAbler(SavedCopy best, IEnumerable<SavedCopy> others) =>
+        others.Where(one => one.Applicable > best.Applicable).MaxBy(one => one.Applicable);
+
     /// <summary>Returns the one of several exports of a branch whose copy is the best.</summary>
     public static T? FindBestOf<T>(IEnumerable<T> exports, Func<T, SavedCopy> copyOf) =>
         exports.MaxBy(one => RankOf(copyOf(one)));
@@ -145,7 +152,8 @@ internal static class CopyPolicy
             return "Its transactions were merged.";
         foreach (var side in sides)
         {
-            if (FindBest(copies.Where(other => IsSameBranch(side, other))) is { } best && best != side)
+            var branch = copies.Where(other => IsSameBranch(side, other)).ToList();
+            if (FindBest(branch) is { } best && best != side && FindAbler(best, branch) != side)
                 return best.Commits > side.Commits
                     ? $"It has {side.Commits} of the {best.Commits} saved transactions of {side.Instance}."
                     : $"Another export has the same transactions of {side.Instance}.";

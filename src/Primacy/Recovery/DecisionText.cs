@@ -13,9 +13,13 @@ internal sealed partial record DecisionText(string Text)
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
 
-    /// <summary>Returns the decisions for one database, without comments.</summary>
+    /// <summary>Returns the decisions for one database, without comments and skipped transactions.</summary>
     public IReadOnlyList<string> List(string database) =>
-        [.. Parse().Where(line => line.AppliesTo(database) && line.Text is [not '#', ..]).Select(line => line.Text)];
+        [
+            .. Parse()
+                .Where(line => line.AppliesTo(database) && line is { Text: [not '#', ..], IsSkip: false })
+                .Select(line => line.Text),
+        ];
 
     /// <summary>Corrects the capitals and quotes of headings, if that leaves only one of these databases.</summary>
     public DecisionText SpelledAs(IReadOnlyList<string> databases)
@@ -45,6 +49,20 @@ internal sealed partial record DecisionText(string Text)
             new(decision, database, IsHeading: false)
         );
         return Join(lines);
+    }
+
+    /// <summary>Adds the lines of another text that skip transactions.</summary>
+    public DecisionText WithSkipsOf(DecisionText other) =>
+        other
+            .Parse()
+            .Where(line => line is { IsSkip: true, Database: not null })
+            .Aggregate(this, (all, line) => all.Add(line.Database!, line.Text));
+
+    /// <summary>Replaces the transactions of a copy that stay out by those of a dry run.</summary>
+    public DecisionText WithSkipsOf(MergeResult result)
+    {
+        var rest = Join(Parse().Where(line => !line.IsSkip || !result.SkipAnchors.Contains(line.Text.Split(' ')[^1])));
+        return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
 
     /// <summary>Removes the decisions about [SCHEMA.]TABLE[.COLUMN]; null if there are none.</summary>
@@ -79,6 +97,8 @@ internal sealed partial record DecisionText(string Text)
     {
         public static Line HeadingOf(string database) =>
             new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
+
+        public bool IsSkip => Text.StartsWith("skip ", StringComparison.Ordinal);
 
         public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);
 

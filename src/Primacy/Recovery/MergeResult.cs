@@ -26,6 +26,14 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public bool ChangesChoice { get; init; }
 
+    /// <summary>The decision that keeps the skipped transactions out of later runs; empty if there are none.</summary>
+    [JsonIgnore]
+    public string SkipLine { get; init; } = "";
+
+    /// <summary>The last words of the earlier such decisions for this copy.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> SkipAnchors { get; init; } = [];
+
     public bool Committed { get; init; }
 
     /// <summary>The reason why the run failed; null if it succeeded.</summary>

@@ -73,7 +73,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     {
         var result = await ReadMergeAsync(rowsPerTable);
         var choice = await session.ListAsync(
-            "SELECT stopped, needs_choice, changes FROM changes_choice() AS changes LEFT JOIN merge_restore ON true",
+            "SELECT stopped, needs_choice, changes, (TABLE merge_skip_line) FROM changes_choice() AS changes "
+                + "LEFT JOIN merge_restore ON true",
             row => row
         );
         result = result with
@@ -81,6 +82,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             Restore = choice[0][0] is "" ? null : choice[0][0],
             NeedsChoice = choice[0][1] is "t" && result.Held > 0,
             ChangesChoice = choice[0][2] is "t",
+            SkipLine = choice[0][3],
+            SkipAnchors = await session.ListAsync("SELECT DISTINCT anchor FROM merge_kept_skips", row => row[0]),
         };
         // No answer gets a transaction back that stays out, or awaits the choice.
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })

@@ -72,6 +72,16 @@ public sealed class CopyPolicyTests
     }
 
     [Fact]
+    public void ShorterExport_ThatCanApplyMore_IsNotStale()
+    {
+        var longer = Export with { Path = "longer", Commits = 6, Applicable = 1 };
+
+        Assert.Equal(Export, CopyPolicy.FindAbler(longer, [Export, longer]));
+        Assert.Null(CopyPolicy.FindStaleness(Export.Path, [Export, longer], []));
+        Assert.NotNull(CopyPolicy.FindStaleness(Export.Path, [Export, longer with { Applicable = 4 }], []));
+    }
+
+    [Fact]
     public void Surpasses_NeedsAllOfTheOtherExportAndMore()
     {
         var lacking = Export with { Gaps = [new(GapKind.UnreadTable, "a/shop/t", "")] };

@@ -88,11 +88,20 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         Expect(await RunAsync("--yes"), 0, "3 transactions are left out");
         Assert.Equal("5 35 1", await Servers.QueryAsync(Kept, Content));
 
+        // A failover that loses the merge leaves the primary like this.
+        await Servers.RunAsync(Kept, """DROP SCHEMA primacy_merge CASCADE; DELETE FROM "Orders" """);
+        Expect(await RunAsync("--yes"), 0, "3 transactions are left out");
+        Assert.Equal("5 35 1", await Servers.QueryAsync(Kept, Content));
+
         const string Typed = "[Postgres]  # the shop\nAdd \"Products\".Stock;\nPlain orders.id, orders.note\n[shpo]";
         await File.WriteAllTextAsync(_home["typed"], Typed, Cancellation);
         var run = await RunAsync("--yes", "--skip", $"none,{deletion}", "--decisions", _home["typed"]);
         Expect(run, 0, "2 transactions are back", "[shpo] are not used");
         Assert.Equal("5 32 1,2,3", await Servers.QueryAsync(Kept, Content));
+        Assert.Matches(
+            $@"^\[postgres\]\sskip {deletion} at [\d.]+\s$",
+            (await _terminal.RecoverAsync([.. Target[^2..], "--answers"])).Out
+        );
     }
 
     [Fact]

@@ -4,7 +4,10 @@ using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Finds the fullest copy of the lost side among exports and saved WAL.</summary>
+/// <summary>
+/// Finds the fullest copy of the lost side among exports and saved WAL. A shorter one precedes it if that can apply
+/// more.
+/// </summary>
 internal sealed class CopyFinder(
     CommandCall call,
     RecoveryDialog dialog,
@@ -13,7 +16,7 @@ internal sealed class CopyFinder(
     ScratchDirectory scratch
 )
 {
-    public async Task<ExportedCopy> FetchAsync(RecoveryService service, LossReport loss)
+    public async Task<ExportedCopy[]> FetchAsync(RecoveryService service, LossReport loss)
     {
         var directory = await dialog.WaitAsync(
             "Fetching the saved copy",
@@ -22,12 +25,12 @@ internal sealed class CopyFinder(
         return await SelectAsync(directory, "the saved copy");
     }
 
-    public Task<ExportedCopy> FindAsync(string path) =>
+    public Task<ExportedCopy[]> FindAsync(string path) =>
         Path.Exists(path)
             ? SelectAsync(path, $"'{path}'")
             : throw new RecoveryException($"--from: '{path}' does not exist");
 
-    async Task<ExportedCopy> SelectAsync(string path, string name)
+    async Task<ExportedCopy[]> SelectAsync(string path, string name)
     {
         var all = await ListCopiesAsync(path, name);
         var best = ExportedCopy.SelectBest(all);
@@ -39,7 +42,7 @@ internal sealed class CopyFinder(
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
-            return only;
+            return only.FindAbler(all) is { } abler ? [abler, only] : [only];
         var choices = best.Select(Describe);
         throw new RecoveryException(
             $"choose the member whose transactions {primary.Name} lacks: {string.Join(", or ", choices)}"

@@ -5,7 +5,7 @@ using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Merges one saved copy, after a dry run and questions for each database and one confirmation.</summary>
+/// <summary>Merges a saved copy, after a dry run and questions for each database and one confirmation.</summary>
 /// <remarks>No transaction is open while the operator is asked.</remarks>
 internal sealed class CopyMerge(
     CommandCall call,
@@ -25,12 +25,32 @@ internal sealed class CopyMerge(
     /// <summary>The choice for the copy that is being merged; null if none was stated.</summary>
     MergeSkips? _skips;
 
-    public async Task<CopyReport> RunAsync(ExportedCopy copy, TransactionChoice? choice)
+    /// <summary>Merges the copies of one branch in turn. The last one has all of its transactions.</summary>
+    public async IAsyncEnumerable<CopyReport> RunAsync(ExportedCopy[] copies, TransactionChoice? choice)
+    {
+        if (choice?.FindUnknown(TransactionChoice.ReadIds(SelectScripts(copies[^1]))) is [_, ..] unknown)
+            throw new RecoveryException(
+                $"--skip: the copy has no transaction {string.Join(", ", unknown)}; --dry-run lists them"
+            );
+        foreach (var (index, copy) in copies.Index())
+        {
+            if (index > 0)
+                _output.WriteSentence(
+                    "A longer copy follows, which may add later transactions. A dry run counts the others again."
+                );
+            var report = await RunAsync(copy, choice);
+            yield return report;
+            if (report.Declined)
+                break;
+        }
+    }
+
+    async Task<CopyReport> RunAsync(ExportedCopy copy, TransactionChoice? choice)
     {
         var scripts = SelectScripts(copy);
         if (copy.Staleness is { } reason)
             dialog.Warn($"{copy.Directory} is stale: {reason}");
-        _skips = choice is null ? null : SelectSkips(choice, TransactionChoice.ReadIds(scripts));
+        _skips = choice?.Select(TransactionChoice.ReadIds(scripts));
         var results = await PrepareAllAsync(scripts);
         var report = new CopyReport
         {
@@ -51,6 +71,8 @@ internal sealed class CopyMerge(
             return report with { Declined = true };
         foreach (var (index, script) in scripts.Index())
         {
+            if (_skips is not null && results[index] is { Error: null, ChangesChoice: true })
+                await answers.KeepSkipsAsync(results[index]);
             if (IsWorthApplying(results[index]))
             {
                 results[index] = await ApplyAsync(script, results[index]);
@@ -64,13 +86,6 @@ internal sealed class CopyMerge(
     /// <summary>A merge without new transactions records that its copy is covered, which can close the loss.</summary>
     static bool IsWorthApplying(MergeResult dryRun) =>
         dryRun.Error is null && (dryRun.Applied > 0 || dryRun.Held == 0 || dryRun.ChangesChoice);
-
-    static MergeSkips SelectSkips(TransactionChoice choice, HashSet<long> ids) =>
-        choice.FindUnknown(ids) is [_, ..] unknown
-            ? throw new RecoveryException(
-                $"--skip: the copy has no transaction {string.Join(", ", unknown)}; --dry-run lists them"
-            )
-            : choice.Select(ids);
 
     /// <summary>After a restore, the choice of the transactions that stay out precedes all other questions.</summary>
     async Task<List<MergeResult>> PrepareAllAsync(SavedScript[] scripts)

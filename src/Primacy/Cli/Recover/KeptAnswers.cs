@@ -49,18 +49,32 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
                         + $"has no such database, only {string.Join(", ", databases)}"
                 )
             );
+        if (File is not null)
+            Current = Current.WithSkipsOf(await read());
     }
 
     /// <summary>Adds an answer. It counts for this run even if it cannot be kept.</summary>
     public async Task AddAsync(string database, string line)
     {
         Current = Current.Add(database, line);
+        if (File is null)
+            await TryKeepAsync(kept => kept.Add(database, line));
+        else
+            call.Screen.Line($"To keep this answer, add it to {File}: {line}");
+    }
+
+    /// <summary>Keeps the choice of a dry run outside of the database, which can lose it in the next failover.</summary>
+    public Task KeepSkipsAsync(MergeResult result)
+    {
+        Current = Current.WithSkipsOf(result);
+        return TryKeepAsync(kept => kept.WithSkipsOf(result));
+    }
+
+    async Task TryKeepAsync(Func<DecisionText, DecisionText> change)
+    {
         try
         {
-            if (File is null)
-                await write((await read()).Add(database, line));
-            else
-                call.Screen.Line($"To keep this answer, add it to {File}: {line}");
+            await write(change(await read()));
         }
         catch (Exception fault) when (fault is RecoveryException or IOException or UnauthorizedAccessException)
         {

@@ -147,14 +147,14 @@ internal sealed class RecoverCommand(
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
         if (from is not null)
-            copies.Add(await merge.RunAsync(await finder.FindAsync(from), choice));
+            copies.AddRange(await merge.RunAsync(await finder.FindAsync(from), choice).ToListAsync());
         // A later loss may have changed the rows of an earlier one.
         LossReport[] open = [.. losses.Where(one => !one.Merged).OrderBy(one => one.Since)];
         LossReport[] chosen =
             choice is not null && open.Length > 1 ? [await FindLossAsync(choice, open, finder, scratch)] : open;
         foreach (var loss in open)
         {
-            copies.Add(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));
+            copies.AddRange(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));
             scratch.Clear();
             if (copies[^1].Declined)
                 break;
@@ -175,7 +175,7 @@ internal sealed class RecoverCommand(
         {
             try
             {
-                var copy = await finder.FetchAsync(service!, loss);
+                var copy = (await finder.FetchAsync(service!, loss))[^1];
                 if (choice.FindUnknown(TransactionChoice.ReadIds(copy.ReadScripts())) is [])
                     matching.Add(loss);
             }
@@ -192,7 +192,7 @@ internal sealed class RecoverCommand(
     }
 
     /// <summary>A failure with one loss does not keep the others from being recovered and reported.</summary>
-    async Task<CopyReport> RecoverLossAsync(
+    async Task<List<CopyReport>> RecoverLossAsync(
         LossReport loss,
         CopyFinder finder,
         CopyMerge merge,
@@ -200,20 +200,25 @@ internal sealed class RecoverCommand(
     )
     {
         _output.WriteSentence(loss.State.Headline);
+        List<CopyReport> reports = [];
         try
         {
-            return await merge.RunAsync(await finder.FetchAsync(service!, loss), choice) with { Loss = loss.Key };
+            await foreach (var report in merge.RunAsync(await finder.FetchAsync(service!, loss), choice))
+                reports.Add(report with { Loss = loss.Key });
         }
         catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
             dialog.ReportError(fault.Message);
-            return new()
-            {
-                Loss = loss.Key,
-                Error = fault.Message,
-                Declined = fault is OperationCanceledException,
-            };
+            reports.Add(
+                new()
+                {
+                    Loss = loss.Key,
+                    Error = fault.Message,
+                    Declined = fault is OperationCanceledException,
+                }
+            );
         }
+        return reports;
     }
 
     async Task<RecoveryReport> UndoAsync()

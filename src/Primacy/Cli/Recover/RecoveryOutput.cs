@@ -124,7 +124,10 @@ internal sealed class RecoveryOutput(CommandCall call)
 
     public void WriteMissing(CopyReport copy)
     {
-        _screen.Section("These changes cannot be applied. Repeat those that you need:", copy.NotApplied);
+        var warning = copy.Databases.Any(one => one.Skipped > 0 || one.NeedsChoice)
+            ? ", but none of a transaction that stays out"
+            : "";
+        _screen.Section($"These changes cannot be applied. Repeat those that you need{warning}:", copy.NotApplied);
         _screen.Section("The copy may be incomplete:", copy.Gaps);
     }
 

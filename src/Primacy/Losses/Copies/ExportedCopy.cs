@@ -47,6 +47,16 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
     /// <inheritdoc cref="CopyPolicy.Covers"/>
     public bool Covers(ExportedCopy other) => CopyPolicy.Covers(Saved, _content, other.Saved, other._content);
 
+    /// <inheritdoc cref="CopyPolicy.FindAbler"/>
+    public ExportedCopy? FindAbler(IEnumerable<ExportedCopy> copies)
+    {
+        var covered = copies.Where(one => one != this && one.Staleness is null && Covers(one)).ToList();
+        var abler = covered is [] ? null : CopyPolicy.FindAbler(Counted, covered.Select(one => one.Counted));
+        return covered.Find(one => one.Counted == abler);
+    }
+
+    SavedCopy Counted => Saved with { Applicable = Saved.Applicable ?? _content.Value.Applicable };
+
     /// <summary>The note of a recording, or of an export with three sides, is in the directory above.</summary>
     public static string? ReadStaleness(string export) =>
         ReadLines(export, CopyCatalog.StaleFile).FirstOrDefault()
