@@ -66,6 +66,8 @@ internal static class FetchPolicy
     public static bool Adds(FoundWal found, Loss loss, IEnumerable<SavedCopy> copies)
     {
         var (isComplete, counted) = (IsComplete(found, loss), loss.CountedTo ?? loss.Fork);
+        // A member's copy has the page images that the decoder of a recording has lacked.
+        var offersImages = found is { IsLeftover: false, LastCommit: not null } && LacksRows(loss);
         if (copies.Any(Covers))
             return false;
         return loss.Outcome is null
@@ -78,8 +80,12 @@ internal static class FetchPolicy
             && copy.From <= loss.Fork
             && !(copy.IntactFrom > loss.Fork)
             && copy.To >= found.End
-            && (copy.ReachesEnd || !isComplete);
+            && (copy.ReachesEnd || !isComplete)
+            && (copy.HasEarlierWal || !offersImages);
     }
+
+    /// <summary>Checks for an open loss whose best export has left out rows.</summary>
+    public static bool LacksRows(Loss loss) => loss is { Outcome: null, LocalExport.HasAllRows: false };
 
     /// <summary>
     /// Notes that a branch goes on after the commits that were found, so that their merge does not close the entry.

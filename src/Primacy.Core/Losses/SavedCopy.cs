@@ -33,6 +33,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>In saved WAL, the end of the last part that is damaged or missing; null if none is known.</summary>
     public Lsn? IntactFrom { get; init; }
 
+    /// <summary>True for saved WAL whose decoder can read the WAL before it on a member.</summary>
+    public bool HasEarlierWal { get; init; }
+
     /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
     public long Commits { get; init; }
 

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.IO.Compression;
+using System.Numerics;
 using Primacy.Evidence;
 using ZstdSharp;
 
@@ -10,6 +11,7 @@ namespace Primacy.Recovery;
 internal sealed class ArchivedFile(string path)
 {
     MemoryStream? _plain;
+    bool _hasFailed;
 
     /// <summary>Opens the plain content, which is seekable. A damaged file ends early.</summary>
     /// <exception cref="RecoveryException">The program for its compression is not installed.</exception>
@@ -17,6 +19,13 @@ internal sealed class ArchivedFile(string path)
         (_plain ??= Unpack()) is { } plain
             ? new MemoryStream(plain.GetBuffer(), 0, (int)plain.Length, writable: false)
             : Saved.Open();
+
+    /// <summary>Checks for a segment that cannot be unpacked, or has a size that no segment has.</summary>
+    public bool IsDamagedSegment()
+    {
+        using var content = Open();
+        return _hasFailed || content.Length < 1 << 20 || !BitOperations.IsPow2(content.Length);
+    }
 
     SegmentFile Saved => field ??= new(path);
 
@@ -38,7 +47,7 @@ internal sealed class ArchivedFile(string path)
         };
     }
 
-    static MemoryStream ReadAll(Stream source)
+    MemoryStream ReadAll(Stream source)
     {
         using var packed = source;
         var plain = new MemoryStream();
@@ -49,6 +58,7 @@ internal sealed class ArchivedFile(string path)
         catch (Exception fault) when (fault is InvalidDataException or ZstdException or EndOfStreamException)
         {
             // Each record has a checksum, and the decoder reports where the WAL breaks off.
+            _hasFailed = true;
         }
         return plain;
     }
@@ -64,6 +74,7 @@ internal sealed class ArchivedFile(string path)
             using var process = Process.Start(start)!;
             var plain = ReadAll(process.StandardOutput.BaseStream);
             process.WaitForExit();
+            _hasFailed |= process.ExitCode != 0;
             return plain;
         }
         catch (Win32Exception)

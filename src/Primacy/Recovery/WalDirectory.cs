@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Evidence;
+using Primacy.Files;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
@@ -28,8 +29,8 @@ internal sealed partial record WalDirectory(string Path)
     /// <summary>Returns the directories with WAL in and below a directory.</summary>
     public static WalDirectory[] FindAll(string path) =>
         [
-            .. new DirectoryInfo(path)
-                .EnumerateFiles("*", SearchOption.AllDirectories)
+            .. FileTree
+                .Find(path, "*")
                 .Where(file => file.Name == BranchManifest.FileName || SegmentName().IsMatch(file.Name))
                 .Select(file => file.Directory is { Parent: { } all } part && IsPart(part) ? all : file.Directory)
                 .Select(directory => new WalDirectory(directory?.FullName ?? path))
@@ -52,16 +53,19 @@ internal sealed partial record WalDirectory(string Path)
             return [await DecodeAsync(new(manifest.Timeline), recording, new(nameTarget(), time), cancellation)];
         }
         var files = ListSegments();
-        List<DecodedWal> results = [];
-        foreach (var last in files.GroupBy(file => file.Timeline).Select(FindLast).OfType<Segment>())
+        List<DecodedWal> results = [.. FindUnread(files)];
+        foreach (var timeline in files.GroupBy(file => file.Timeline))
         {
             try
             {
-                results.Add(await ExportAsync(files, last, primary, nameTarget, time, cancellation));
+                if (FindLast(timeline) is { } last)
+                    results.Add(await ExportAsync(files, last, primary, nameTarget, time, cancellation));
+                else if (FindDamage(timeline) is [_, ..] damage)
+                    results.Add(new(timeline.Key, [.. damage.Select(gap => gap.Text)]));
             }
             catch (RecoveryException fault)
             {
-                results.Add(new(last.File.Timeline, [$"{fault.Message}."]));
+                results.Add(new(timeline.Key, [$"{fault.Message}."]));
             }
         }
         return results is [] ? throw new RecoveryException($"{Path} has no valid segment of WAL") : results;
@@ -78,6 +82,16 @@ internal sealed partial record WalDirectory(string Path)
             .Select(Segment.Read)
             .FirstOrDefault(segment => segment is not null);
 
+    /// <summary>In the last files, damage looks like the end of the WAL. A partial file may end anywhere.</summary>
+    static Gap[] FindDamage(IEnumerable<NamedFile> files) =>
+        [
+            .. from file in files
+            let name = System.IO.Path.GetFileName(file.Path)
+            where !name.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal)
+            where new ArchivedFile(file.Path).IsDamagedSegment()
+            select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off."),
+        ];
+
     async Task<DecodedWal> ExportAsync(
         NamedFile[] files,
         Segment last,
@@ -88,7 +102,11 @@ internal sealed partial record WalDirectory(string Path)
     )
     {
         var timeline = last.File.Timeline;
+        var damage = FindDamage(
+            files.Where(file => file.Timeline == timeline && string.CompareOrdinal(file.Name, last.File.Name) >= 0)
+        );
         RecordedServer server;
+        Lsn fork;
         await using (var kept = new ComparedServer(Primary, primary, Timeout, time))
         {
             await kept.IdentifyAsync(cancellation);
@@ -102,25 +120,47 @@ internal sealed partial record WalDirectory(string Path)
                 ?? (timeline == current ? own : null)
                 ?? throw new RecoveryException($"{HistoryFile.NameOf(timeline)} is missing or damaged");
             server = Describe(files, last, lineage);
-            var fork = lineage.FindFork(own);
-            if (fork is null)
-            {
-                fork = (await ComparedFork.FindAsync(server, kept, cancellation)) switch
-                {
-                    { At: { } at } => at,
-                    { IsContained: true } => null,
-                    _ => throw new RecoveryException(
-                        "The timeline histories show no fork, and the primary has no WAL to compare it with"
-                    ),
-                };
-            }
-            if (fork is not { } start || start.SegmentStart(last.Bytes) > last.Start)
-                return new(timeline, []) { IsEmpty = true };
-            server = server with { Start = server.Wal.FindDecodingStart(start, cancellation) };
+            var found = await FindForkAsync(server, kept, lineage.FindFork(own), cancellation);
+            if (found is null || found.Value.SegmentStart(last.Bytes) > last.Start)
+                return new(timeline, [.. damage.Select(gap => gap.Text)]) { IsEmpty = damage is [] };
+            fork = found.Value;
+            server = server with { Start = server.Wal.FindDecodingStart(fork, cancellation) };
         }
-        var branch = new RecordedBranch(server, server.Start, time) { IsForkUnknown = true };
-        var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd };
+        var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork };
+        var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd, Holes = [.. damage] };
         return await DecodeAsync(timeline, source, new(nameTarget(), time), cancellation);
+    }
+
+    /// <summary>Returns null if the primary has all of the files.</summary>
+    /// <param name="stated">The fork in the timeline histories. A start without a promotion may precede it.</param>
+    static async Task<Lsn?> FindForkAsync(
+        RecordedServer server,
+        ComparedServer kept,
+        Lsn? stated,
+        CancellationToken cancellation
+    )
+    {
+        if (stated is { } limit)
+        {
+            var common = server with
+            {
+                Info = server.Info with { FlushedLsn = Lsn.Min(limit, server.Info.FlushedLsn) },
+            };
+            var compared = await ComparedFork.FindAsync(common, kept, cancellation);
+            return compared.DiffersBy <= limit ? compared.At : limit;
+        }
+        return await ComparedFork.FindAsync(server, kept, cancellation) switch
+        {
+            { At: { } at } => at,
+            { IsContained: true } => null,
+            { IsAhead: true } => throw new RecoveryException(
+                "It goes on where the WAL of the primary ends. If the primary was started from an earlier copy, run "
+                    + "CHECKPOINT there, so that their fork shows, and repeat this"
+            ),
+            _ => throw new RecoveryException(
+                "The timeline histories show no fork, and the primary has no WAL to compare it with"
+            ),
+        };
     }
 
     static async Task<DecodedWal> DecodeAsync(
@@ -139,20 +179,33 @@ internal sealed partial record WalDirectory(string Path)
         };
     }
 
-    /// <summary>A new primary archives its part of the fork's segment as partial, so that comes last.</summary>
-    NamedFile[] ListSegments()
+    /// <summary>Names the segments that exist only in an unknown form, such as an encrypted one.</summary>
+    IEnumerable<DecodedWal> FindUnread(NamedFile[] known) =>
+        ListFiles()
+            .Where(file => SegmentStart().IsMatch(file.Name))
+            .Select(file => new NamedFile(file.Name, file.Name[..24]))
+            .ExceptBy(known.Select(file => file.Name), file => file.Name)
+            .GroupBy(file => file.Timeline)
+            .Select(files => new DecodedWal(
+                files.Key,
+                [$"Files such as {files.Max(file => file.Path)} were not read. Unpack or decrypt them."]
+            ));
+
+    IEnumerable<FileInfo> ListFiles()
     {
         var root = new DirectoryInfo(Path);
-        return
+        return root.GetDirectories().Where(IsPart).Prepend(root).SelectMany(directory => directory.GetFiles());
+    }
+
+    /// <summary>A new primary archives its part of the fork's segment as partial, so that comes last.</summary>
+    NamedFile[] ListSegments() =>
         [
-            .. from directory in root.GetDirectories().Where(IsPart).Prepend(root)
-            from file in directory.GetFiles()
+            .. from file in ListFiles()
             where SegmentName().IsMatch(file.Name)
             let name = file.Name[..24]
             orderby name, file.Name.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal), file.Name
             select new NamedFile(file.FullName, name),
         ];
-    }
 
     Lineage? ReadLineage(TimelineId timeline)
     {
@@ -197,6 +250,10 @@ internal sealed partial record WalDirectory(string Path)
     /// <summary>pgBackRest appends a checksum, and pg_receivewal puts ".partial" last.</summary>
     [GeneratedRegex(@"\A[0-9A-F]{24}(?:\.partial)?(?:-[0-9a-f]{40})?(?:\.(?:gz|zst|zstd|lz4|bz2|xz))?(?:\.partial)?\z")]
     private static partial Regex SegmentName();
+
+    /// <summary>The label of a backup begins with the name of a segment, too.</summary>
+    [GeneratedRegex(@"\A[0-9A-F]{24}(?!\.[0-9A-F]{8}\.backup)")]
+    private static partial Regex SegmentStart();
 
     /// <param name="Name">The name that PostgreSQL has given to the segment.</param>
     sealed record NamedFile(string Path, string Name)

@@ -101,6 +101,9 @@ public sealed class FetchPolicyTests
         Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true }]));
         Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true, IntactFrom = _loss.Fork }]));
         Assert.True(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true, IntactFrom = found.End }]));
+        var lacking = _loss with { Exports = [new(null, "rows", 1, ["A row was not decoded."])] };
+        Assert.True(FetchPolicy.Adds(found, lacking, [recording with { ReachesEnd = true }]));
+        Assert.False(FetchPolicy.Adds(found, lacking, [recording with { ReachesEnd = true, HasEarlierWal = true }]));
         Assert.True(FetchPolicy.Adds(found, merged, []));
         Assert.False(FetchPolicy.Adds(found, merged with { CountedTo = found.LastCommit }, []));
     }

@@ -303,6 +303,23 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Hook_WhoseWalDidNotFit_ItsRowsAreFetched()
+    {
+        await InitAsync();
+        await CrashAsync(Update, Insert);
+        await _server.ShellAsync(
+            $"{TestedProgram.Path} rescue -D {Data} --primary '{Primary}' --bin {_server.Programs} "
+                + $"--export $(mkdir -p {Data}.rescue/rescue-1 && echo {Data}.rescue/rescue-1/rows)"
+        );
+
+        await RewindAsync();
+        await Service.RestartAsync();
+
+        await Service.PageShowsAsync(Losses, "2 transactions of node-1");
+        await AssertRecoversAtOnceAsync();
+    }
+
+    [Fact]
     public async Task Prune_OnAMember_DeletesOldWal_AndTheOnlyCopyNotWhileALossIsOpen()
     {
         await InitAsync();
@@ -322,10 +339,13 @@ public sealed class FetchedWalTests : IAsyncLifetime
         );
 
         Assert.Contains("has an open loss", await _server.ShellAsync($"! {forced} 2>&1"), StringComparison.Ordinal);
-        var young = await _server.ShellAsync($"! {prune.Replace("30d", "1d", StringComparison.Ordinal)} 2>&1");
+        var young = await _server.ShellAsync($"! {prune.Replace(" 30d", " 1d", StringComparison.Ordinal)} 2>&1");
         Assert.Contains("name the cluster", young, StringComparison.Ordinal);
         Assert.Equal("failed/pg_wal failed/rows recent/pg_wal recent/rows rows/rows\n", await ListAfterAsync(prune));
         Assert.Equal(0, (await Service.CommandAsync("dismiss", "--comment", "entered again")).Exit);
+        await _server.ShellAsync("mkdir -p other/global && echo 12345678 >other/global/pg_control");
+        var foreign = await _server.ShellAsync($"! {forced.Replace(Data, "other", StringComparison.Ordinal)} 2>&1");
+        Assert.Contains("another database system", foreign, StringComparison.Ordinal);
         Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync(forced));
 
         Task<string> ListAfterAsync(string command) =>
@@ -357,8 +377,15 @@ public sealed class FetchedWalTests : IAsyncLifetime
             if (string.CompareOrdinal(Path.GetFileName(file), first) < 0)
                 File.Delete(file);
         }
+        // Reading this link gives an I/O error on the member. One failed decoding must not decide the result.
+        var earlier =
+            $"{Data}.rescue/rescue-1/pg_wal/{WalSegmentWriter.GetFileName(new(1), new(ReadFork().Value - (9 << 20)), 1 << 20)}";
+        await _server.ShellAsync($"mv {earlier} segment && ln -s /proc/self/mem {earlier}");
         Service.Configure("mode: protect", "\nsplits: { maxMiB: 8 }");
         await Service.RestartAsync();
+        var catalog = Service.Services.GetRequiredService<CopyCatalog>();
+        await Eventually.Holds(() => Task.FromResult(!catalog.Obstacles.IsEmpty), "the decoding is interrupted");
+        await _server.ShellAsync($"mv segment {earlier}");
         await Service.PageShowsAsync(Losses, "\"1 transaction of node-1 is missing");
 
         var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);

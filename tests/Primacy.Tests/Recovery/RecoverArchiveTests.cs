@@ -2,7 +2,9 @@ using System.IO.Compression;
 using CliWrap;
 using Primacy.Lab;
 using Primacy.Peers;
+using Primacy.Recovery;
 using Primacy.Tests.Cli;
+using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Mechanisms;
 using Primacy.Tests.Rows;
@@ -95,6 +97,123 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         var unproven = await RecoverAsync(WalOf(Lost));
         Expect(unproven, 1, "may have lost rows", "no WAL to compare");
         Assert.DoesNotContain("No lost rows", unproven.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Archive_WhoseLastFileIsCutOff_ProvesNothing()
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        var segment = await RunAsync(Lost, Switch, Order, "SELECT pg_walfile_name(pg_current_wal_lsn())");
+        await Servers.KillAsync(Lost, Cancellation);
+        await ArchiveAsync(Lost, "00000001", "gz");
+        var file = Directory.GetFiles(_home["archive"], $"{segment}*", SearchOption.AllDirectories).Single();
+        await File.WriteAllBytesAsync(file, (await File.ReadAllBytesAsync(file, Cancellation))[..40], Cancellation);
+
+        var run = await RecoverAsync(_home["archive"]);
+
+        Expect(run, 1, "may have lost rows", "damaged or cut off");
+    }
+
+    [Fact]
+    public async Task Wal_ThatContinuesThatOfThePrimary_IsNeverCalledEmpty()
+    {
+        await _lab.Servers.CatchUpAsync(Lost, Kept);
+        await Servers.StopAsync(Lost, Cancellation);
+        await Servers.StopAsync(Kept, Cancellation);
+        var (lost, kept) = (Servers.Instances[Lost - 1].DataDirectory, Servers.Instances[Kept - 1].DataDirectory);
+        await new RejoinedServer(Servers).ShellAsync(
+            $"mkdir own && cp {kept}/postgresql.conf own && rm -r {kept} && cp -a {lost} {kept} && cp own/* {kept}"
+        );
+        await Servers.StartAsync(Lost, Cancellation);
+        await RunAsync(Lost, Order);
+        await Servers.KillAsync(Lost, Cancellation);
+        await Servers.StartAsync(Kept, Cancellation);
+
+        Assert.DoesNotContain("No lost rows", (await RecoverAsync(WalOf(Lost))).Error, StringComparison.Ordinal);
+        await RunAsync(Kept, "CHECKPOINT");
+        await RecoverAsync(WalOf(Lost));
+
+        Assert.Equal("39 lost", await ReadShopAsync());
+    }
+
+    [Fact]
+    public async Task Wal_ThatForksBeforeTheTimelinesDo_IsComparedWithThePrimary()
+    {
+        await _lab.Servers.CatchUpAsync(Lost, Kept);
+        await Servers.LoseStandbySignalAsync(Kept);
+        await RunAsync(Lost, Order);
+        await Servers.KillAsync(Lost, Cancellation);
+        await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", Switch, "INSERT INTO t VALUES (3)");
+        await Servers.StopAsync(Kept, Cancellation);
+        await new RejoinedServer(Servers).ShellAsync(
+            $"touch {Servers.Instances[Kept - 1].DataDirectory}/standby.signal"
+        );
+        await Servers.StartAsync(Kept, Cancellation);
+        await Servers.PromoteAsync(Kept, Cancellation);
+
+        Expect(await RecoverAsync(WalOf(Lost)), 3, "1 transaction is back");
+
+        Assert.Equal("39 kept lost", await ReadShopAsync());
+    }
+
+    [Fact]
+    public async Task ShorterCopy_ThatCanApplyMore_IsMergedBeforeTheLongerOne()
+    {
+        // The decoder finds a rewritten table only by its first file.
+        await RunAsync(Lost, "VACUUM FULL orders");
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, Order, "INSERT INTO orders VALUES (3, 'second')");
+        var primary = WalEvidenceLab.Settings(Servers, Kept) with { User = LabCluster.SuperuserRole };
+        Directory.CreateDirectory(_home["archive"]);
+        await new WalDirectory(WalOf(Lost)).ExportAsync(
+            primary,
+            () => _home["archive/rows"],
+            TimeProvider.System,
+            Cancellation
+        );
+        await RunAsync(Lost, "INSERT INTO t VALUES (77)");
+        await Servers.KillAsync(Lost, Cancellation);
+        await ArchiveAsync(Lost, "00000001", "gz");
+        await RunAsync(Kept, "VACUUM FULL orders");
+
+        Expect(await RecoverAsync(_home["archive"]), 3, "A longer copy follows", "3 transactions are back");
+
+        Assert.Equal("39 lost second", await ReadShopAsync());
+        Assert.Equal("1", await RunAsync(Kept, "SELECT count(*) FROM t WHERE t::text = '(77)'"));
+    }
+
+    [Theory]
+    [InlineData("VACUUM FULL", "39 kept lost")]
+    [InlineData("ALTER TABLE orders ALTER id TYPE int8", "40 kept")]
+    public async Task Wal_OfTablesThatThePrimaryHasRewritten_YieldsRowsIfTheirLayoutIsTheSame(string sql, string shop)
+    {
+        const string Long = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 400) AS n)";
+        await RunAsync(Lost, "ALTER TABLE orders ADD letter text");
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, $"{Order}; UPDATE orders SET letter = {Long}", "ANALYZE products");
+        await Servers.KillAsync(Lost, Cancellation);
+        await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", sql);
+
+        await RecoverAsync(WalOf(Lost));
+
+        Assert.Equal(shop, await ReadShopAsync());
+        Assert.Equal(
+            "",
+            await RunAsync(Kept, $"SELECT note FROM orders WHERE id = 1 AND letter IS DISTINCT FROM {Long}")
+        );
+    }
+
+    [Fact]
+    public async Task Archive_WithFilesOfAnUnknownKind_ProvesNothing()
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, Order, Switch);
+        await ArchiveAsync(Kept, "00000002", "gz");
+        await ArchiveAsync(Lost, "00000001", "gz");
+        foreach (var file in Directory.GetFiles(_home["archive"], "00000001*.gz", SearchOption.AllDirectories))
+            File.Move(file, $"{file}.gpg");
+
+        Expect(await RecoverAsync(_home["archive"]), 1, "may have lost rows", ".gz.gpg");
     }
 
     [Fact]

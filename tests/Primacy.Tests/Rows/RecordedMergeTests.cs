@@ -56,7 +56,8 @@ public sealed class RecordedMergeTests
             CREATE TYPE pair AS (a int); CREATE TABLE pairs (p pair);
             CREATE TABLE parent (id serial PRIMARY KEY); CREATE TABLE child (parent int REFERENCES parent);
             CREATE TABLE place (name text PRIMARY KEY, path jsonpath, n int); INSERT INTO place VALUES ('a', '1', 1)
-            """
+            """,
+            "VACUUM FULL parent"
         );
         await lab.Servers.SplitAsync(Kept);
         await lab.Servers.RunAsync(

@@ -138,6 +138,7 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             To = manifest.State is BranchManifest.Recording ? null : Lsn.Parse(manifest.HeldUpTo),
             ReachesEnd = manifest.State is BranchManifest.Complete,
             LastCommit = manifest.LastCommit is { } last ? Lsn.Parse(last) : null,
+            HasEarlierWal = manifest.EarlierWal is not null,
             IntactFrom = manifest.IntactFrom is { } intact ? Lsn.Parse(intact) : null,
             Gaps = ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows))?.ListGaps() ?? [],
             At = manifest.WrittenAt,

@@ -24,6 +24,7 @@ internal sealed class SavedData(
     DivergenceReader reader,
     EndedRecordings recordings,
     WalFetcher fetcher,
+    FindEarlierWal findEarlier,
     TimeProvider time
 )
 {
@@ -106,7 +107,12 @@ internal sealed class SavedData(
             var saved = catalog.Synchronize(cluster);
             if (FindLoss() is not { } loss)
                 return false;
-            foreach (var (number, open) in ListSources(loss, snapshot.View, cancellation).Index())
+            var recording = ExportPolicy.FindSources(loss, snapshot.View).Wal;
+            await using var earlier =
+                recording is not null && BranchDirectory.ReadManifest(recording) is { } manifest
+                    ? findEarlier(manifest, recording)
+                    : null;
+            foreach (var (number, open) in ListSources(loss, snapshot.View, earlier, cancellation).Index())
             {
                 var exporter = Exporter.OutsideBudget(Path.Combine(work, $"{number}"), stateDirectory, time);
                 // If it fails, the client gets the saved export or the WAL, and the loss stays open for the rest.
@@ -130,7 +136,7 @@ internal sealed class SavedData(
                 var best
                     when RecordedBranch.HasLackedRoom(best.Path)
                         && FindLoss() is { Merges.Count: > 0, Recording: { Replica: null } wal } => ListWal(wal),
-                var best => ListExport(best),
+                var best => ListExports(best, CopyPolicy.FindAbler(best, copies)),
             };
             if (files.Count > 0)
                 await DownloadArchive.WriteAsync(output, cluster, FillAsync, cancellation);
@@ -150,11 +156,14 @@ internal sealed class SavedData(
         Loss? FindLoss() => losses.LedgerOf(cluster).FindMergeable(key);
     }
 
-    static Dictionary<string, string> ListExport(SavedCopy export) =>
+    static Dictionary<string, string> ListExports(SavedCopy best, SavedCopy? abler) =>
+        ListExport(best, "").Concat(abler is null ? [] : ListExport(abler, "shorter-copy/")).ToDictionary();
+
+    static Dictionary<string, string> ListExport(SavedCopy export, string prefix) =>
         Directory
             .GetFiles(export.Path)
             .Concat(CopyCatalog.ListScripts(export))
-            .ToDictionary(file => Path.GetRelativePath(export.Path, file));
+            .ToDictionary(file => prefix + Path.GetRelativePath(export.Path, file));
 
     /// <summary>Includes the segments of the recordings that it continues.</summary>
     static Dictionary<string, string> ListWal(LossRecording? recording) =>
@@ -220,7 +229,12 @@ internal sealed class SavedData(
     }
 
     /// <summary>Returns functions, because a recording may turn out to be damaged when it is opened.</summary>
-    IEnumerable<Func<ExportSource>> ListSources(Loss loss, ClusterView view, CancellationToken cancellation)
+    IEnumerable<Func<ExportSource>> ListSources(
+        Loss loss,
+        ClusterView view,
+        IEarlierWal? earlier,
+        CancellationToken cancellation
+    )
     {
         if (FindServers(view, view.Primaries is [var only] ? [only.Id] : [loss.Kept]) is not [var primary])
             yield break;
@@ -228,7 +242,13 @@ internal sealed class SavedData(
         foreach (var holder in FindServers(view, members))
             yield return () => new ServerSource(reader, [holder]) { Kept = primary, View = view };
         if (wal is not null)
-            yield return () => new RecordingDecoder(wal).ToSource(primary, loss.Fork, time, cancellation);
+            yield return () =>
+                new RecordingDecoder(wal) { EarlierWal = earlier is null ? null : earlier.TryReadIntoAsync }.ToSource(
+                    primary,
+                    loss.Fork,
+                    time,
+                    cancellation
+                );
     }
 
     /// <summary>Returns why the rows could not be written; null if they were, or if no servers are diverged.</summary>

@@ -18,6 +18,8 @@ internal sealed class MemberWal(BranchManifest manifest, string directory, IServ
     RemoteBranch? _branch;
     HashSet<string>? _names;
 
+    public string? Interruption { get; private set; }
+
     public async Task<bool> TryReadIntoAsync(WalReader reader, Lsn end, CancellationToken cancellation)
     {
         try
@@ -39,6 +41,7 @@ internal sealed class MemberWal(BranchManifest manifest, string directory, IServ
         {
             // The primary may still have it. Otherwise the export names the rows that this costs.
             _names = [];
+            Interruption = $"{manifest.EarlierWal?.Member} could not be read: {ConnectionErrors.Describe(fault)}";
             return false;
         }
     }

@@ -23,23 +23,24 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
     /// <summary>The name of the rescue's directory.</summary>
     public string Name => Path.GetFileName(Path.GetDirectoryName(place))!;
 
-    /// <summary>Returns null unless there is a finished export with commits after this fork.</summary>
-    public static async Task<RowDownload?> OpenAsync(RemoteBranch wal, Lsn fork)
+    /// <summary>Returns null unless there is a finished export with commits after the fork of a loss.</summary>
+    /// <param name="wal">The directory of WAL beside it, which need not exist.</param>
+    public static async Task<RowDownload?> OpenAsync(MemberFiles files, string wal, Loss loss)
     {
-        var place = $"{Path.GetDirectoryName(wal.Place)}/rows";
+        var place = $"{Path.GetDirectoryName(wal)}/rows";
         using var content = new MemoryStream();
-        await CopyAsync(wal.Files, $"{place}/{ExportSummary.FileName}", content, () => { });
+        await CopyAsync(files, $"{place}/{ExportSummary.FileName}", content, () => { });
         return
             ExportSummary.Parse(content.ToArray()) is { Sides: [{ Instance: Side, Commits: > 0 } side] } summary
-            && Lsn.Parse(side.Fork) == fork
-            ? new(wal.Files, place, summary)
+            && Lsn.Parse(side.Fork) == loss.Fork
+            ? new(files, place, summary)
             : null;
     }
 
     /// <summary>Stores it as an export of the former primary, completely or not at all.</summary>
-    /// <param name="end">The end of the branch. The rescue has written further WAL, without commits.</param>
+    /// <param name="end">The end of the branch, if known. The rescue has written more WAL, without commits.</param>
     /// <exception cref="BranchStorageException">It does not fit.</exception>
-    public async Task SaveAsync(Loss loss, Lsn end, SplitStore store, string directory)
+    public async Task SaveAsync(Loss loss, Lsn? end, SplitStore store, string directory)
     {
         var partial = directory + WalSegmentWriter.PartialSuffix;
         try
@@ -53,8 +54,13 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
                 );
             foreach (var list in (string[])[ExportDirectory.GapsFile, ExportDirectory.UnappliedFile])
                 await SaveFileAsync(list, list);
-            var to = Lsn.Min(end, Saved.To is { } read ? Lsn.Parse(read) : end);
-            var side = Saved with { Instance = loss.Instance.Name, Timeline = loss.Timeline?.Value, To = $"{to}" };
+            Lsn?[] ends = [end, Saved.To is { } read ? Lsn.Parse(read) : null];
+            var side = Saved with
+            {
+                Instance = loss.Instance.Name,
+                Timeline = loss.Timeline?.Value,
+                To = ends.Min()?.ToString(),
+            };
             DurableFile.SyncTree(partial);
             (summary with { Sides = [side], Merged = false }).WithApplicable(partial).Write(partial);
             Directory.Move(partial, directory);

@@ -12,7 +12,8 @@ namespace Primacy.Losses.Fetching;
 
 /// <summary>
 /// Fetches abandoned WAL from the members that have rejoined, and stores it like a recording, beside the rows that
-/// their hooks have exported. Each member is asked about a loss once after each of its starts.
+/// their hooks have exported. Each member is asked about a loss once after each of its starts, and again if the export
+/// turns out to lack rows.
 /// </summary>
 internal sealed partial class WalFetcher(
     LossRegistry losses,
@@ -153,7 +154,7 @@ internal sealed partial class WalFetcher(
                 return request.Loss.Outcome is null ? MemberFiles.DescribeNoAccess(cluster.Policy.InPods) : null;
             var key = (request.Cluster, request.Loss.Branch, request.Loss.Fork, request.Member);
             var (all, longest) = await FindLongestAsync(files, request);
-            var lackOfRows = await SaveRowsAsync(request, all);
+            var lackOfRows = await SaveRowsAsync(request, files, all);
             if (longest is var (_, wal))
                 losses.Change(request.Cluster, ledger => FetchPolicy.AddContinuation(ledger, request.Loss, wal));
             if (
@@ -192,16 +193,29 @@ internal sealed partial class WalFetcher(
                 && copy.IsOf(request.Loss)
             );
 
-    /// <summary>Saves the fullest export beside that WAL. Returns why that has failed; null if it has not.</summary>
-    async Task<string?> SaveRowsAsync(Request request, List<(RemoteBranch Branch, FoundWal Wal)> all)
+    /// <summary>Saves the fullest export of a hook. Returns why that has failed; null if it has not.</summary>
+    async Task<string?> SaveRowsAsync(Request request, MemberFiles files, List<(RemoteBranch Branch, FoundWal Wal)> all)
     {
         if (!saving(request.Cluster).SavesRows)
             return null;
-        List<(RowDownload Rows, Lsn End)> exports = [];
+        List<(RowDownload Rows, Lsn? End)> exports = [];
         foreach (var (branch, wal) in all.Where(one => request.Loss.Outcome is null || Adds(request, one.Wal)))
         {
-            if (!wal.IsLeftover && await RowDownload.OpenAsync(branch, request.Fork) is { } download)
+            if (!wal.IsLeftover && await RowDownload.OpenAsync(files, branch.Place, request.Loss) is { } download)
                 exports.Add((download, wal.End));
+        }
+        // A hook keeps the rows without their WAL if that does not fit. Only member and fork then show their loss.
+        var alike = losses
+            .LedgerOf(request.Cluster)
+            .Losses.Where(one => one.Instance == request.Member && one.Fork == request.Fork);
+        var places =
+            request.Loss.Outcome is null && request.Member == request.Loss.Instance && alike.Count() == 1
+                ? await files.ListKeptAsync()
+                : [];
+        foreach (var place in places.Except(all.Select(one => one.Branch.Place)))
+        {
+            if (await RowDownload.OpenAsync(files, place, request.Loss) is { } download)
+                exports.Add((download, null));
         }
         if (exports is [])
             return null;
@@ -349,9 +363,17 @@ internal sealed partial class WalFetcher(
 
         public TimelineId Timeline => Loss.Timeline.GetValueOrDefault();
 
-        public Question Question => new(Cluster, Loss.Branch, Fork, Member, State.StartedAt);
+        public Question Question =>
+            new(Cluster, Loss.Branch, Fork, Member, State.StartedAt, FetchPolicy.LacksRows(Loss));
     }
 
     /// <summary>The identity of a request.</summary>
-    sealed record Question(string Cluster, string Branch, Lsn Fork, InstanceId Member, DateTimeOffset StartedAt);
+    sealed record Question(
+        string Cluster,
+        string Branch,
+        Lsn Fork,
+        InstanceId Member,
+        DateTimeOffset StartedAt,
+        bool LacksRows
+    );
 }

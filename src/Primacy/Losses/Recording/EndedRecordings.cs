@@ -27,6 +27,9 @@ internal sealed partial class EndedRecordings(
     static readonly TimeSpan RetryPauseMin = TimeSpan.FromSeconds(1);
     static readonly TimeSpan RetryPauseMax = TimeSpan.FromMinutes(10);
 
+    /// <summary>An interrupted decoding is repeated until its pause is this long. Then its result stays.</summary>
+    static readonly TimeSpan InterruptedPauseMax = TimeSpan.FromMinutes(2);
+
     /// <summary>The clusters with a recording that may need a step.</summary>
     readonly ConcurrentDictionary<string, bool> _due = new();
 
@@ -232,6 +235,16 @@ internal sealed partial class EndedRecordings(
         var decoder = new RecordingDecoder(path) { EarlierWal = earlier.TryReadIntoAsync };
         var source = decoder.ToSource((primary.Id, settings), ofEntry, time, cancellation);
         await exporter.ExportAsync(source, cancellation);
+        if (
+            (source.Branch.Interruption ?? earlier.Interruption) is { } interruption
+            && ExportSummary.Read(target) is not { Sides: [{ Databases: not null }] }
+            && _failures.GetValueOrDefault(path).Pause < InterruptedPauseMax
+        )
+        {
+            SplitStore.TryDelete(target);
+            catalog.Synchronize(snapshot.Cluster);
+            throw new IOException(interruption);
+        }
         BranchDirectory.WriteManifest(path, manifest with { Spare = false, DecodedFor = fork?.ToString() });
         if (ExportSummary.Read(target) is { Sides: [{ Databases: not null }] })
             store.MarkExported(manifest);

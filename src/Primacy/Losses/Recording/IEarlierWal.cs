@@ -7,6 +7,9 @@ namespace Primacy.Losses.Recording;
 /// <summary>The WAL before a saved branch, which is read on demand.</summary>
 internal interface IEarlierWal : IAsyncDisposable
 {
+    /// <summary>The error after which it has supplied nothing more; null if there was none.</summary>
+    string? Interruption { get; }
+
     /// <summary>Supplies the next data to a reader, up to an end position; false if it lacks them.</summary>
     Task<bool> TryReadIntoAsync(WalReader reader, Lsn end, CancellationToken cancellation);
 }

@@ -14,6 +14,12 @@ namespace Primacy.Rows.Decoding;
 /// <param name="IsContained">True if the primary has the last saved segment.</param>
 internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
 {
+    /// <summary>The end of the primary's first record that differs; null without a fork.</summary>
+    public Lsn? DiffersBy { get; private init; }
+
+    /// <summary>True if the saved WAL continues that of the primary, which has written nothing else yet.</summary>
+    public bool IsAhead { get; private init; }
+
     /// <summary>Starts with the last segment, and goes back until both have a common past.</summary>
     public static async Task<ComparedFork> FindAsync(
         RecordedServer saved,
@@ -32,9 +38,12 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
             else if (!comparer.HasCommonPast)
                 search.GoBack();
             else if (comparer.HasForked)
-                return new(comparer.To, IsContained: false);
-            else
-                return new(null, primary.Error is null && comparer.To >= saved.Info.FlushedLsn);
+                return new(comparer.To, IsContained: false) { DiffersBy = comparer.Other.Current.End };
+            else if (primary.Error is null)
+                return new(null, comparer.NeedsOne && comparer.To >= saved.Info.FlushedLsn)
+                {
+                    IsAhead = !comparer.NeedsOne,
+                };
         }
         return default;
     }

@@ -42,6 +42,12 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     /// <summary>True if the presumed fork is only a guess, so that the timeline histories decide.</summary>
     public bool IsForkUnknown { get; init; }
 
+    /// <summary>The fork, if the caller has compared the WAL with that of the primary.</summary>
+    public Lsn? ProvenFork { get; init; }
+
+    /// <summary>The error that kept the export from reading WAL on the primary; null if there was none.</summary>
+    public string? Interruption { get; private set; }
+
     /// <summary>The memory and the disk space that the export may take, if the disk has that much.</summary>
     public DecodingLimits Limits { get; set; } = TableDecoder.DefaultLimits;
 
@@ -90,7 +96,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                     survey.Created.Count
                 )
             );
-        var tables = await ReadTablesAsync(primary.Settings, survey, cancellation);
+        var tables = await ReadTablesAsync(primary.Settings, survey, fork == proven, cancellation);
         var branch = await ReadBranchAsync(kept, proven, survey, cancellation);
         var log = new ChangeLog(recorded.Instance.Name, survey, tables, directory, new(Limits.JsonBytes));
         log.Write(handle => Read(handle, cancellation));
@@ -116,7 +122,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                     null,
                     cancellation
                 );
-                var all = await _databases.ReadRelationsAsync(session);
+                var all = WithFilesOfFork(await _databases.ReadRelationsAsync(session), tables);
                 // Both sides give the same numbers to different new files.
                 var old = all with
                 {
@@ -138,6 +144,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             }
         }
         ReportLackOfRoom(survey, decoder, directory);
+        Interruption = kept.MissingPrivilege is null ? kept.Error : null;
+        if (Interruption is not null && branch is not null && Gaps.Count > 0)
+            Gaps.Add(new(GapKind.UnreadWal, kept.Instance.Name, $"Not all earlier WAL was read: {Interruption}."));
         return result with { Gaps = [.. Gaps] };
     }
 
@@ -170,15 +179,38 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     async Task<Dictionary<RelationFile, StoredTable>> ReadTablesAsync(
         ConnectionSettings primary,
         BranchSurvey survey,
+        bool isForkProven,
         CancellationToken cancellation
     )
     {
         Read(survey.AddPages, cancellation);
         var known = survey.Pages.Keys.Select(page => page.File).Except(survey.Created).ToHashSet();
-        var tables = await StoredTableReader.ReadAsync(primary, known, Gaps, Timeout, cancellation);
+        var tables = await StoredTableReader.ReadAsync(
+            primary,
+            known,
+            isForkProven ? survey.NewestBeforeFork : null,
+            Gaps,
+            Timeout,
+            cancellation
+        );
         return recorded.IsLocal
             ? tables.ToDictionary(one => one.Key, one => one.Value with { IsReadable = true })
             : tables;
+    }
+
+    /// <summary>The primary may have rewritten a changed table. No row of it is then queried by its position.</summary>
+    static CatalogDatabase WithFilesOfFork(CatalogDatabase database, Dictionary<RelationFile, StoredTable> tables)
+    {
+        var files = tables
+            .Where(one => one.Key.Database == database.Oid)
+            .ToDictionary(one => one.Value.Oid, one => one.Key);
+        return database with
+        {
+            Relations =
+            [
+                .. database.Relations.Select(one => one with { File = files.GetValueOrDefault(one.Oid, one.File) }),
+            ],
+        };
     }
 
     /// <summary>Returns the changed databases. If only roles were changed, any database shows that.</summary>
@@ -202,6 +234,8 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             return recorded.IsLocal && kept.Info is not null ? presumedFork : null;
         if (kept.Error is { } error)
             throw new IOException(error);
+        if (ProvenFork is not null)
+            return ProvenFork;
         var others = await kept.ReadHistoryAsync(cancellation);
         var own = others with { Timeline = recorded.Info.Timeline, Switches = recorded.Switches };
         var fork =

@@ -67,10 +67,7 @@ internal sealed class ExportDirectory
     /// <summary>Returns the first thing that an export in or below a directory lacks; null if there is none.</summary>
     public static string? FindGap(string path) =>
         Directory.Exists(path)
-            ? Directory
-                .EnumerateFiles(path, GapsFile, SearchOption.AllDirectories)
-                .SelectMany(File.ReadLines)
-                .FirstOrDefault()
+            ? FileTree.Find(path, GapsFile).SelectMany(file => File.ReadLines(file.FullName)).FirstOrDefault()
             : null;
 
     /// <summary>Writes a text file, unless there are no lines.</summary>

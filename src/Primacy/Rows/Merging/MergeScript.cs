@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Primacy.Files;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
@@ -43,8 +44,8 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     /// <summary>Returns the scripts below a directory. The files of a schema "merge" have similar names.</summary>
     public static IEnumerable<FileInfo> FindAll(DirectoryInfo directory) =>
-        directory
-            .EnumerateFiles("merge.*.sql", SearchOption.AllDirectories)
+        FileTree
+            .Find(directory.FullName, "merge.*.sql")
             .Where(file =>
                 File.ReadLines(file.FullName).FirstOrDefault("").StartsWith($"-- {Title}", StringComparison.Ordinal)
             );

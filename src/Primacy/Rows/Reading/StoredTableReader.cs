@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
@@ -10,27 +11,37 @@ internal static class StoredTableReader
 {
     const string DatabasesSql = "SELECT oid::int8, datname::text FROM pg_database WHERE datallowconn";
 
-    /// <summary>A dropped column has no type, but keeps its length and alignment.</summary>
+    /// <summary>
+    /// A dropped column has no type, but keeps its length and alignment. The first file of a table has its OID as a
+    /// number. So that file is known after a VACUUM FULL or a repack, and has the same layout if no column is newer.
+    /// </summary>
     const string ColumnsSql = $"""
         SELECT a.attname::text, {TypeReader.OutputSql}, a.attlen::int4, a.attalign::text, a.attisdropped,
                c.oid::int8, n.nspname || '.' || c.relname, c.relkind::text, has_table_privilege(c.oid, 'SELECT'),
                coalesce(nullif(c.reltablespace, 0), d.dattablespace)::int8, file::int8
           FROM pg_class AS c
-          CROSS JOIN coalesce(nullif(c.relfilenode, 0), pg_relation_filenode(c.oid)) AS file
+          CROSS JOIN given
+          CROSS JOIN LATERAL (SELECT CASE
+                WHEN c.oid = ANY (files) AND c.relkind IN ('r', 't') AND newest IS NOT NULL
+                 AND c.oid NOT IN (SELECT relfilenode FROM pg_class) AND NOT EXISTS (
+                     SELECT FROM pg_attribute WHERE attrelid = c.oid AND age(xmin) BETWEEN 0 AND age(newest) - 1)
+                THEN c.oid ELSE coalesce(nullif(c.relfilenode, 0), pg_relation_filenode(c.oid)) END) AS f (file)
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           JOIN pg_database AS d ON d.datname = current_database()
           JOIN pg_attribute AS a ON a.attrelid = c.oid AND a.attnum > 0
           LEFT JOIN pg_type AS t ON t.oid = a.atttypid
-         WHERE c.relpersistence = 'p' AND file = ANY
+         WHERE c.relpersistence = 'p' AND file = ANY (files) ORDER BY a.attnum
         """;
 
     const uint FirstOidOfUsers = 16384;
 
     /// <summary>Returns the relations of those files that a server has.</summary>
+    /// <param name="newest">A transaction that wrote before the fork; null if none is known.</param>
     /// <param name="gaps">Gets one for each database that refuses the role.</param>
     public static async Task<Dictionary<RelationFile, StoredTable>> ReadAsync(
         ConnectionSettings server,
         IReadOnlySet<RelationFile> files,
+        uint? newest,
         List<Gap> gaps,
         TimeSpan timeout,
         CancellationToken cancellation
@@ -50,7 +61,9 @@ internal static class StoredTableReader
             await connection.QueryAsync("BEGIN READ ONLY; SET LOCAL jit = off");
             var values = await TypeReader.ReadAsync(new RowReader(connection).ReadAllAsync, cancellation);
             var numbers = string.Join(',', files.Where(file => file.Database == oid).Select(file => file.Number));
-            var sql = $"{ColumnsSql} ('{{{numbers}}}'::oid[]) ORDER BY a.attnum";
+            var given =
+                $"'{{{numbers}}}'::oid[], {SqlText.QuoteLiteral(newest?.ToString(CultureInfo.InvariantCulture))}::xid";
+            var sql = $"WITH given (files, newest) AS (SELECT {given}) {ColumnsSql}";
             await foreach (var row in new RowReader(connection).ReadAllAsync(sql).WithCancellation(cancellation))
             {
                 var file = new RelationFile((uint)row.GetInt64(9), oid, (uint)row.GetInt64(10));

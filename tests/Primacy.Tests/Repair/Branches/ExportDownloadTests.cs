@@ -176,6 +176,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             null!,
             null!,
             null!,
+            null!,
             TimeProvider.System
         );
         Assert.Null(saved.FindShortage());
