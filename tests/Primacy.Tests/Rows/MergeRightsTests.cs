@@ -249,6 +249,26 @@ public sealed class MergeRightsTests
         Assert.Contains("cache", ExportDirectory.FindGap(lab.FindFile("", "")), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Export_AfterAMergeIntoAPublishedDatabase_IsComplete()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await lab.Servers.RunAsync(Lost, "CREATE DATABASE published");
+        await lab.RunAsync(
+            Lost,
+            "published",
+            "CREATE TABLE own (id int); CREATE SCHEMA primacy_merge",
+            "CREATE UNLOGGED TABLE primacy_merge.transactions AS SELECT 740::int8 AS id, now() AS committed"
+        );
+        await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(Lost, "published", "INSERT INTO own VALUES (1)");
+
+        await lab.ExportAsync();
+
+        Assert.Single(MergeScript.FindAll(new DirectoryInfo(lab.FindFile("", ""))));
+        Assert.Null(ExportDirectory.FindGap(lab.FindFile("", "")));
+    }
+
     static Task<string> RunInCheckAsync(MergeLab lab, string statements) =>
         lab.RunAsync(
             Kept,

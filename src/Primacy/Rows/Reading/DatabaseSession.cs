@@ -89,9 +89,11 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
          WHERE NOT pg_has_role(proowner, current_user, 'USAGE') GROUP BY 1
         """;
 
+    /// <summary>The two lists of a merge may be unlogged, and only repeat its journals.</summary>
     const string UnloggedSql = """
-        SELECT c.oid::regclass::text FROM pg_class AS c
+        SELECT c.oid::regclass::text FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
          WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND pg_relation_size(c.oid) > 0
+           AND NOT (n.nspname = 'primacy_merge' AND c.relname IN ('transactions', 'keys'))
          ORDER BY 1
         """;
 
