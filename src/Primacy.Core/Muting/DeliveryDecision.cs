@@ -30,6 +30,18 @@ internal static class DeliveryDecisions
     /// <summary>The time that a person gets after a merge to deal with the warning about its rest.</summary>
     static readonly TimeSpan ReminderDelay = TimeSpan.FromHours(1);
 
+    static readonly TimeSpan EndingCheckInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// Continues an expired mute for an incident whose condition has been absent since before that mute ended. Such an
+    /// incident only waits for its resolution, and its notification would be a false alarm.
+    /// </summary>
+    /// <param name="current">The incident as of the last poll.</param>
+    public static Mute? FindEndingDelay(Incident current, DateTimeOffset muteEnd, DateTimeOffset now) =>
+        current.Phase is IncidentPhase.Firing && current.ObservedFor > TimeSpan.Zero && current.LastSeen <= muteEnd
+            ? new(MuteKind.Ending, current.Key, By: "", Reason: "", now + EndingCheckInterval)
+            : null;
+
     /// <summary>Returns the mute that makes the warning after a merge a reminder; null for other incidents.</summary>
     public static Mute? FindReminderDelay(Incident incident, DateTimeOffset now) =>
         incident is { Loss.HasOnlyUnknownRest: true, Verdict.IsUnconfirmed: true }
@@ -69,6 +81,7 @@ internal static class DeliveryDecisions
             MuteKind.Silence => $"silenced by {mute.By} ({mute.Id})",
             MuteKind.OtherReplica => $"left to {mute.By}",
             MuteKind.Merge => "told by the end of the alert before it",
+            MuteKind.Ending => "its cause ended while it was muted",
             MuteKind.Acknowledgement => $"acknowledged by {mute.By}",
             _ => $"maintenance, planned by {mute.By} ({mute.Id})",
         };

@@ -107,6 +107,9 @@ internal enum MuteKind
 
     /// <summary>The end of the critical alert has just told what this warning says.</summary>
     Merge,
+
+    /// <summary>The condition has ended during another mute, and the incident is about to be resolved.</summary>
+    Ending,
 }
 
 /// <summary>The states of a silence, an acknowledgement or a window, named as in Alertmanager.</summary>

@@ -45,6 +45,13 @@ internal static class WebServices
         services.AddSingleton<MuteService>();
         services.AddSingleton<ReceiverTester>();
         services.AddSingleton<ClusterLabelLookup>(LabelsOf);
+        services.AddSingleton<CurrentIncidentLookup>(provider =>
+            incident =>
+                provider
+                    .GetRequiredService<SnapshotFeed>()
+                    .Newest.GetValueOrDefault(incident.Cluster)
+                    ?.Incidents.FirstOrDefault(one => one.Key == incident.Key)
+        );
         // Replaced by LeadershipServices if there are several replicas.
         services.TryAddSingleton<LeadershipState>(() => LeadershipReport.Alone);
         RepairServices.Add(services);

@@ -31,6 +31,7 @@ public sealed class OutboxMutingTests : IAsyncDisposable
     MuteService _acts = null!;
     CancellationTokenSource _stop = new();
     Task _running = Task.CompletedTask;
+    Incident? _polled;
 
     public async ValueTask DisposeAsync()
     {
@@ -69,6 +70,32 @@ public sealed class OutboxMutingTests : IAsyncDisposable
         await Eventually.Holds(() => receiver.Received.Count > 0, "it is sent without an action");
         Assert.Equal([$"{Orders.Key} firing"], receiver.Received);
         Assert.DoesNotContain(_acts.Mutes.Silences, one => one.EndsAt > TimeProvider.System.GetUtcNow());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Incident_whose_cause_ended_during_the_mute_is_sent_only_if_it_returns(bool returns)
+    {
+        await using var receiver = await RecordingReceiver.Start();
+        Start(receiver);
+        var silence = Silenced("orders");
+        Append(TestIncidents.FiredEvent(Orders));
+        await Eventually.Holds(() => Held(receiver) == 1, "it is held");
+        _polled = Orders with { ObservedFor = TimeSpan.FromSeconds(1), LastSeen = TimeProvider.System.GetUtcNow() };
+
+        _acts.ExpireSilence(silence.Id, "it is done", Anna);
+
+        await Eventually.Holds(
+            () => Records().Any(one => one.MutedBy is "its cause ended while it was muted"),
+            "it is held again"
+        );
+        if (returns)
+            _polled = Orders with { LastSeen = TimeProvider.System.GetUtcNow() };
+        else
+            Append(TestIncidents.ResolvedEvent(TestIncidents.Resolved(Orders)));
+        await Eventually.Holds(() => Waiting(receiver) == 0, "it is sent or discarded");
+        Assert.Equal(returns ? 1 : 0, receiver.Received.Count);
     }
 
     [Theory]
@@ -279,7 +306,7 @@ public sealed class OutboxMutingTests : IAsyncDisposable
     {
         _stop = new CancellationTokenSource();
         _journal = SqliteJournal.Open(_directory.Path, TimeProvider.System);
-        var book = new ActiveMutes(_ => []);
+        var book = new ActiveMutes(_ => [], _ => _polled);
         _outbox = new Outbox(
             _journal.Deliveries,
             TimeProvider.System,

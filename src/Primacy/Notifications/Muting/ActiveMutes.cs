@@ -4,7 +4,8 @@ using Primacy.Muting;
 namespace Primacy.Notifications.Muting;
 
 /// <summary>The current mutes from the journal and the configuration, held in memory for reads without locks.</summary>
-internal sealed class ActiveMutes(ClusterLabelLookup labels)
+/// <param name="current">Null if no clusters are polled.</param>
+internal sealed class ActiveMutes(ClusterLabelLookup labels, CurrentIncidentLookup? current = null)
 {
     Mutes _mutes = Mutes.None;
 
@@ -24,6 +25,12 @@ internal sealed class ActiveMutes(ClusterLabelLookup labels)
     /// <summary>Returns the end of the last mute that has expired; null if there was none.</summary>
     public DateTimeOffset? LastMuteEnd(Incident incident, DateTimeOffset now) =>
         Mutes.LastEndFor(incident, LabelsOf(incident), now);
+
+    /// <inheritdoc cref="DeliveryDecisions.FindEndingDelay"/>
+    public Mute? FindEndingDelay(Incident incident, DateTimeOffset now) =>
+        current?.Invoke(incident) is { } polled && LastMuteEnd(incident, now) is { } end
+            ? DeliveryDecisions.FindEndingDelay(polled, end, now)
+            : null;
 
     public Acknowledgement? FindAcknowledgement(Incident incident, DateTimeOffset now) =>
         FindAcknowledgements(incident.Key, incident, now).FirstOrDefault();
@@ -66,3 +73,6 @@ internal sealed class ActiveMutes(ClusterLabelLookup labels)
 
 /// <summary>Returns the configured labels of a cluster; null if it is not monitored.</summary>
 internal delegate EquatableArray<Label>? ClusterLabelLookup(string cluster);
+
+/// <summary>Returns an incident as of the last poll, which the journal has only as of its last event.</summary>
+internal delegate Incident? CurrentIncidentLookup(Incident incident);

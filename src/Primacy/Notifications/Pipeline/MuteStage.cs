@@ -110,6 +110,7 @@ internal sealed class MuteStage(PipelineContext context, bool needsResend)
 
     Mute? FindMute(Incident incident, DateTimeOffset now) =>
         context.Mutes?.FindMute(incident, now)
+        ?? context.Mutes?.FindEndingDelay(incident, now)
         ?? DeliveryDecisions.FindReminderDelay(incident, now)
         ?? FindDeferral(incident, now);
 
