@@ -99,7 +99,9 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
         var text = $"{result.Output}{result.Errors}".Replace("primacy: ", "", StringComparison.Ordinal).Trim();
         return result.IsSuccess
             ? text
-            : throw new HookException($"{text} Check that the service runs and this host reaches it, and repeat this.");
+            : throw new HookException(
+                $"{text} Check that the service runs, lists this member and is reachable, and repeat this."
+            );
     }
 
     /// <summary>Returns a file of the installed hook, wherever that is; empty if there is none.</summary>
