@@ -64,7 +64,7 @@ internal static class ConfigCommand
                 "Clusters in Kubernetes are not checked here. List them with 'primacy discover', and check each with "
                     + "'primacy plan CLUSTER --readiness'."
             );
-        var checklist = new SetupChecklist(call.Screen, options, call.Time);
+        var checklist = new SetupChecklist(call.Screen, options, path, call.Time);
         return await checklist.RunAsync(firesAlert: false, call.Cancellation) ? ExitCodes.Success : ExitCodes.Failed;
     }
 }

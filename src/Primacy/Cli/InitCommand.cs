@@ -198,7 +198,7 @@ internal sealed class InitCommand(CommandCall call)
         var file = ConsoleOutput.ShellQuoted(files.Configuration);
         var start = file is "/etc/primacy/primacy.yaml" ? "systemctl enable --now primacy" : $"primacy watch -c {file}";
         _screen.Line();
-        var checklist = new SetupChecklist(_screen, options, call.Time);
+        var checklist = new SetupChecklist(_screen, options, files.Configuration, call.Time);
         while (!await checklist.RunAsync(firesAlert: !_isRepeated, call.Cancellation))
         {
             if (await AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")

@@ -10,7 +10,7 @@ using Primacy.Topology;
 namespace Primacy.Cli;
 
 /// <summary>Tries what Primacy needs in a split, and prints a line for each point with its remedy.</summary>
-internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options, TimeProvider time)
+internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options, string configFile, TimeProvider time)
 {
     public const string NoReceiver = "No alert is sent, because there is no receiver. Add 'notify: [{webhook: URL}]'.";
 
@@ -42,7 +42,8 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             );
         _hasAlerted |= _isReady;
         CheckLinks();
-        await using var services = RepairServices.CreateForChecks(options, time);
+        var user = await CommandUser.FindAsync(configFile, cancellation);
+        await using var services = RepairServices.CreateForChecks(options, user, time);
         foreach (var cluster in options.Clusters)
             await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);
         return _isReady;

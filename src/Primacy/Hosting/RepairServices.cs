@@ -67,11 +67,13 @@ internal static class RepairServices
     /// <summary>
     /// Creates the services behind <see cref="RepairReadinessCheck"/>, for use without a running service.
     /// </summary>
-    public static ServiceProvider CreateForChecks(WatchOptions options, TimeProvider time)
+    public static ServiceProvider CreateForChecks(WatchOptions options, CommandUser? user, TimeProvider time)
     {
         var services = new ServiceCollection();
         services.AddSingleton(time);
         services.AddSingleton<WatchedClusters>(() => options.Clusters);
+        if (user is not null)
+            services.AddSingleton(user);
         AddChecks(services);
         AddFences(services, options);
         var provider = services.BuildServiceProvider();

@@ -79,6 +79,9 @@ internal sealed partial class RepairCommand
     public static IReadOnlyList<string> AllPlaceholders { get; } =
     [.. ServerPlaceholders, "primary", "primaryHost", "primaryPort"];
 
+    /// <summary>Null for the user of this process.</summary>
+    public CommandUser? User { get; init; }
+
     /// <summary>The exact command line for a plan, or the reason why it cannot run.</summary>
     public ActionAvailability Availability =>
         _words.Length == 0 ? ActionAvailability.NotApplicable
@@ -95,7 +98,8 @@ internal sealed partial class RepairCommand
     public bool OnlyRewinds => RepmgrRejoin().IsMatch(string.Join(' ', _words));
 
     /// <summary>Returns the same rejoin as a dry run; null if that is not provably safe.</summary>
-    public RepairCommand? ToDryRun() => DryRunSyntax.Derive(_words) is { } words ? new(words, _unsafeValue) : null;
+    public RepairCommand? ToDryRun() =>
+        DryRunSyntax.Derive(_words) is { } words ? new(words, _unsafeValue) { User = User } : null;
 
     public static IEnumerable<string> FindPlaceholders(string word) =>
         Placeholder().Matches(word).Select(match => match.Groups[1].Value);
@@ -112,12 +116,15 @@ internal sealed partial class RepairCommand
             Inherits = name => Inherited.Any(one => FileSystemName.MatchesSimpleExpression(one, name, false)),
             // Ansible refuses to run with any other encoding.
             Variables = { ["LC_ALL"] = "C.UTF-8" },
+            User = User?.Name,
             WorkingDirectory = "/",
             Input = [],
             KillsChildren = true,
             // A server that the command has started may hold the output open.
             OutputTimeout = TimeSpan.FromSeconds(2),
         };
+        if (User is not null)
+            (call.Variables["USER"], call.Variables["HOME"]) = User;
         using var deadline = new Deadline(timeout, time, cancellation);
         try
         {

@@ -10,7 +10,9 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>Finds the current configuration of the servers in a plan, which a reload may have changed.</summary>
-internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? discovery = null) : IServerLookup
+/// <param name="user">The user of the configured commands; null for that of this process.</param>
+internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? discovery = null, CommandUser? user = null)
+    : IServerLookup
 {
     /// <summary>An index of each version of the list, because a scrape looks up every cluster.</summary>
     readonly ConditionalWeakTable<IReadOnlyList<ClusterOptions>, ILookup<string, ClusterOptions>> _byName = [];
@@ -93,7 +95,11 @@ internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? disc
         string cluster,
         Instance server,
         Instance? primary = null
-    ) => new(select(OptionsOf(cluster)), cluster, discovery?.FindPod(cluster, server.Id)?.Namespace, server, primary);
+    ) =>
+        new(select(OptionsOf(cluster)), cluster, discovery?.FindPod(cluster, server.Id)?.Namespace, server, primary)
+        {
+            User = user,
+        };
 }
 
 /// <summary>Finds the pods of the servers that were discovered in Kubernetes.</summary>

@@ -2,6 +2,7 @@ using System.Runtime.Versioning;
 using System.Text.Json;
 using Primacy.Lab;
 using Primacy.Peers;
+using Primacy.Programs;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Evidence;
@@ -185,6 +186,22 @@ public sealed class RepairReadinessTests : IAsyncLifetime
             await service.PlanShowsAsync(sql, "--readiness");
             await _lab.ExecuteAsync(1, sql, Cancellation);
         }
+    }
+
+    [Fact]
+    public async Task Commands_RootChecksTheDirectoryOfAService_RunAsItsUser()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "this needs root");
+        await using var service = await ConfiguredRepairService.StartAsync(
+            _lab,
+            """mode: propose, checkCommand: [sh, -c, 'echo "I am $(id -un), in $HOME"', '{host}']"""
+        );
+        var group = new ProgramCall("chgrp", ["daemon", Path.GetDirectoryName(service.ConfigFile)!]);
+        Assert.True((await group.RunAsync(Cancellation)).IsSuccess);
+
+        var run = await CliRun.Of(["config", "check", "--connect", service.ConfigFile]);
+
+        Assert.Contains("I am daemon, in /usr/sbin", run.Out, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,0 +1,22 @@
+using Primacy.Programs;
+
+namespace Primacy.Repair;
+
+/// <summary>The user as which root tries the configured commands, because they need the service's keys.</summary>
+internal sealed record CommandUser(string Name, string Home)
+{
+    /// <summary>
+    /// Returns the user with the name of the group of a configuration's directory, which a package gives to the
+    /// service. Null if there is none, or if this process is not root.
+    /// </summary>
+    public static async Task<CommandUser?> FindAsync(string configFile, CancellationToken cancellation)
+    {
+        if (
+            !Environment.IsPrivilegedProcess || Path.GetDirectoryName(Path.GetFullPath(configFile)) is not { } directory
+        )
+            return null;
+        var call = new ProgramCall("/bin/sh", ["-c", """getent passwd "$(stat -Lc %G "$0")" """, directory]);
+        var entry = (await call.RunAsync(cancellation)).Output.Split(':');
+        return entry is [var name, _, not "0", _, _, var home, _] ? new(name, home) : null;
+    }
+}
