@@ -12,6 +12,8 @@ internal static class RescueBench
     {
         if (arguments is ["busy", .. var rest])
             return await BusyBench.RunAsync(rest);
+        if (arguments is ["distant"])
+            return await DistantStandbyRound.RunAllAsync("artifacts/rescue") ? 0 : 1;
         var defaults = new Dictionary<string, string>
         {
             ["--managers"] = "patroni,repmgr",

@@ -66,9 +66,11 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
     }
 
     /// <summary>Returns the time of each acknowledged commit that a server lacks, after the clients end.</summary>
-    public async Task<double[]> FindMissingAsync(string server)
+    /// <param name="condition">Selects the rows that count as present.</param>
+    public async Task<double[]> FindMissingAsync(string server, string condition = "true")
     {
-        var marks = (await stack.QueryAsync(server, "SELECT mark FROM commits", stack.Options.Database)).ToHashSet();
+        var sql = $"SELECT mark FROM commits WHERE {condition}";
+        var marks = (await stack.QueryAsync(server, sql, stack.Options.Database)).ToHashSet();
         var commits = stack.Nodes.SelectMany(ReadLog).ToArray();
         return commits.Any(one => marks.Contains(one.Mark))
             ? [.. commits.Where(one => !marks.Contains(one.Mark)).Select(one => one.At)]
@@ -80,7 +82,8 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
 
     /// <summary>A line has the client, its transaction, the latency, the script, seconds and microseconds.</summary>
     IEnumerable<(string Mark, double At)> ReadLog(string server) =>
-        from line in File.ReadLines(Directory.GetFiles(stack.Hosts.Home(Host), $"acknowledged-{server}.*").Single())
+        from file in Directory.GetFiles(stack.Hosts.Home(Host), $"acknowledged-{server}.*")
+        from line in File.ReadLines(file)
         let words = line.Split(' ')
         let time = $"{words[4]}.{words[5].PadLeft(6, '0')}"
         select ($"{server}-{words[0]}-{words[1]}", double.Parse(time, CultureInfo.InvariantCulture));

@@ -91,7 +91,7 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
         run.Hosts.WithinAsync(run.Stack.Options.ReactionSeconds, condition);
 
     [GeneratedRegex(@"(?<=^Next: .*\bprimacy )recover .+$", RegexOptions.Multiline)]
-    private static partial Regex RecoverCommand();
+    public static partial Regex RecoverCommand();
 }
 
 /// <summary>The effect of the advised commands on the primary's rows and on the alerts.</summary>

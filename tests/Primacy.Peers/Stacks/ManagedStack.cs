@@ -34,8 +34,9 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
             .Concat(options.Settings)
             .ToDictionary();
 
-    protected static readonly IReadOnlyList<string> AccessRules =
+    protected IReadOnlyList<string> AccessRules { get; } =
     [
+        .. options.FirstAccessRules,
         "local all all trust",
         "local replication all trust",
         "host all all all scram-sha-256",
@@ -46,7 +47,7 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
 
     public StackOptions Options => options;
 
-    public IReadOnlyList<string> Nodes { get; } = [.. Enumerable.Range(1, options.Nodes).Select(n => $"db{n}")];
+    public IReadOnlyList<string> Nodes { get; set; } = [.. Enumerable.Range(1, options.Nodes).Select(n => $"db{n}")];
 
     /// <summary>False if the clients use HAProxy with Primacy's checks instead of the usual router.</summary>
     protected bool HasRouter { get; private set; }
@@ -72,6 +73,14 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     {
         HasRouter = true;
         return LaunchRouterAsync("db1");
+    }
+
+    /// <summary>Writes the files of a node's manager, and those with which its server is started.</summary>
+    public virtual void Configure(string node)
+    {
+        string[] superusers = ["postgres", "repmgr"];
+        WriteControl(node, $"-k {hosts.Home(node)} -c cluster_name={node}");
+        hosts.Write(node, ".pgpass", string.Concat(superusers.Select(one => $"*:*:*:{one}:{PasswordOf(one)}\n")));
     }
 
     /// <summary>Starts the programs of a node that do not run, as its supervisor would.</summary>
@@ -235,12 +244,8 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// <summary>Creates and starts db1, for a stack whose manager does not do that.</summary>
     protected async Task InitializeAsync(string libraries)
     {
-        string[] superusers = ["postgres", "repmgr"];
         foreach (var node in Nodes)
-        {
-            WriteControl(node, $"-k {hosts.Home(node)} -c cluster_name={node}");
-            hosts.Write(node, ".pgpass", string.Concat(superusers.Select(one => $"*:*:*:{one}:{PasswordOf(one)}\n")));
-        }
+            Configure(node);
         await hosts.RunAsync("db1", "initdb -D data -U postgres --no-sync --locale=C -E UTF8");
         var settings = new Dictionary<string, string>(Settings)
         {

@@ -12,8 +12,20 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
 
     int RetrySeconds => Math.Min(Options.TimeoutSeconds, 9);
 
+    /// <summary>The settings that Patroni takes only from its dynamic configuration.</summary>
+    Dictionary<string, string> SharedSettings =>
+        Options.KeepsWal
+            ? new() { ["wal_keep_size"] = "1GB" }
+            : Settings.Where(one => one.Key is "wal_level" or "wal_keep_size").ToDictionary();
+
     public override string ManagersSetting(string cluster) =>
         $"{{ patroni: {JsonSerializer.Serialize(MembersOf(cluster).Select(Url))} }}";
+
+    public override void Configure(string node)
+    {
+        WriteConfiguration(node);
+        WriteControl(node, "");
+    }
 
     public override async Task StartAsync()
     {
@@ -30,10 +42,7 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
             "etcd serves"
         );
         foreach (var node in Nodes)
-        {
-            WriteConfiguration(node);
-            WriteControl(node, "");
-        }
+            Configure(node);
         await BootAsync("db1");
         await Hosts.UntilAsync(() => PassesAsync("db1", "primary"), "db1 is the leader");
         await CreateSchemaAsync();
@@ -196,7 +205,7 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
                 {{BootstrapSetting(node)}}
                 retry_timeout: {{RetrySeconds}}
                 synchronous_mode: {{(Options.IsSynchronous ? "true" : "false")}}
-                postgresql: { use_pg_rewind: true, parameters: { {{(Options.KeepsWal ? "wal_keep_size: 1GB" : "")}} } }
+                postgresql: { use_pg_rewind: true, parameters: {{JsonSerializer.Serialize(SharedSettings)}} }
               initdb: [{ encoding: UTF8 }, { locale: C }, no-sync]
             postgresql:
               listen: {{Hosts.Address(node)}}:{{Port}}

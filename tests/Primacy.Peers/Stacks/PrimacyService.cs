@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Net;
 using System.Net.Http.Json;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 
@@ -13,13 +11,11 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 {
     const int Port = 9432;
     const string LogSource = "primacy";
-    const string NotificationSource = "notification";
     const string Clusters = "api/v1/clusters";
 
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(30) };
-    readonly HttpListener _receiver = new();
+    readonly AlertReceiver _receiver = new(timeline);
     readonly List<Process> _processes = [];
-    string _webhook = "";
 
     /// <summary>The members that are left out of the configuration.</summary>
     string[] _retired = [];
@@ -29,9 +25,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     public string StateDirectory => Path.Combine(Home, "state");
 
-    public IEnumerable<TimelineEvent> Notifications => timeline.Events.Where(one => one.Source == NotificationSource);
+    public IEnumerable<TimelineEvent> Notifications => timeline.Events.Where(one => one.Source == AlertReceiver.Source);
 
-    public ConcurrentQueue<ReceivedAlert> Alerts { get; } = new();
+    public ConcurrentQueue<ReceivedAlert> Alerts => _receiver.Alerts;
 
     /// <summary>The lines of the log about actions of repairs, such as <c>repair.fence</c>.</summary>
     public IEnumerable<TimelineEvent> Actions =>
@@ -46,19 +42,14 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     public string Url => $"http://{Hosts.Address(StackHosts.Monitor)}:{Port}";
 
-    /// <summary>The newest notification of each alert that has not ended.</summary>
-    public ReceivedAlert[] Firing =>
-        [.. Alerts.GroupBy(one => one.Incident, (_, same) => same.Last()).Where(one => one.IsFiring)];
+    public ReceivedAlert[] Firing => _receiver.Firing;
 
     public bool HasLogged(string action, double since) =>
         Actions.Any(one => one.At > since && one.Text.Contains(action, StringComparison.Ordinal));
 
     public async Task StartAsync()
     {
-        _webhook = $"http://{Hosts.Outside}:{PeerEnvironment.Ports(1)[0]}/";
-        _receiver.Prefixes.Add(_webhook);
-        _receiver.Start();
-        _ = ReceiveAsync();
+        _receiver.Start(Hosts.Outside);
         foreach (var role in (string[])["primacy", "primacy_repair", "pcp"])
             Hosts.Write(StackHosts.Monitor, $"{role}.password", ManagedStack.PasswordOf(role));
         var token = Guid.NewGuid().ToString("N");
@@ -203,12 +194,18 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public Task InstallHookAsync(string node) =>
         Hosts.RunAsync(node, $"{executable} hooks install --yes >hooks.log 2>&1");
 
-    /// <summary>Sets up catching up for a member, as the manual does.</summary>
-    public async Task InstallCatchUpAsync(string node, string options)
+    /// <summary>Allows catching up, and gives a member its file <c>member.token</c>.</summary>
+    public async Task AllowCatchUpAsync(string node)
     {
         var address = Hosts.Address(StackHosts.Monitor);
         await RunCommandAsync("hooks", "allow-catch-up", "orders", "-c", $"{Home}/primacy.yaml", "--host", address);
         Hosts.Write(node, "member.token", Hosts.Read(StackHosts.Monitor, "orders-catch-up.token"));
+    }
+
+    /// <summary>Sets up catching up for a member, as the manual does.</summary>
+    public async Task InstallCatchUpAsync(string node, string options)
+    {
+        await AllowCatchUpAsync(node);
         await Hosts.RunAsync(
             node,
             $"{executable} hooks install --catch-up --token-file member.token {options} >install.log"
@@ -227,7 +224,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public void Dispose()
     {
         _processes.ForEach(process => process.Dispose());
-        _receiver.Close();
+        _receiver.Dispose();
         _http.Dispose();
     }
 
@@ -301,53 +298,6 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         }
     }
 
-    async Task ReceiveAsync()
-    {
-        while (_receiver.IsListening)
-        {
-            try
-            {
-                var call = await _receiver.GetContextAsync();
-                using var body = await JsonDocument.ParseAsync(call.Request.InputStream);
-                foreach (var alert in body.RootElement.GetProperty("alerts").EnumerateArray())
-                    Record(alert);
-                call.Response.Close();
-            }
-            catch (Exception e)
-                when (e is HttpListenerException or ObjectDisposedException or IOException or JsonException)
-            {
-                // The receiver was closed, or Primacy was killed during a request.
-            }
-        }
-    }
-
-    void Record(JsonElement alert)
-    {
-        // The end of a warning is a part of the critical notification that replaces it.
-        if ($"{Text("annotations", "incident")}".EndsWith("/warning", StringComparison.Ordinal))
-            return;
-        var sentences = ((string[])["state", "summary", "repair"]).Select(name => Text("annotations", name)).Distinct();
-        timeline.Add(
-            NotificationSource,
-            $"{alert.GetProperty("status")} {Text("labels", "alertname")}: {string.Join(' ', sentences)} [{Text("labels", "severity")}]"
-        );
-        Alerts.Enqueue(
-            new(
-                Timeline.Now,
-                Text("labels", "alertname"),
-                Text("annotations", "incident"),
-                IsFiring: alert.GetProperty("status").ValueEquals("firing"),
-                IsCritical: Text("labels", "severity") == "critical"
-            )
-            {
-                Description = Text("annotations", "description"),
-            }
-        );
-
-        string Text(string group, string name) =>
-            alert.GetProperty(group).TryGetProperty(name, out var value) ? $"{value}" : "";
-    }
-
     IEnumerable<string> Commands =>
         stack.Options.Rejoin switch
         {
@@ -362,7 +312,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             state: {{StateDirectory}}
             {{(HasLimitsOfChart ? "splits: { maxMiB: 256 }" : "")}}
             web: { tokens: [{ name: operator, file: operator.token }] }
-            notify: [{ webhook: "{{_webhook}}" }]
+            notify: [{ webhook: "{{_receiver.Url}}" }]
             clusters:
             {{string.Concat(stack.Clusters.Select(ClusterSettings))}}
             """;

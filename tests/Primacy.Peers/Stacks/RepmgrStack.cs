@@ -22,10 +22,14 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
                 ),
         ];
 
+    public override void Configure(string node)
+    {
+        base.Configure(node);
+        Hosts.Write(node, "repmgr.conf", Configuration(node));
+    }
+
     public override async Task StartAsync()
     {
-        foreach (var node in Nodes)
-            Hosts.Write(node, "repmgr.conf", Configuration(node));
         await InitializeAsync("repmgr");
         await CreateRoleAsync("repmgr", "SUPERUSER");
         await QueryAsync("db1", "CREATE DATABASE repmgr OWNER repmgr");

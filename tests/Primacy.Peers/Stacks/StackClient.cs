@@ -106,7 +106,7 @@ internal sealed class StackClient(ClientOptions options, StackRun run)
     }
 
     /// <summary>An answer that arrives after the timeout is not an acknowledgement.</summary>
-    static async Task CloseAsync(NpgsqlConnection connection, Task pending)
+    public static async Task CloseAsync(NpgsqlConnection connection, Task pending)
     {
         await pending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await connection.DisposeAsync();

@@ -37,7 +37,6 @@ internal sealed class StackHosts : IAsyncDisposable
         rm -rf "$1"
         """;
 
-    static readonly string[] All = ["db1", "db2", "db3", Etcd, Router, Monitor];
     static readonly ConcurrentDictionary<string, bool> Subnets = new();
 
     readonly ServerAccount _account = ServerAccount.Choose();
@@ -67,6 +66,14 @@ internal sealed class StackHosts : IAsyncDisposable
     public static bool AreSupported => LibC.EffectiveUserId() == 0 && NetworkCommand.Missing() is [];
 
     public int DeadlineSeconds { get; init; } = 180;
+
+    /// <summary>The hosts that exist beside the usual ones.</summary>
+    public IReadOnlyList<string> FurtherHosts { get; init; } = [];
+
+    public string[] All => ["db1", "db2", "db3", Etcd, Router, Monitor, .. FurtherHosts];
+
+    /// <summary>The option with which nsenter enters the IPC namespace of the hosts.</summary>
+    public string IpcEntrance => $"--ipc=/proc/{_cleanup.Id}/ns/ipc";
 
     /// <summary>The directory in which the managers find PostgreSQL's programs.</summary>
     public string ProgramDirectory { get; set; } = PeerPrograms.PostgresDirectory;
@@ -134,7 +141,7 @@ internal sealed class StackHosts : IAsyncDisposable
             shift
             cd "{Root}/$host" || exit 255
             [ -e down ] && echo "$host is down" >&2 && exit 255
-            exec nsenter {Entrance("$host")} --ipc=/proc/{_cleanup.Id}/ns/ipc {string.Join(' ', _account.Switched())} \
+            exec nsenter {Entrance("$host")} {IpcEntrance} {string.Join(' ', _account.Switched())} \
                 env -i HOME="$PWD" PGPASSFILE="$PWD/.pgpass" PATH={PeerPrograms.PostgresDirectory}:/usr/bin:/bin:/usr/sbin \
                 {Variables} sh -c "$*"
 
@@ -202,7 +209,8 @@ internal sealed class StackHosts : IAsyncDisposable
             $"the processes on {host} end"
         );
 
-    public async Task<bool> IsRunningAsync(string host) => await ProcessesAsync(host, program: null) is not [];
+    public async Task<bool> IsRunningAsync(string host, string? program = null) =>
+        await ProcessesAsync(host, program) is not [];
 
     /// <summary>Kills all processes of a host. It runs no commands until <see cref="PowerOn"/>.</summary>
     public Task PowerOffAsync(string host)

@@ -25,6 +25,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>Settings of PostgreSQL that replace those of the lab.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 
+    /// <summary>Lines of pg_hba.conf that precede those of the lab.</summary>
+    public IReadOnlyList<string> FirstAccessRules { get; init; } = [];
+
     /// <summary>True runs <c>primacy hooks install</c> on each member, in the arm with Primacy.</summary>
     public bool HasHooks { get; init; }
 
