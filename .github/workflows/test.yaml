@@ -32,3 +32,24 @@ jobs:
           git config --system --add safe.directory '*'
           # The runners have cgroup v2.
           .ci/run --no-kubelet ${{ github.event_name == 'schedule' && '--versions' || '' }}
+
+  operations:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - name: Install what the checkout, .NET and the lab need
+        run: >-
+          apt-get update && apt-get install -y --no-install-recommends
+          ca-certificates curl git libicu72 procps xz-utils iproute2 nftables mmdebstrap
+      - uses: actions/checkout@v5.0.0
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/tools
+      - name: Run a short year
+        run: |
+          git config --system --add safe.directory '*'
+          bench/operations --steps switchover,lagging-crash,new-disk,restore,major-upgrade,unseen-crash,removal

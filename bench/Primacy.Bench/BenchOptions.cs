@@ -65,6 +65,11 @@ internal sealed record BenchOptions(int Rounds, int WindowSeconds, int PauseSeco
             bench/rescue busy [--routes recording,hook] [--wal 200,2000] [--orders 4000000] [--tables 6000]
                               [--timeout 9] [--output DIR]
                 Loses 300 orders of a busy shop under Patroni, and measures the time and memory of their recovery. Needs root.
+            bench/rescue distant
+                Compares the catch-up of a standby that is 20 and 100 ms away with pg_receivewal. Needs root.
+            bench/operations [--manager patroni|repmgr] [--seeds 1-5] [--steps NAME,...] [--jobs 1] [--package DEB]
+                             [--former DEB] [--output artifacts/operations]
+                Runs an installation from the package through a year of planned work, crashes and splits. Needs root.
             bench/wall [--clusters 2000] [--onlookers 10] [--window 30]
                 Measures the overview page: time to first byte, and live updates for a number of viewers.
             bench/parts [BenchmarkDotNet options]

@@ -3,6 +3,7 @@ using BenchmarkDotNet.Running;
 using Primacy.Bench;
 using Primacy.Bench.KubernetesStory;
 using Primacy.Bench.Merges;
+using Primacy.Bench.Operations;
 using Primacy.Bench.ProbeCost;
 using Primacy.Bench.Rejoins;
 using Primacy.Bench.Repairs;
@@ -30,6 +31,7 @@ return args switch
     ["rejoin", "guard", .. var rest] => await GuardCampaign.RunAsync(rest),
     ["rejoin", .. var rest] => await RejoinBench.RunAsync(rest),
     ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
+    ["operations", .. var rest] => await OperationsBench.RunAsync(rest),
     ["wall", .. var rest] => await WallBench.RunAsync(WallOptions.Parse(rest)),
     ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
         address,

@@ -34,7 +34,7 @@ internal sealed class ManagerCampaign(Dictionary<string, string> options)
         int.TryParse(text, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : null;
 
     /// <summary>Parses a list such as "1-5,9"; null if it is not one.</summary>
-    static List<int>? Seeds(string text)
+    public static List<int>? Seeds(string text)
     {
         List<int> seeds = [];
         foreach (var ends in text.Split(',').Select(range => range.Split('-', 2)))

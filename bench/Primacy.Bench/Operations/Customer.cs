@@ -1,0 +1,111 @@
+using Npgsql;
+using Primacy.Peers.Stacks;
+
+namespace Primacy.Bench.Operations;
+
+/// <summary>
+/// Orders once a second, and pays an earlier invoice. After an error, the customer tries that payment again, and also
+/// pays every other recent invoice that the shop shows as open again.
+/// </summary>
+internal sealed class Customer(Site site, int number)
+{
+    const int OpenInvoices = 20;
+    const int RememberedPayments = 30;
+
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    readonly Queue<string> _open = new();
+    readonly List<string> _paid = [];
+    Task _pending = Task.CompletedTask;
+    string _state = "";
+    int _count;
+    bool _hasEnded;
+    bool _reconnects;
+
+    public bool IsAway { get; private set; }
+
+    bool Stays => !_hasEnded && !_reconnects && !site.Shop.IsClosed;
+
+    public void Start() => _ = RunAsync();
+
+    public void Reconnect() => _reconnects = true;
+
+    public void End() => _hasEnded = true;
+
+    async Task RunAsync()
+    {
+        for (var attempt = number; !_hasEnded; attempt++)
+        {
+            (IsAway, _reconnects) = (site.Shop.IsClosed, false);
+            if (!IsAway && site.Manager.Entrances is var entrances)
+                await VisitAsync(entrances[attempt % entrances.Count]);
+            await site.DelayAsync(0.5);
+        }
+    }
+
+    async Task VisitAsync((string Host, int Port) entrance)
+    {
+        var connection = ManagedStack.Connection(
+            entrance.Host,
+            entrance.Port,
+            ManagedStack.ApplicationRole,
+            Site.Database
+        );
+        try
+        {
+            await (_pending = connection.OpenAsync()).WaitAsync(Timeout);
+            if (await QueryAsync(connection, "SHOW transaction_read_only") != "off")
+                return;
+            foreach (var invoice in _paid.Index().TakeLast(RememberedPayments).Where(one => one.Index % 2 == 0))
+                await PayAsync(connection, invoice.Item);
+            for (; Stays; await site.DelayAsync(_paid is [] ? 0 : 1))
+            {
+                if (_open.Count >= OpenInvoices)
+                {
+                    await PayAsync(connection, _open.Peek());
+                    _paid.Add(_open.Dequeue());
+                }
+                var invoice = NextMark("invoice");
+                Record(await QueryAsync(connection, $"SELECT place('{invoice}', {_count})"), invoice, invoice);
+                _open.Enqueue(invoice);
+            }
+        }
+        catch (Exception e) when (StackHosts.IsConnectionError(e) || e is InvalidOperationException)
+        {
+            Report($"fails: {e.Message.Split('\n')[0]}");
+        }
+        finally
+        {
+            _ = StackClient.CloseAsync(connection, _pending);
+        }
+    }
+
+    async Task PayAsync(NpgsqlConnection connection, string invoice)
+    {
+        var payment = NextMark("payment");
+        if (await QueryAsync(connection, $"SELECT pay('{invoice}', '{payment}')") is [_, ..] address)
+            Record(address, invoice, payment);
+    }
+
+    string NextMark(string kind) => $"{kind}-{(char)('a' + number)}{++_count:00000}";
+
+    async Task<string> QueryAsync(NpgsqlConnection connection, string sql)
+    {
+        var answer = new NpgsqlCommand(sql, connection).ExecuteScalarAsync();
+        _pending = answer;
+        return $"{await answer.WaitAsync(Timeout)}";
+    }
+
+    void Record(string address, string invoice, string mark)
+    {
+        var server = site.Hosts.HostAt(address);
+        site.Shop.Receipts.Enqueue(new(Timeline.Now, number, server, invoice, mark));
+        Report($"commits on {server}");
+    }
+
+    void Report(string state)
+    {
+        if (state != _state)
+            site.Timeline.Add($"customer {number}", _state = state);
+    }
+}

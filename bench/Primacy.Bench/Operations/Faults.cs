@@ -1,0 +1,80 @@
+using Primacy.Peers.Stacks;
+
+namespace Primacy.Bench.Operations;
+
+/// <summary>The crashes and splits between the planned work. Only <see cref="OnCall"/> repairs their effects.</summary>
+internal static class Faults
+{
+    public static Task CrashAsync(Site site) => CrashAsync(site, []);
+
+    /// <summary>The standbys lack the last seconds, which the catch-up can supply.</summary>
+    public static Task CrashWithLagAsync(Site site) => CrashAsync(site, site.Standbys);
+
+    /// <summary>Primacy lacks them too, so only the hook can save them.</summary>
+    public static Task CrashUnseenAsync(Site site) => CrashAsync(site, [.. site.Standbys, Site.Watcher]);
+
+    public static async Task CrashStandbyAsync(Site site)
+    {
+        var node = site.DrawStandby();
+        site.Note($"{node} fails");
+        await site.Hosts.PowerOffAsync(node);
+        await site.DelayAsync(site.Random.Next(5, 40));
+        await site.Manager.BootAsync(node);
+    }
+
+    /// <summary>Patroni demotes a primary that is cut off. repmgr leaves it to its clients.</summary>
+    public static async Task PartitionAsync(Site site)
+    {
+        var (old, others) = (site.Primary, (string[])[.. site.Standbys, StackHosts.Etcd]);
+        site.Note($"{old} is cut off");
+        await site.Hosts.CutAsync(old, others);
+        await WaitForPromotionAsync(site);
+        site.Shop.Reconnect();
+        await site.DelayAsync(8);
+        site.Note("the partition ends");
+        await site.Hosts.HealAsync(old, others);
+    }
+
+    /// <summary>The leader key expires while the server keeps running.</summary>
+    public static async Task FreezePatroniAsync(Site site)
+    {
+        site.Note($"Patroni hangs on {site.Primary}");
+        await site.Hosts.SignalAsync(site.Primary, HostSignal.Stop, "patroni");
+        await WaitForPromotionAsync(site);
+    }
+
+    static async Task CrashAsync(Site site, string[] cut)
+    {
+        var (old, recoversEarly) = (site.Primary, site.Random.Next(2) == 0);
+        await site.Hosts.CutAsync(old, cut);
+        await site.DelayAsync(cut is [] ? 0 : 5);
+        site.Note($"{old} fails");
+        var crashed = Timeline.Now;
+        await site.Hosts.PowerOffAsync(old);
+        await WaitForPromotionAsync(site);
+        await site.Judge.CheckPromotionAsync(crashed, isStreamed: !cut.Contains(Site.Watcher));
+        await site.Shop.WaitForCustomersAsync();
+        await site.DelayAsync(5);
+        if (recoversEarly)
+            await site.OnCall.RecoverAsync();
+        site.Note($"{old} returns");
+        // Not earlier, because the kernel would still deliver what the killed processes have sent.
+        await site.Hosts.HealAsync(old, cut);
+        await site.Manager.BootAsync(old);
+    }
+
+    static async Task WaitForPromotionAsync(Site site)
+    {
+        var candidates = site.Standbys;
+        await site.Hosts.UntilAsync(
+            async () =>
+            {
+                var servers = await Task.WhenAll(candidates.Select(site.Stack.StateAsync));
+                site.Primary = servers.FirstOrDefault(one => one.Role is NodeRole.Primary)?.Node ?? site.Primary;
+                return candidates.Contains(site.Primary);
+            },
+            "a standby is promoted"
+        );
+        site.Note($"{site.Primary} is promoted");
+    }
+}

@@ -1,0 +1,181 @@
+namespace Primacy.Bench.Operations;
+
+/// <summary>Asks the servers and their neighbours after each step. A violation begins with its rule's name.</summary>
+internal sealed class YearJudge(Site site)
+{
+    readonly List<Footprint> _footprints = [];
+
+    public List<string> Violations { get; } = [];
+
+    /// <summary>The acknowledged commits that were missing after failovers, before the last merge of each.</summary>
+    public int Lost { get; private set; }
+
+    public IReadOnlyList<Footprint> Footprints => _footprints;
+
+    /// <summary>
+    /// Every step must end with a cluster that is called protected with both hooks. So every failover begins with one,
+    /// and no commit may stay missing.
+    /// </summary>
+    public async Task CheckAsync(YearStep step, double start)
+    {
+        await site.Hosts.UntilAsync(site.IsWholeAsync, "all members follow one primary");
+        await site.Shop.WaitForCustomersAsync();
+        Require(await site.Subscriber.IsCurrentAsync(), "subscriber: its rows are not those of the primary");
+        if (Violations is [] && site.Manager.KeepsLogicalSlots)
+            await site.Subscriber.WaitForSlotCopiesAsync();
+        if (site.Installation.IsInstalled)
+            await CheckStatusAsync();
+        await CheckRowsAsync(site.Primary);
+        Violations.AddRange(site.Reports.Imbalances.Distinct().Select(line => $"reports: {line}"));
+        Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
+        var dump = await site.Backups.DumpAsync();
+        Require(dump.ExitCode == 0, $"dump: {dump.Output}");
+        // The test of init is the only notification that planned work may cause.
+        if (!step.IsFault && step != Year.Installation)
+            Violations.AddRange(
+                from alert in site.Receiver.Alerts
+                where alert.At > start && alert.IsFiring
+                select $"quiet: planned work has caused {alert.Name}"
+            );
+        if (site.Installation.IsInstalled)
+            _footprints.Add(await Footprint.MeasureAsync(site));
+    }
+
+    /// <summary>If Primacy could stream until a crash, the catch-up must supply all but the last moment.</summary>
+    public async Task CheckPromotionAsync(double crashed, bool isStreamed)
+    {
+        var missing = await site.Shop.FindMissingAsync(site.Primary);
+        if (isStreamed)
+            Require(!missing.Any(one => one.At < crashed - 1), $"catch-up: {site.Primary} lacks {Describe(missing)}");
+        else
+            Require(missing is not [], "lab: the crash has lost nothing");
+    }
+
+    /// <summary>Before the merge, an open loss must list each acknowledged commit that the primary lacks.</summary>
+    public async Task CheckLossIsNamedAsync()
+    {
+        var missing = await site.Shop.FindMissingAsync(site.Primary);
+        site.Note($"{missing.Length} acknowledged commits are missing");
+        Lost += missing.Length;
+        var isNamed =
+            missing is []
+            || await site.Hosts.WithinAsync(
+                site.Hosts.DeadlineSeconds,
+                async () =>
+                {
+                    await site.DelayAsync(3);
+                    const string List = "primacy recover orders --dry-run --output csv || true";
+                    var rows = await site.Systems.RunQuietlyAsync(Site.Watcher, List);
+                    missing = Array.FindAll(missing, one => !rows.Contains(one.Mark, StringComparison.Ordinal));
+                    return missing is [];
+                }
+            );
+        Require(isNamed, $"named: no open loss has {Describe(missing)}");
+    }
+
+    /// <summary>Returns null if the cluster is called healthy and protected, with both hooks on each member.</summary>
+    public async Task<string?> FindFaultOfStatusAsync()
+    {
+        if (await site.Installation.ReadStatusAsync() is not { } status)
+            return "the service does not answer";
+        var hooked =
+            from one in status["protection"]?["hooks"]?.AsArray() ?? []
+            where $"{one["rewind"]}" == "installed" && $"{one["catchUp"]}" == "installed"
+            select $"{one["instance"]}";
+        if ($"{status["verdict"]}" != "healthy" || $"{status["primaries"]?.AsArray().FirstOrDefault()}" != site.Primary)
+            return $"{status["verdict"]}: {status["summary"]}";
+        return $"{status["protection"]?["level"]}" == "protected" && hooked.ToHashSet().SetEquals(site.Stack.Nodes)
+            ? null
+            : status["protection"]?.ToJsonString() ?? "there is no protection";
+    }
+
+    /// <summary>Compares the service with its start, once it has deleted what it no longer needs.</summary>
+    public async Task CheckGrowthAsync()
+    {
+        await site.Installation.RunAsync("primacy prune");
+        string[] growth = [];
+        // The temporary slots of a promotion outlast it.
+        await site.Hosts.WithinAsync(
+            site.Hosts.DeadlineSeconds,
+            async () =>
+            {
+                await site.DelayAsync(2);
+                _footprints.Add(await Footprint.MeasureAsync(site));
+                // The upgrade restarts the service, which would hide the memory that it had until then.
+                var last = _footprints[^1] with
+                {
+                    MemoryMiB = _footprints.Max(one => one.MemoryMiB),
+                };
+                return (growth = [.. last.FindGrowthSince(_footprints[0])]) is [];
+            }
+        );
+        await site.Installation.RunAsync("du -ak /var/lib/primacy | sort -n | tail -n 20");
+        Violations.AddRange(growth.Select(line => $"growth: {line}"));
+    }
+
+    public async Task CheckRemovalAsync()
+    {
+        foreach (var node in site.Stack.Nodes)
+        {
+            var file = site.Manager.FileName;
+            var traces = await site.Systems.RunQuietlyAsync(
+                node,
+                $"grep -E 'primacy |hooks' {file} || true; ls -d {file}.hooks {site.Data}.rescue 2>/dev/null || true"
+            );
+            Require(traces is "", $"removal: {node} still has {traces}");
+        }
+        var objects = await site.QueryAsync(
+            """
+            SELECT nspname::text FROM pg_namespace WHERE nspname ~ 'primacy'
+            UNION ALL SELECT slot_name::text FROM pg_replication_slots WHERE slot_name ~ 'primacy'
+            UNION ALL SELECT name FROM pg_file_settings WHERE setting ~ 'primacy_'
+            """
+        );
+        Require(objects is [], $"removal: the primary still has {string.Join(", ", objects)}");
+    }
+
+    /// <summary>Restores the newest backup through all later timelines.</summary>
+    public async Task CheckBackupAsync()
+    {
+        Require(site.Reports.Finished > 0, "reports: none has finished");
+        await site.Shop.CloseAsync();
+        Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
+        await site.Backups.RestoreInWarehouseAsync();
+        await CheckRowsAsync(Site.Warehouse);
+    }
+
+    static string Describe(Receipt[] receipts) =>
+        $"{receipts.Length} commits, such as {string.Join(", ", receipts.Take(3).Select(one => $"{one.Mark} of {one.Server}"))}";
+
+    async Task CheckStatusAsync()
+    {
+        string? fault = null;
+        await site.Hosts.WithinAsync(
+            90,
+            async () =>
+            {
+                fault = await FindFaultOfStatusAsync() ?? site.Receiver.Firing.FirstOrDefault()?.Name;
+                await site.DelayAsync(fault is null ? 0 : 1);
+                return fault is null;
+            }
+        );
+        Require(fault is null, $"status: {fault}");
+        if (fault is not null)
+            await site.Systems.TryRootAsync(Site.Watcher, "primacy status; primacy explain orders");
+    }
+
+    async Task CheckRowsAsync(string server)
+    {
+        const string Addresses = "SELECT 'addresses are missing' FROM addresses HAVING count(*) <> 500";
+        var missing = await site.Shop.FindMissingAsync(server);
+        Require(missing is [], $"payments: {server} lacks {Describe(missing)}");
+        var imbalances = await site.Stack.QueryAsync(server, $"{Shop.Imbalances} UNION {Addresses}", Site.Database);
+        Violations.AddRange(imbalances.Select(line => $"books: on {server}, {line}"));
+    }
+
+    void Require(bool holds, string violation)
+    {
+        if (!holds)
+            Violations.Add(violation);
+    }
+}
