@@ -61,11 +61,21 @@ internal sealed partial class OnCall(Site site)
         var alerts = string.Join('\n', Firing.Where(one => one.IsSplit).Select(one => one.Description));
         site.Timeline.Add("OPERATOR", $"reads: {alerts}");
         var output = await RunAsync("primacy plan orders");
+        // A standby can attach to the returned primary before repmgr has made it follow the new one.
+        var stray = StrayStandby().Match(Blanks().Replace(output, " ")).Groups["node"];
+        if (stray.Success)
+        {
+            await site.Manager.StopAsync(stray.Value);
+            await site.DelayAsync(5);
+            output = await RunAsync("primacy plan orders");
+        }
         if (output.Contains("--keep", StringComparison.Ordinal))
             output = await RunAsync($"primacy plan orders --keep {site.Primary}");
         // The command waits for the rejoin, which may need the operator. The plan continues without it.
         if (Approval().Match(output) is { Success: true } approval)
             output += await RunAsync($"timeout 40 {approval.Value} paged");
+        if (stray.Success)
+            await site.Stack.CloneAsync(stray.Value, site.Primary);
         if (HungPatroni().Match(Blanks().Replace(alerts + output, " ")) is { Success: true } advice)
             await RestartPatroniAsync(advice.Groups["node"].Value);
     }
@@ -84,6 +94,9 @@ internal sealed partial class OnCall(Site site)
 
     [GeneratedRegex(@"Patroni on (?<node>\w+) does not answer\. [^.]*SIGKILL")]
     private static partial Regex HungPatroni();
+
+    [GeneratedRegex(@"Make (?<node>\w+) follow \w+ through its HA manager, or stop it|Stop or rejoin (?<node>\w+)")]
+    private static partial Regex StrayStandby();
 
     [GeneratedRegex(@"\s+")]
     private static partial Regex Blanks();
