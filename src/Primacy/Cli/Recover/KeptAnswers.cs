@@ -63,7 +63,7 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
             call.Screen.Line($"To keep this answer, add it to {File}: {line}");
     }
 
-    /// <summary>Keeps the choice of a dry run outside of the database, which can lose it in the next failover.</summary>
+    /// <summary>Keeps the choice of a dry run outside of the database, where a failover can lose it.</summary>
     public Task KeepSkipsAsync(MergeResult result)
     {
         Current = Current.WithSkipsOf(result);
