@@ -59,7 +59,7 @@ internal sealed class KeptData(LocalServer local, RejoinWorkspace work, Action<s
     {
         var rows = Directory.Exists(work.Root) ? Directory.GetDirectories(work.Root, "rows-??????") : [];
         foreach (var path in rows)
-            report($"Kept: the changed rows, in {path}. 'primacy recover --from' merges them.");
+            report($"Kept: the changed rows, in {path}. 'primacy recover --from DIR' merges them.");
         var whole =
             Directory.Exists(Copy) ? Copy
             : work.Journal.KeptWal is null && Directory.Exists(work.Old) ? work.Old
@@ -69,7 +69,7 @@ internal sealed class KeptData(LocalServer local, RejoinWorkspace work, Action<s
         else if (Directory.Exists(work.Old))
             report(
                 $"Kept: the WAL since the last common checkpoint, overwritten blocks and unlogged tables, in {work.Root}. "
-                    + "'primacy recover --from' gets the rows from its old/pg_wal."
+                    + "'primacy recover --from DIR' gets the rows from its old/pg_wal."
             );
         var linked = DirectoryCopy
             .LinkTargets(Copy)

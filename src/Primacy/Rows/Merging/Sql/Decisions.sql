@@ -46,7 +46,8 @@ BEGIN
         result.parent := words[last];
         last := last - 1;
     END IF;
-    IF result.verb IN ('consumer', 'repeated', 'independent', 'skip') AND lower(words[last - 1]) = 'at' AND last > 3 THEN
+    IF result.verb IN ('consumer', 'repeated', 'independent', 'skip')
+       AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
         last := last - 2;
     END IF;

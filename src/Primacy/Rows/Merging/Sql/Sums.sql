@@ -15,7 +15,8 @@ WITH rules AS MATERIALIZED (
     SELECT staged, number, name, rule_of(c) AS rule, is_version(c) FROM merge_columns AS c
      WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add'))
 SELECT i.*, name, rule, CASE rule WHEN 'add' THEN differences IS NOT NULL WHEN 'greatest' THEN true
-                                  ELSE (is_stamp AND NOT is_named_as_event(name) OR is_version) IS TRUE END AS is_separable
+                                  ELSE (is_stamp AND NOT is_named_as_event(name) OR is_version) IS TRUE
+                        END AS is_separable
   FROM merge_increments AS i LEFT JOIN rules USING (staged, number);
 
 -- The rows with shares, and their groups, which are below that of earlier runs.
