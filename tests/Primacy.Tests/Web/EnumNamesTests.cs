@@ -34,7 +34,7 @@ public sealed class EnumNamesTests
         AssertWords<RepairStepState>("waiting begun done failed");
         AssertWords<AutomationState>("armed shadow waiting pending running declined blocked disarmed");
         Assert.Equal(
-            ["silence", "acknowledgement", "maintenance", "turn", "merge"],
+            ["silence", "acknowledgement", "maintenance", "turn", "merge", "ending"],
             Enum.GetValues<MuteKind>().Select(kind => kind.Word)
         );
     }
