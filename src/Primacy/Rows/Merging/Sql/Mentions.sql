@@ -142,7 +142,8 @@ BEGIN
             'EXCEPT SELECT "#1" FROM %6$s AS n', col, whole(root), span.low, span.high,
             (SELECT first_transaction FROM merge_source),
             changes(root, ARRAY[col], '{i,o,d,m}', false));
-        IF col IN (SELECT name FROM indexed_columns(root)) THEN
+        IF EXISTS (SELECT FROM pg_index JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
+                    WHERE indrelid = root AND attname = col AND indisvalid AND indpred IS NULL) THEN
             INSERT INTO merge_new_keys SELECT root, col, ask_owner(root, query), 'deleted';
         ELSE
             INSERT INTO merge_new_keys SELECT root, col, ask_once(root, query), 'deleted';
