@@ -59,18 +59,13 @@ internal sealed class CatchUpRound : IAsyncDisposable
         foreach (var manager in managers)
         {
             await using var round = new CatchUpRound(manager, timeoutSeconds);
-            var (name, origin) = ($"{manager}-{one}-CatchUp", Timeline.Now);
-            try
-            {
-                isMet &= await round.RunAsync(name, one);
-            }
-            catch (Exception fault)
-            {
-                Console.WriteLine($"{name} did not finish: {fault.Message}");
-                isMet = false;
-            }
-            new RunResult { Timeline = round._timeline.Format(origin, []), Logs = round._hosts.Logs() }.Save(
-                Path.Combine(output, name)
+            var name = $"{manager}-{one}-CatchUp";
+            isMet &= await LoggedRun.RunAsync(
+                name,
+                round._timeline,
+                round._hosts,
+                output,
+                () => round.RunAsync(name, one)
             );
         }
         return isMet;

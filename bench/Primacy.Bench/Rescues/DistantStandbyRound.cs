@@ -55,18 +55,13 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
         foreach (var repetition in Enumerable.Range(1, Repetitions))
         {
             await using var round = new DistantStandbyRound();
-            var (name, origin) = ($"Distant-{milliseconds}-{repetition}", Timeline.Now);
-            try
-            {
-                isMet &= await round.RunAsync(milliseconds);
-            }
-            catch (Exception fault)
-            {
-                Console.WriteLine($"{name} did not finish: {fault.Message}");
-                isMet = false;
-            }
-            new RunResult { Timeline = round._timeline.Format(origin, []), Logs = round._hosts.Logs() }.Save(
-                Path.Combine(output, name)
+            var name = $"Distant-{milliseconds}-{repetition}";
+            isMet &= await LoggedRun.RunAsync(
+                name,
+                round._timeline,
+                round._hosts,
+                output,
+                () => round.RunAsync(milliseconds)
             );
         }
         return isMet;

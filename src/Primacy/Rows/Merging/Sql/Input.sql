@@ -53,10 +53,13 @@ CREATE TEMP TABLE merge_columns (
     is_opaque bool, is_domain bool, typed text, form text, is_generated bool, is_identity bool, is_required bool,
     has_default bool, PRIMARY KEY (staged, name));
 
+CREATE FUNCTION exact_time(moment timestamptz) RETURNS text LANGUAGE sql AS $$
+    SELECT to_char(moment AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US')
+$$;
+
 -- Names a postmaster on one side of the export's fork.
 CREATE FUNCTION origin_of(started timestamptz) RETURNS text LANGUAGE sql AS $$
-    SELECT format('fork=%s started=%s', fork, to_char(started AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US'))
-      FROM merge_branch
+    SELECT format('fork=%s started=%s', fork, exact_time(started)) FROM merge_branch
 $$;
 
 CREATE FUNCTION describe_columns(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$

@@ -11,10 +11,6 @@ CREATE TEMP TABLE merge_restore (stopped text, needs_choice bool);
 -- "skip ID... at TIME". Branches use the same IDs, so it applies only if one of them was committed at that time.
 CREATE TEMP TABLE merge_kept_skips (id int8, anchor text);
 
-CREATE FUNCTION exact_time(committed timestamptz) RETURNS text LANGUAGE sql AS $$
-    SELECT to_char(committed AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US')
-$$;
-
 CREATE PROCEDURE read_kept_skips() LANGUAGE sql AS $$
     WITH lines AS (DELETE FROM merge_lines WHERE verb = 'skip' RETURNING *)
     INSERT INTO merge_kept_skips
