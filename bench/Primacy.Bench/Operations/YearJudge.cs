@@ -86,7 +86,7 @@ internal sealed class YearJudge(Site site)
             return $"{status["verdict"]}: {status["summary"]}";
         return $"{status["protection"]?["level"]}" == "protected" && hooked.ToHashSet().SetEquals(site.Stack.Nodes)
             ? null
-            : status["protection"]?.ToJsonString() ?? "there is no protection";
+            : status["protection"]?.ToJsonString() ?? "the status lacks the field 'protection'";
     }
 
     /// <summary>Compares the service with its start, once it has deleted what it no longer needs.</summary>

@@ -89,7 +89,7 @@ internal sealed partial record WalDirectory(string Path)
             let name = System.IO.Path.GetFileName(file.Path)
             where !name.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal)
             where new ArchivedFile(file.Path).IsDamagedSegment()
-            select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off."),
+            select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off. Copy it again."),
         ];
 
     async Task<DecodedWal> ExportAsync(

@@ -187,7 +187,7 @@ internal sealed partial class DivergenceMonitor(
                 .Select(instance => (instance, Settings: lookup.FindInstance(snapshot.Cluster, instance)?.Connection))
                 .ToArray();
             if (servers.Any(server => server.Settings is null))
-                return Failed("a server is no longer monitored; add it to the configuration again");
+                return Failed("a server is no longer monitored. Add it to the configuration again");
             var sides = new ServerSource(reader, [.. servers.Select(server => (server.instance, server.Settings!))])
             {
                 View = snapshot.View,
