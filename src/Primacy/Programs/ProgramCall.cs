@@ -85,7 +85,7 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
         var start =
             KillsChildren && Setsid is not null
                 ? new ProcessStartInfo(Setsid, [program, .. arguments])
-                : new ProcessStartInfo(program, arguments);
+                : new ProcessStartInfo(Locate(program), arguments);
         (start.RedirectStandardOutput, start.RedirectStandardError) = (true, true);
         (start.RedirectStandardInput, start.WorkingDirectory) = (Input is not null, WorkingDirectory);
         start.UserName = User;
@@ -102,6 +102,20 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
             throw new ProgramStartException($"cannot run {program}: {exception.Message}", exception);
         }
     }
+
+    /// <summary>Looks a name up in PATH. .NET would first try the current directory, which others may own.</summary>
+    /// <exception cref="ProgramStartException">No directory has the program.</exception>
+    public static string Locate(string name) =>
+        name.Contains('/', StringComparison.Ordinal) || OperatingSystem.IsWindows()
+            ? name
+            : (Environment.GetEnvironmentVariable("PATH") ?? "")
+                .Split(':', StringSplitOptions.RemoveEmptyEntries)
+                .Select(directory => Path.GetFullPath(Path.Combine(directory, name)))
+                .FirstOrDefault(IsExecutable)
+                ?? throw new ProgramStartException($"cannot run {name}: it is not in PATH", null);
+
+    static bool IsExecutable(string path) =>
+        new FileInfo(path) is { Exists: true } file && file.UnixFileMode.HasFlag(UnixFileMode.UserExecute);
 
     void Kill(Process process)
     {
@@ -168,4 +182,4 @@ internal sealed record ProgramResult(string Program, int ExitCode, string Output
 }
 
 /// <summary>A program is missing or cannot be executed.</summary>
-internal sealed class ProgramStartException(string message, Exception cause) : Exception(message, cause);
+internal sealed class ProgramStartException(string message, Exception? cause) : Exception(message, cause);

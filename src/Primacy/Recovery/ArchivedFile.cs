@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.IO.Compression;
 using System.Numerics;
 using Primacy.Evidence;
+using Primacy.Programs;
 using ZstdSharp;
 
 namespace Primacy.Recovery;
@@ -67,7 +68,7 @@ internal sealed class ArchivedFile(string path)
     {
         try
         {
-            var start = new ProcessStartInfo(program, ["-dcq", Path.GetFullPath(path)])
+            var start = new ProcessStartInfo(ProgramCall.Locate(program), ["-dcq", Path.GetFullPath(path)])
             {
                 RedirectStandardOutput = true,
             };
@@ -77,7 +78,7 @@ internal sealed class ArchivedFile(string path)
             _hasFailed |= process.ExitCode != 0;
             return plain;
         }
-        catch (Win32Exception)
+        catch (Exception fault) when (fault is Win32Exception or ProgramStartException)
         {
             throw new RecoveryException(
                 $"{path} is compressed by {program}. Install that program, or unpack the files"

@@ -80,6 +80,19 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Archive_InTheCurrentDirectory_IsUnpackedByTheProgramInPath()
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, Order, Switch);
+        await ArchiveAsync(Lost, "00000001", "xz");
+        File.CreateSymbolicLink($"{_home["archive"]}/xz", "/bin/false");
+
+        await RecoverWithinAsync(_home["archive"]);
+
+        Assert.Equal("39 lost", await ReadShopAsync());
+    }
+
+    [Fact]
     public async Task Wal_WithTheTimelineOfThePrimary_IsComparedWithIt()
     {
         await _lab.Servers.CatchUpAsync(Lost, Kept);
@@ -276,6 +289,14 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         ["--from", from, "--primary", $"host=127.0.0.1 port={Servers.Instances[Kept - 1].RealPort}"];
 
     Task<CliRun> RecoverAsync(string from) => _terminal.RecoverAsync([.. Options(from), "--yes"]);
+
+    async Task RecoverWithinAsync(string directory) =>
+        await new Command(TestedProgram.Path)
+            .WithArguments(["recover", .. Options("."), "--yes"])
+            .WithWorkingDirectory(directory)
+            .WithEnvironmentVariables(all => all.Set("XDG_STATE_HOME", _home.Path).Set("PGPASSWORD", Servers.Password))
+            .WithValidation(CommandResultValidation.None)
+            .ExecuteAsync(Cancellation);
 
     Task<string> RunAsync(int server, params string[] statements) => _lab.RunAsync(server, "postgres", statements);
 
