@@ -55,7 +55,7 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     public void Apply(in WalRecord record)
     {
         var content = WalRecordContent.Of(record);
-        if (IsNeeded(content.First) || IsNeeded(content.Second))
+        if (MayBeNeeded(record, content))
             _ = Decode(record);
         else
             MoveTo(record);
@@ -93,7 +93,7 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     List<StoredChange> Decode(in WalRecord record, in WalRecordContent content)
     {
         var changes = new List<StoredChange>();
-        var blocks = IsNeeded(content.First) || IsNeeded(content.Second) ? BlockContent.Of(record) : [];
+        var blocks = MayBeNeeded(record, content) ? BlockContent.Of(record) : [];
         foreach (var block in blocks.Where(block => block.Image.Length > 0 && IsNeeded(block.Reference)))
             Remember(block.Reference, block.RestorePage(record.Format, zstd));
         var operation = record.Operation & HeapRecord.Operations;
@@ -116,6 +116,15 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
         HasOverflowed |= isFull;
         _previous = record.Lsn;
     }
+
+    /// <summary>A change of rows has at most two pages. From PostgreSQL 17 on, a rewrite logs 32 at once.</summary>
+    bool MayBeNeeded(in WalRecord record, in WalRecordContent content) =>
+        IsNeeded(content.First)
+        || IsNeeded(content.Second)
+        || (
+            record is { ResourceManager: ResourceManager.Xlog, Operation: HeapRecord.FullPage }
+            && content.Second.File.Number != 0
+        );
 
     bool IsNeeded(BlockReference block) => block.Fork == 0 && isNeeded(block.File, block.Block);
 

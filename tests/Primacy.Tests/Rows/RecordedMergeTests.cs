@@ -1,3 +1,4 @@
+using Primacy.Peers;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Repair.Branches;
 using Xunit;
@@ -41,6 +42,29 @@ public sealed class RecordedMergeTests
             await RecordedRowExportTests.DumpAsync(lab.Servers, Kept)
         );
         Assert.Equal("701", await lab.RunAsync(Kept, Database, "SELECT nextval('invoices')"));
+    }
+
+    /// <summary>From PostgreSQL 17 on, a rewrite logs up to 32 pages in one record.</summary>
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Merge_TableWasRewrittenSinceTheCheckpoint_AppliesItsUpdates(int? major)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));
+        await lab.Servers.Lab.KeepWalAsync();
+        await lab.Servers.RunAsync(
+            Lost,
+            "CREATE TABLE products (id int PRIMARY KEY, details jsonb, stock int) WITH (fillfactor = 50)",
+            "INSERT INTO products SELECT generate_series(1, 500), '[1, 2, 3]', 40",
+            "CHECKPOINT",
+            "VACUUM FULL products"
+        );
+        await lab.Servers.SplitAsync(Kept);
+        await lab.Servers.RunAsync(Lost, "UPDATE products SET stock = 39 WHERE id = 400");
+
+        Assert.Empty(await lab.ExportRecordingAsync());
+        await lab.MergeAsync(Database);
+
+        Assert.Equal("400", await lab.RunAsync(Kept, Database, "SELECT id FROM products WHERE stock = 39"));
     }
 
     /// <summary>Each transaction also writes to the table "log", which shows those that were carried.</summary>
