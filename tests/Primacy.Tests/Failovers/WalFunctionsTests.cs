@@ -1,7 +1,10 @@
+using Primacy.Losses;
+using Primacy.Losses.Copies;
 using Primacy.Losses.Fetching;
 using Primacy.Repair;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;
@@ -58,5 +61,26 @@ public sealed class WalFunctionsTests
             "ALTER ROLE primacy REPLICATION; CREATE ROLE other; ALTER SCHEMA primacy_wal OWNER TO other"
         );
         Assert.Null(await MemberFiles.OpenAsync(login, cancellation));
+    }
+
+    [Fact]
+    public async Task Summary_OfAHook_IsNotReadBeyondItsLimit()
+    {
+        var cancellation = TestContext.Current.CancellationToken;
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        var (login, host) = (WalEvidenceLab.Settings(servers.Lab, 1), new RejoinedServer(servers.Lab));
+        await servers.RunAsync(1, [.. WalFunctions.Create("primacy")]);
+        await using var files = Assert.IsType<MemberFiles>(await MemberFiles.OpenAsync(login, cancellation));
+        var loss = new Loss(new("a"), new("b"), new TimelineId(1), new Lsn(0x5000));
+        using var own = new TemporaryDirectory();
+        new ExportSummary(default, [new(CopyCatalog.UnnamedSide, "0/5000", 1, [])], []).Write(own.Path);
+        var text = await File.ReadAllTextAsync(own[ExportSummary.FileName], cancellation);
+        var rows = $"{host.DirectoryOf(1)}.rescue/rescue-1/rows";
+        await host.ShellAsync($"mkdir -p {rows} && echo '{text}' >{rows}/saved.json");
+        Assert.NotNull(await RowDownload.OpenAsync(files, ".rescue/rescue-1/pg_wal", loss));
+
+        await File.AppendAllTextAsync($"{rows}/saved.json", new string(' ', 16 << 20), cancellation);
+
+        Assert.Null(await RowDownload.OpenAsync(files, ".rescue/rescue-1/pg_wal", loss));
     }
 }

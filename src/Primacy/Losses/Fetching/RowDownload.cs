@@ -16,6 +16,9 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
     /// <summary>The name of the member in the export of a rescue.</summary>
     const string Side = CopyCatalog.UnnamedSide;
 
+    /// <summary>The summary is read into memory. Without it, the rows are decoded from the WAL.</summary>
+    const int SummaryBytesMax = 16 << 20;
+
     SavedSide Saved => summary.Sides[0];
 
     public SavedCopy Copy => summary.ToCopies(place, []).First();
@@ -29,7 +32,12 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
     {
         var place = $"{Path.GetDirectoryName(wal)}/rows";
         using var content = new MemoryStream();
-        await CopyAsync(files, $"{place}/{ExportSummary.FileName}", content, () => { });
+        while (await files.ReadAsync($"{place}/{ExportSummary.FileName}", (ulong)content.Length) is [_, ..] piece)
+        {
+            if (content.Length + piece.Length > SummaryBytesMax)
+                return null;
+            await content.WriteAsync(piece);
+        }
         return
             ExportSummary.Parse(content.ToArray()) is { Sides: [{ Instance: Side, Commits: > 0 } side] } summary
             && Lsn.Parse(side.Fork) == loss.Fork
@@ -78,16 +86,11 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
             var path = Path.Combine(partial, name);
             PrivateDirectory.Create(Path.GetDirectoryName(path)!);
             await using var file = PrivateFile.Create(path);
-            await CopyAsync(files, $"{place}/{source}", file, () => store.EnsureSpace(MemberFiles.PieceBytes));
-        }
-    }
-
-    static async Task CopyAsync(MemberFiles files, string path, Stream target, Action ensureSpace)
-    {
-        while (await files.ReadAsync(path, (ulong)target.Position) is [_, ..] piece)
-        {
-            ensureSpace();
-            await target.WriteAsync(piece);
+            while (await files.ReadAsync($"{place}/{source}", (ulong)file.Position) is [_, ..] piece)
+            {
+                store.EnsureSpace(MemberFiles.PieceBytes);
+                await file.WriteAsync(piece);
+            }
         }
     }
 
