@@ -1,5 +1,6 @@
 # Values for Bitnami's chart postgresql-ha. Before the image's scripts can replace the data of a former primary, they
 # copy its WAL to data.rescue on the same volume. Primacy reads it there by SQL. See docs/design/kubernetes.md.
+# An init container could not do that, because it does not run when only the container restarts.
 #
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
 postgresql:

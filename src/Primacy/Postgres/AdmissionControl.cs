@@ -2,7 +2,8 @@ namespace Primacy.Postgres;
 
 /// <summary>
 /// Limits the work that a service does at a time, so that thousands of servers do not make one another time out.
-/// Servers that fail have limits of their own and do not hold up the others. See docs/design/connections.md.
+/// Servers that fail have limits of their own and do not hold up the others.
+/// An overload would not end by itself: late answers look like trouble, and trouble causes more work.
 /// </summary>
 internal sealed class AdmissionControl(TimeProvider time)
 {

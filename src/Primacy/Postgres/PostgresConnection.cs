@@ -10,8 +10,9 @@ namespace Primacy.Postgres;
 /// <summary>An open connection, which sends and receives the messages of PostgreSQL's protocol.</summary>
 /// <remarks>
 /// A deadline shuts the socket down, so that everything that waits for the server fails at once. A cancel request would
-/// need a second connection, which a frozen server never answers. docs/design/connections.md has the reasons for not
-/// using a driver.
+/// need a second connection, which a frozen server never answers. Npgsql cancels that way, and has further faults here:
+/// it takes the greeting of a web or SSH server for a length and reserves a gigabyte, returns no results behind the
+/// first failed query of a scrape, confirms WAL on receipt, and does not follow libpq's rules for files and variables.
 /// </remarks>
 internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAsyncDisposable
 {

@@ -7,7 +7,7 @@ namespace Primacy.Metrics.Scraping;
 
 /// <summary>
 /// Scrapes one server on request, never twice at once: requests during a scrape share its result. It uses its own
-/// connections, not the probe's, and closes them when idle.
+/// connections, so that a probe never waits behind a slow query, and closes them when idle.
 /// </summary>
 /// <remarks>When a scrape ends early, the server may still run one or two of the remaining queries.</remarks>
 internal sealed class Scraper : IAsyncDisposable
