@@ -29,7 +29,7 @@ internal sealed partial class StandbyWal : IDisposable
     public StandbyWal(string dataDirectory)
     {
         (_data, _wal) = (dataDirectory, Path.Combine(dataDirectory, "pg_wal"));
-        System = new(BitConverter.ToUInt64(File.ReadAllBytes(Path.Combine(_data, "global/pg_control"))));
+        System = ControlFile.ReadSystem(_data) ?? throw new CatchUpException($"{_data} has no {ControlFile.Name}");
         DeleteTemporary(TemporaryPrefix);
         Create(Path.Combine(_wal, Marker)).Dispose();
     }

@@ -1,7 +1,7 @@
 using Primacy.Cli.Recover;
 using Primacy.DataDirectory;
+using Primacy.Files;
 using Primacy.Hooks;
-using Primacy.Topology;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -48,10 +48,9 @@ internal static class MemberPruning
         var path = $"/api/v1/clusters/{Uri.EscapeDataString(cluster)}";
         if (await call.Api.GetAsync(path, ApiJson.Compact.ClusterReport) is not { } report)
             return false;
-        var control =
-            LocalServer.ReadPart(Path.Combine(data, DataFiles.Control), 0, sizeof(ulong))
+        var system =
+            ControlFile.ReadSystem(data)?.ToString()
             ?? throw new RejoinException($"{data} has no server, so its cluster is unknown: let it rejoin first");
-        var system = new SystemIdentifier(BitConverter.ToUInt64(control)).ToString();
         return report.Instances.Any(member => member.SystemIdentifier == system)
             ? true
             : throw new RejoinException(

@@ -10,7 +10,7 @@ namespace Primacy.DataDirectory;
 internal static partial class DataFiles
 {
     /// <summary>No server starts without this file, so it leaves a directory first and arrives last.</summary>
-    public const string Control = "global/pg_control";
+    public const string Control = ControlFile.Name;
 
     public const string Wal = "pg_wal";
 

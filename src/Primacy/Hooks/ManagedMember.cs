@@ -46,7 +46,7 @@ internal sealed record ManagedMember(
             : Configuration.Path + HookSuffix;
 
     /// <summary>False on a new volume, and until a clone has copied the control file, which comes last.</summary>
-    public bool HasServer => File.Exists($"{DataDirectory}/global/pg_control");
+    public bool HasServer => File.Exists($"{DataDirectory}/{DataFiles.Control}");
 
     public bool IsRunning => HasServer && new LocalServer(DataDirectory, "", []).IsRunning;
 
