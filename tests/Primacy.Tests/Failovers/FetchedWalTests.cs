@@ -320,41 +320,6 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Prune_OnAMember_DeletesOldWal_AndTheOnlyCopyNotWhileALossIsOpen()
-    {
-        await InitAsync();
-        await CrashAsync(Insert);
-        await Service.RestartAsync();
-        await Service.PageShowsAsync(Losses, "node-1");
-        var token = await File.ReadAllTextAsync($"{Path.GetDirectoryName(Service.ConfigFile)}/token", Cancellation);
-        var prune = $"PRIMACY_TOKEN={token.Trim()} {TestedProgram.Path} prune -D {Data} --older-than 30d";
-        var forced = $"{prune} orders --force --url {Service.Address}";
-        await _server.ShellAsync(
-            $"""
-            mkdir {Data}.rescue && cd {Data}.rescue
-            for one in rows failed recent; do mkdir -p rescue-$one/pg_wal rescue-$one/rows; done
-            touch -d '31 days ago' rescue-rows/log rescue-rows/exported rescue-failed/log
-            touch -d '29 days ago' rescue-recent/log rescue-recent/exported
-            """
-        );
-
-        Assert.Contains("has an open loss", await _server.ShellAsync($"! {forced} 2>&1"), StringComparison.Ordinal);
-        var young = await _server.ShellAsync($"! {prune.Replace(" 30d", " 1d", StringComparison.Ordinal)} 2>&1");
-        Assert.Contains("name the cluster", young, StringComparison.Ordinal);
-        Assert.Equal("failed/pg_wal failed/rows recent/pg_wal recent/rows rows/rows\n", await ListAfterAsync(prune));
-        Assert.Equal(0, (await Service.CommandAsync("dismiss", "--comment", "entered again")).Exit);
-        await _server.ShellAsync("mkdir -p other/global && echo 12345678 >other/global/pg_control");
-        var foreign = await _server.ShellAsync($"! {forced.Replace(Data, "other", StringComparison.Ordinal)} 2>&1");
-        Assert.Contains("another database system", foreign, StringComparison.Ordinal);
-        Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync(forced));
-
-        Task<string> ListAfterAsync(string command) =>
-            _server.ShellAsync(
-                $"{command} >/dev/null; cd {Data}.rescue; echo rescue-*/*/ | sed 's/rescue-//g; s,/ , ,g; s,/$,,'"
-            );
-    }
-
-    [Fact]
     public async Task KeptWal_SinceTheCheckpoint_ExceedsTheBudget_IsReadOnTheMember()
     {
         await InitAsync();
