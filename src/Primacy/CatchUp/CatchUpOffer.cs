@@ -5,9 +5,12 @@ namespace Primacy.CatchUp;
 /// <summary>The request of a member that is about to be promoted.</summary>
 /// <param name="System">Its system identifier.</param>
 /// <param name="Marker">The name of a file that it has just created in pg_wal, by which the service finds it.</param>
-/// <param name="WaitMilliseconds">The time for which the service may wait for the members.</param>
+/// <param name="WaitMilliseconds">The time for which the service may wait for the other members.</param>
 internal sealed record CatchUpRequest(string? System, string? Marker, int WaitMilliseconds)
 {
+    /// <summary>The member itself gets this multiple of that time, because there is no catch-up without it.</summary>
+    public const int WaitsForCaller = 5;
+
     /// <summary>True to catch up a standby that has not streamed since its start. Version 0.4 rejects it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public bool? Restarted { get; init; }

@@ -60,7 +60,8 @@ internal sealed class CatchUpService(
     )
     {
         var wait = TimeSpan.FromMilliseconds(request.WaitMilliseconds);
-        using var deadline = new Deadline(wait, time, cancellation);
+        var (started, callerWait) = (time.GetTimestamp(), CatchUpRequest.WaitsForCaller * wait);
+        using var deadline = new Deadline(callerWait, time, cancellation);
         var faults = new ConcurrentQueue<string>();
         var asked =
             from cluster in clusters
@@ -73,7 +74,7 @@ internal sealed class CatchUpService(
             select TryAskAsync(snapshot, instance);
         var answers = (await Task.WhenAll(asked)).OfType<Answer>().ToArray();
         var caller =
-            Array.Find(answers, one => one.Markers.Contains(request.Marker) && $"{one.Holder.System}" == request.System)
+            Array.Find(answers, IsCaller)
             ?? throw new CatchUpException(
                 "This server was not found in a cluster that has 'repair.catchUp' and this credential."
                     + string.Concat(faults)
@@ -81,14 +82,20 @@ internal sealed class CatchUpService(
         var others = Array.FindAll(answers, one => one != caller && one.Snapshot == caller.Snapshot);
         if (request.Restarted is true)
             caller = caller with { Holder = caller.Holder with { MayBeSetAside = false } };
-        var session = await OfferAsync(caller, others, wait / 2);
+        var session = await OfferAsync(caller, others, wait);
         return _sessions[(session.Cluster, caller.Holder.Id)] = session;
+
+        bool IsCaller(Answer one) => one.Markers.Contains(request.Marker) && $"{one.Holder.System}" == request.System;
 
         async Task<Answer?> TryAskAsync(ClusterSnapshot snapshot, InstanceOptions instance)
         {
             try
             {
-                return await AskAsync(snapshot, instance, wait, deadline.Token);
+                var answer = await AskAsync(snapshot, instance, callerWait, deadline.Token);
+                // The others get the rest of their time, and at least half: the service itself may have been slow.
+                if (IsCaller(answer))
+                    deadline.Restart(wait * Math.Max(0.5, 1 - (time.GetElapsedTime(started) / wait)));
+                return answer;
             }
             catch (Exception fault) when (deadline.HasExpired || ReplicationErrors.IsExpected(fault))
             {

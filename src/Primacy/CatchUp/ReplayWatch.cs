@@ -39,7 +39,8 @@ internal static class ReplayWatch
     )
     {
         var started = time.GetTimestamp();
-        await using var session = await PostgresConnection.OpenAsync(standby, 2 * wait, cancellation);
+        var timeout = CatchUpRequest.WaitsForCaller * wait;
+        await using var session = await PostgresConnection.OpenAsync(standby, timeout, cancellation);
         while (true)
         {
             var row = await session.QueryRowAsync(Sql);

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
@@ -20,13 +21,16 @@ internal sealed class CatchUpClient : IDisposable
     readonly CommandCall _call;
     readonly HttpClient _http;
     readonly Uri _service;
+    readonly TimeSpan _connectMax;
     readonly TimeSpan _silenceMax;
 
+    /// <param name="connectMax">The longest wait for the service's host to accept a connection.</param>
     /// <param name="silenceMax">The longest wait for a response, or for more of it.</param>
     /// <exception cref="CatchUpException">The service could not be authenticated.</exception>
-    public CatchUpClient(CommandCall call, TimeSpan silenceMax)
+    public CatchUpClient(CommandCall call, TimeSpan connectMax, TimeSpan silenceMax)
     {
-        (_call, _silenceMax, _service) = (call, silenceMax, call.GetRequiredValue(SharedOptions.Url));
+        (_call, _service) = (call, call.GetRequiredValue(SharedOptions.Url));
+        (_connectMax, _silenceMax) = (connectMax, silenceMax);
         var token = ServiceToken.GetAuthorization(call.Arguments, _service);
         var credential = CatchUpCredential.Parse(token?.Parameter ?? "");
         if (credential is not null && call.Arguments.GetResult(SharedOptions.Url) is not { Implicit: false })
@@ -35,13 +39,13 @@ internal sealed class CatchUpClient : IDisposable
         if (_service.Scheme != Uri.UriSchemeHttps && (credential is not null || !isLocal))
             throw new CatchUpException($"WAL is accepted only over https://, got {_service}");
         _http = credential is null
-            ? ServiceConnection.Connect(call.Arguments, _service, Timeout.InfiniteTimeSpan)
+            ? ServiceConnection.Connect(call.Arguments, _service, Timeout.InfiniteTimeSpan, OpenAsync)
             : Connect(credential);
         _http.DefaultRequestHeaders.Authorization ??= token;
     }
 
     /// <summary>The service has to answer in time even if a member does not.</summary>
-    int WaitMilliseconds => (int)(_silenceMax.TotalMilliseconds / 2);
+    int WaitMilliseconds => (int)(_connectMax.TotalMilliseconds / 2);
 
     public Task<CatchUpOffer> BeginAsync(StandbyWal wal, bool isRestarted) =>
         PostAsync(
@@ -76,23 +80,44 @@ internal sealed class CatchUpClient : IDisposable
             yield return buffer.AsMemory(0, count);
     }
 
-    public Task EndAsync(CatchUpOffer offer, CatchUpResult result) =>
+    public Task EndAsync(CatchUpOffer offer, CatchUpResult result, CancellationToken cancellation) =>
         PostAsync(
             $"{CatchUpRoutes.Path}/{offer.Id}/result",
             result,
             ApiJson.Compact.CatchUpResult,
             ApiJson.Compact.CatchUpResult,
-            _call.Cancellation
+            cancellation
         );
 
     public void Dispose() => _http.Dispose();
 
-    static HttpClient Connect(CatchUpCredential credential)
+    /// <summary>The kernel accepts a connection, so a busy service passes this, and a lost host does not.</summary>
+    async ValueTask<Stream> OpenAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        using var deadline = new Deadline(_connectMax, _call.Time, cancellation);
+        try
+        {
+            // The lookup of a name cannot be cancelled.
+            await socket.ConnectAsync(context.DnsEndPoint, deadline.Token).AsTask().WaitAsync(deadline.Token);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            if (deadline.HasExpired)
+                throw new IOException($"no connection within {DurationSyntax.Format(_connectMax)}");
+            throw;
+        }
+    }
+
+    HttpClient Connect(CatchUpCredential credential)
     {
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
             UseProxy = false,
+            ConnectCallback = OpenAsync,
             MaxResponseDrainSize = 0,
         };
         handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, _, _) =>

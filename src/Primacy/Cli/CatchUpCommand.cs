@@ -10,8 +10,16 @@ namespace Primacy.Cli;
 /// <summary><c>primacy hooks catch-up</c> gives a standby the WAL that it lacks, before its promotion.</summary>
 internal static class CatchUpCommand
 {
-    /// <summary>The service may be silent for this part of the timeout.</summary>
-    const int SilencesPerTimeout = 10;
+    /// <summary>The part of the timeout that a failover loses if the service's host is unreachable.</summary>
+    const double ConnectShare = 0.1;
+
+    /// <summary>The part for one answer. In a failover, the member and the service may both be busy.</summary>
+    const double SilenceShare = 0.4;
+
+    // The parts after which the transfers, the last replay and the report end.
+    const double TransferShare = 0.7;
+    const double ReplayShare = 0.85;
+    const double ReportShare = 0.95;
 
     const string StrictArchive =
         "Its archive_command may fail for a file that is already archived, so a catch-up ends in the first segment "
@@ -26,7 +34,7 @@ internal static class CatchUpCommand
 
     static readonly Option<string?> Timeout = new("--timeout")
     {
-        Description = "Limit a catch-up and its replay to this time, and a silence to a tenth. Default: 15s.",
+        Description = "Limit a catch-up and its replay to this time. Default: 15s.",
         HelpName = "TIME",
         Validators = { ValidateTimeout },
     };
@@ -136,14 +144,11 @@ internal static class CatchUpCommand
 
     static async Task<(string Line, int Code)> CatchUpAsync(CommandCall call, TimeSpan timeout)
     {
-        var (directory, silenceMax) = (
-            call.GetRequiredValue(RejoinCommand.DataDirectory),
-            timeout / SilencesPerTimeout
-        );
-        // The rest of the time is for the last replay and the report.
-        using var transfers = new Deadline(timeout - (3 * silenceMax), call.Time, call.Cancellation);
+        var directory = call.GetRequiredValue(RejoinCommand.DataDirectory);
+        using var transfers = new Deadline(timeout * TransferShare, call.Time, call.Cancellation);
+        using var report = new Deadline(timeout * ReportShare, call.Time, call.Cancellation);
         var started = call.Time.GetTimestamp();
-        using var client = new CatchUpClient(call, silenceMax);
+        using var client = new CatchUpClient(call, timeout * ConnectShare, timeout * SilenceShare);
         LocalServer.RefuseRoot();
         _ = LocalServer.ReadVersion(directory);
         using var wal = new StandbyWal(Path.GetFullPath(directory));
@@ -157,7 +162,7 @@ internal static class CatchUpCommand
         var replay = new StandbyReplay(
             (record, stop) => client.AwaitReplayAsync(offer, record, stop),
             new LocalServer(RejoinDirectories.ResolveLinks(Path.GetFullPath(directory)), "", []).IsOwnProcess,
-            timeout - (1.5 * silenceMax) - call.Time.GetElapsedTime(started),
+            (timeout * ReplayShare) - call.Time.GetElapsedTime(started),
             call.Time
         );
         var catchUp = new StandbyCatchUp(
@@ -170,7 +175,7 @@ internal static class CatchUpCommand
         var isRefused = catchUp.IsIncomplete && call.GetValue(RefuseIncomplete);
         try
         {
-            await client.EndAsync(offer, new($"{catchUp.End}", catchUp.Transactions, isRefused));
+            await client.EndAsync(offer, new($"{catchUp.End}", catchUp.Transactions, isRefused), report.Token);
         }
         catch (HttpRequestException)
         {

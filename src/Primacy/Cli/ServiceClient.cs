@@ -164,7 +164,12 @@ internal static class ServiceConnection
     [SharedOptions.Url, PasswordFile, Authority, Certificate, Key, ServiceToken.FileOption];
 
     /// <exception cref="IOException">A file cannot be used.</exception>
-    public static HttpClient Connect(ParseResult arguments, Uri service, TimeSpan timeout)
+    public static HttpClient Connect(
+        ParseResult arguments,
+        Uri service,
+        TimeSpan timeout,
+        Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>>? open = null
+    )
     {
         if (KubectlPlugin.Handles(arguments))
             return new HttpClient(new KubectlPlugin(arguments)) { Timeout = timeout };
@@ -172,6 +177,7 @@ internal static class ServiceConnection
         {
             AllowAutoRedirect = false,
             UseCookies = false,
+            ConnectCallback = open,
             // The proxy of http_proxy would get the token, and could answer in place of a service on this host.
             UseProxy = !service.IsLoopback && ServiceToken.FindLocal(service) is null,
         };

@@ -14,7 +14,7 @@ internal static class HookScripts
 
     /// <summary>
     /// The service's certificate is pinned. .NET would still load all of the system's, which on a busy host takes
-    /// longer than the hook waits for an answer.
+    /// seconds of the failover.
     /// </summary>
     const string NoSystemCertificates = "export SSL_CERT_FILE=/dev/null SSL_CERT_DIR=/dev/null";
 

@@ -137,7 +137,7 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
         );
     }
 
-    /// <summary>The timeout is long, because a tenth of it has to suffice on a busy machine.</summary>
+    /// <summary>The timeout is long, because a part of it has to suffice on a busy machine.</summary>
     public CommandTask<BufferedCommandResult> StartHook(
         string options = "",
         string[]? entrance = null,

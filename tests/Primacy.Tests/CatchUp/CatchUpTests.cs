@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Primacy.CatchUp;
 using Primacy.Configuration.Setup;
 using Primacy.Evidence;
@@ -108,6 +109,34 @@ public sealed class CatchUpTests
 
         lab.WriteToken("token", AdminToken);
         await lab.AssertHookAsync(0, @"received \d+ transactions", $"--restarted --token-file token --url {lab.Url}");
+        Assert.Equal(6, await lab.PromoteAsync());
+    }
+
+    [Fact]
+    [Trait("Category", "Slow")]
+    public async Task Hook_WaitsForASlowAnswer_ButNotForAnUnreachableHost()
+    {
+        await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.DetachAsync(2);
+        await lab.WriteAsync(5);
+        await lab.CrashAsync();
+        // Each new connection of the service takes more than a tenth of the timeout.
+        await lab.Host.SqlAsync(2, "ALTER SYSTEM SET pre_auth_delay = 7", "SELECT pg_reload_conf()");
+
+        await lab.AssertHookAsync(0, @"received \d+ transactions", "--timeout 1m");
+
+        await lab.Host.ShellAsync("sed -i /pre_auth_delay/d node-2/postgresql.auto.conf");
+        await lab.Host.ShellAsync($"{lab.Host.Programs}/pg_ctl reload -D node-2");
+        // A listener with a full queue drops further packets.
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        using var queued = new TcpClient();
+        listener.Start(backlog: 0);
+        await queued.ConnectAsync((IPEndPoint)listener.LocalEndpoint, Cancellation);
+        await lab.AssertHookAsync(
+            0,
+            "no connection within 3s",
+            $"--timeout 30s --url https://{listener.LocalEndpoint}"
+        );
         Assert.Equal(6, await lab.PromoteAsync());
     }
 
