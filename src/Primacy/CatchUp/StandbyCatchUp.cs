@@ -78,7 +78,10 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
             ? $"{done}, and lacks at least {HumanReadable.Bytes(_knownEnd.BytesSince(_reach))}: "
                 + $"{_fault?.TrimEnd('.') ?? "Primacy has no valid copy of it"}."
             : $"{done}, and is not known to lack any.";
-        return replay is { IsPending: true } ? $"{result} Its replay may not have finished." : result;
+        if (replay is { IsPending: true })
+            result += " Its replay may not have finished.";
+        // After a sudden crash, a recording has commits beyond the last position that the service has observed.
+        return IsIncomplete || _fault is null ? result : $"{result} It may lack some: {_fault.TrimEnd('.')}.";
     }
 
     async Task<WalTail> ExtendAsync(WalTail tail, int source)

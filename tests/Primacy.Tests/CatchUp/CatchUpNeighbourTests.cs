@@ -1,3 +1,4 @@
+using Primacy.Evidence;
 using Xunit;
 using static Primacy.Tests.CatchUp.CatchUpLab;
 
@@ -62,6 +63,24 @@ public sealed class CatchUpNeighbourTests
         await lab.AssertHookAsync(0, "received");
 
         Assert.Equal(lab.Orders, await lab.PromoteAsync());
+    }
+
+    [Fact]
+    public async Task Recording_ThatDiffers_IsNamedAlthoughNoWalIsKnownToBeMissing()
+    {
+        await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.UntilRecordedAsync();
+        await lab.Servers.StopAsync(1, Cancellation);
+        await Eventually.Holds(() => lab.FindRecorded("000000010").All(SegmentFile.IsCompressed), "it has ended");
+        foreach (var file in lab.FindRecorded("000000010"))
+        {
+            File.Delete(file);
+            await File.WriteAllTextAsync(Path.ChangeExtension(file, null), new string('x', 1 << 20), Cancellation);
+        }
+
+        await lab.AssertHookAsync(0, "It may lack some: the recording of node-1");
+
+        Assert.Equal(1, await lab.PromoteAsync());
     }
 
     [Theory]
