@@ -83,6 +83,50 @@ public sealed class CatchUpNeighbourTests
         Assert.Equal(1, await lab.PromoteAsync());
     }
 
+    [Fact]
+    public async Task Recording_InEachLag_FetchesTheWalSinceTheLastCheckpoint()
+    {
+        await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.Host.SqlAsync(1, "ALTER SYSTEM SET max_wal_size = '1GB'", "SELECT pg_reload_conf()");
+        // The first lag finds the earlier WAL removed.
+        await WriteUntilDeletedAsync();
+        await lab.Host.WaitForReplayAsync(2, 1);
+        await lab.Host.SqlAsync(1, "CHECKPOINT");
+        await lab.DetachAsync(2);
+        await lab.WriteAsync(1);
+        await Eventually.Holds(
+            () => File.ReadAllText(lab.Servers.Instances[0].LogFile).Contains("been removed", StringComparison.Ordinal),
+            "the recording has asked for it"
+        );
+        await lab.Servers.FollowAsync(2, 1, Cancellation);
+        var images = await WriteUntilDeletedAsync();
+
+        await lab.DetachAsync(2);
+        await lab.WriteAsync(1);
+
+        await Eventually.Holds(() => lab.FindRecorded(images) is not [], "the page images are recorded again");
+        await lab.CrashAsync();
+        await lab.AssertHookAsync(0, "received");
+        Assert.Equal(lab.Orders, await lab.PromoteAsync());
+
+        async Task<string> WriteUntilDeletedAsync()
+        {
+            const string Current = "SELECT pg_walfile_name(pg_current_wal_lsn())";
+            var segment = (await lab.Servers.QueryScalarAsync<string>(1, Current, Cancellation))!;
+            await Eventually.Holds(
+                async () =>
+                {
+                    await lab.WriteAsync(1);
+                    await lab.Host.SqlAsync(1, "SELECT pg_switch_wal()");
+                    await lab.UntilRecordedAsync();
+                    return lab.FindRecorded(segment) is [];
+                },
+                $"the recording has deleted {segment}"
+            );
+            return segment;
+        }
+    }
+
     [Theory]
     [InlineData(10)]
     [InlineData(0)]

@@ -127,6 +127,9 @@ internal sealed partial class RecordingRun(
             try
             {
                 recording.UpdateManifest();
+                // A continuous recording outlasts many lags, and each needs other WAL.
+                if (recording.Need.IsRolling)
+                    pause = TimeSpan.Zero;
                 if (time.GetElapsedTime(failedAt) < pause)
                     continue;
                 while (FindConnection() is { } settings && await recording.TryRecordEarlierAsync(settings, stop))

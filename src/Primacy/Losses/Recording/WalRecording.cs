@@ -161,6 +161,9 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     {
         await using var transfer = new WalTransfer(Limits, time, cancellation);
         var source = await transfer.OpenAsync(target, settings);
+        // The checkpoint at the start of a continuous recording may be months old.
+        if (await transfer.ReadCheckpointAsync() is { } checkpoint && checkpoint <= Need.From)
+            _checkpoint = checkpoint;
         var segment = source.Server.SegmentBytes;
         var range = source.GetRange(start) with { To = new Lsn(start.Value + segment) };
         using var file = archive.CreateWriter(start);
