@@ -13,7 +13,7 @@ namespace Primacy.Hooks;
 /// <param name="tokenFile">The file to copy; null to keep the installed one.</param>
 internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>? options, string? tokenFile) : IHook
 {
-    const string Script = "before-promotion";
+    const string Script = ManagerConfiguration.CatchUpScript;
     const string DynamicScript = "dynamic-pre-promote";
     const string Token = "catch-up.token";
 
@@ -23,7 +23,9 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
     public string Name => MemberHooks.CatchUpName;
 
     public bool IsExpected(ManagedMember member) =>
-        member.IsMarked(Name) || FindScript(member.GetSetting(SettingOf(member))) is not null;
+        member.IsMarked(Name)
+        || File.Exists($"{member.HookDirectory}/{Name}")
+        || FindScript(member.GetSetting(SettingOf(member))) is not null;
 
     public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
@@ -39,6 +41,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                         ? $"{setting} was set to the hook by hand: restore its former value first"
                         : "--catch-up requires --token-file, with the file of 'primacy hooks allow-catch-up'"
                 );
+        RefuseEditedCommand(member);
         var chosen =
             options
             ?? Option().Matches(await ReadAsync(member, Script, cancellation)).SelectMany(one => one.Value.Split(' '));
@@ -61,7 +64,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             {
                 IsDone = IsExpected(member) || !member.IsRunning,
             },
-            member.Set(setting, ValueOf(member)),
+            member.Set(setting, ValueOf(member, directory)),
             .. member.Forward(Script),
             .. directory == member.MarkerDirectory
                 ? []
@@ -72,12 +75,15 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
         ];
     }
 
-    public Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation) =>
-        Task.FromResult<List<HookChange>>([
+    public Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        RefuseEditedCommand(member);
+        return Task.FromResult<List<HookChange>>([
             member.Unmark(Name),
             member.Reset(SettingOf(member)),
             .. member.SetNote(HookNotes.Token, null),
         ]);
+    }
 
     public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
     {
@@ -118,9 +124,9 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
     /// Keeps the former command as it was written. Patroni's fences the former primary and may cancel the promotion,
     /// so it runs first. That of repmgr is the promotion itself.
     /// </summary>
-    static string ValueOf(ManagedMember member)
+    static string ValueOf(ManagedMember member, string directory)
     {
-        var script = RepairCommand.Quote($"{member.HookDirectory}/{Script}");
+        var script = RepairCommand.Quote($"{directory}/{Script}");
         var former = member.Configuration.GetFormerLocal(SettingOf(member))?.ToString();
         if (member.Manager is HaManagers.Repmgr)
             return former is null
@@ -129,9 +135,29 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                 )
                 : $"{script} >&2; {IsNotRefused} || exit 2; {former}";
         var guard = former is null ? """[ ! -e "$1" ] || """ : "";
-        former ??= RepairCommand.Quote($"{member.HookDirectory}/{DynamicScript}");
+        former ??= RepairCommand.Quote($"{directory}/{DynamicScript}");
         var steps = $"""export {HookScripts.ManagerVariable}=$PPID; {guard}"$@" || exit; "$0"; {IsNotRefused}""";
         return $"/bin/sh -c '{steps}' {script} {former}";
+    }
+
+    /// <summary>The comment would bring back a command that may be gone, and then no promotion succeeds.</summary>
+    static void RefuseEditedCommand(ManagedMember member)
+    {
+        var setting = SettingOf(member);
+        var (value, former) = (member.GetSetting(setting) ?? "", $"{member.Configuration.GetFormerLocal(setting)}");
+        if (value == former || Path.GetDirectoryName(FindScript(value)) is not { } directory)
+            return;
+        // Version 0.4 had other steps for Patroni, and copied the command of the dynamic configuration.
+        var isUnchanged =
+            member.Manager is HaManagers.Patroni
+            && !value.Contains(HookScripts.ManagerVariable, StringComparison.Ordinal)
+                ? value.EndsWith(former.TrimEnd(), StringComparison.Ordinal)
+                : value == ValueOf(member, directory);
+        if (!isUnchanged)
+            throw new HookException(
+                $"{setting} in {member.Configuration.Path} was edited after the installation: set it to your own "
+                    + "command alone, without the hook, and repeat this"
+            );
     }
 
     static string SettingOf(ManagedMember member) =>

@@ -10,6 +10,11 @@ namespace Primacy.Hooks;
 /// </summary>
 internal abstract class ManagerConfiguration(string path)
 {
+    /// <summary>The end of the wrapper's directory, which needs no escapes in a manager's configuration.</summary>
+    public const string BinSuffix = "hooks/bin";
+
+    public const string CatchUpScript = "before-promotion";
+
     static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     /// <summary>The file without symbolic links, as it was found at first.</summary>
@@ -83,12 +88,24 @@ internal abstract class ManagerConfiguration(string path)
             : throw new HookException($"{name} in {path} would have no effect, because another place sets it");
     }
 
-    /// <summary>If a person has replaced the line, theirs applies, and the former lines stay comments.</summary>
+    /// <summary>A line or a value that a person has replaced applies, and the former lines stay comments.</summary>
     static string Without(string text, string name)
     {
         var (lines, prefix) = (text.Split('\n').ToList(), FormerPrefixOf(name));
-        var wasSet = lines.RemoveAll(line => line.TrimEnd().EndsWith(SignatureOf(name), StringComparison.Ordinal)) > 0;
-        return string.Join('\n', lines).Replace(prefix, wasSet ? "" : "# ", StringComparison.Ordinal);
+        var hook = name switch
+        {
+            "pg_bindir" or "bin_name" => BinSuffix,
+            "promote_command" or "pre_promote" => CatchUpScript,
+            _ => "",
+        };
+        var wasSet = lines.RemoveAll(IsOwn) > 0;
+        return string.Join('\n', lines)
+            .Replace(SignatureOf(name), "", StringComparison.Ordinal)
+            .Replace(prefix, wasSet ? "" : "# ", StringComparison.Ordinal);
+
+        bool IsOwn(string line) =>
+            line.TrimEnd().EndsWith(SignatureOf(name), StringComparison.Ordinal)
+            && line.Contains(hook, StringComparison.Ordinal);
     }
 
     HookChange Edit(string description, Func<string, string> change)

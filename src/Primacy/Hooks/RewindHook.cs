@@ -11,8 +11,7 @@ namespace Primacy.Hooks;
 /// </summary>
 internal sealed class RewindHook : IHook
 {
-    /// <summary>The end of the wrapper's directory, which needs no escapes in a manager's configuration.</summary>
-    const string BinSuffix = "hooks/bin";
+    const string BinSuffix = ManagerConfiguration.BinSuffix;
 
     /// <summary>The script to which the other programs for repmgr link. The wrapper knows this name.</summary>
     const string ProgramScript = "run-program";

@@ -121,9 +121,7 @@ public sealed class HooksCommandTests : IAsyncLifetime
     [Fact]
     public async Task Repmgr_WithoutItsDataVolume_FindsTheProgramsThatItsFileNamesNow()
     {
-        await _host.ShellAsync(
-            """printf "data_directory = '%s'\npg_bindir = '%s'\n" $PWD/volume/data $PWD/programs >r.conf"""
-        );
+        await WriteRepmgrFileAsync();
         await HooksAsync("install", 0, "The rewind hook is installed", "r.conf");
 
         await _host.ShellAsync("rm -r volume && mv programs upgraded && sed -i s,/programs,/upgraded, r.conf");
@@ -134,6 +132,41 @@ public sealed class HooksCommandTests : IAsyncLifetime
             StringComparison.Ordinal
         );
         await HooksAsync("remove", 0, "Restore pg_bindir", "r.conf");
+    }
+
+    [Theory]
+    [InlineData("p.yml", "  pre_promote:")]
+    [InlineData("r.conf", "promote_command =")]
+    public async Task Command_ThatWasEditedBesideTheHook_IsNotReplacedByTheFormerOne(string file, string key)
+    {
+        await UseNewVolumeAsync();
+        await WriteRepmgrFileAsync();
+        await _host.ShellAsync($"echo '{key} /old-script' >>{file}");
+        await HooksAsync("install --catch-up --token-file token", 0, "The catch-up hook is installed", file);
+
+        await _host.ShellAsync($"sed -i '/^{key}/s,/old-script,/new-script,' {file}");
+
+        await HooksAsync("install", 1, "set it to your own command alone", file);
+        await HooksAsync("remove", 1, "set it to your own command alone", file);
+        await _host.ShellAsync($"sed -i 's,^{key}.* #,{key} /new-script #,' {file} && rm -r volume");
+        await HooksAsync("install", 0, "The catch-up hook is installed", file);
+        await _host.ShellAsync($"grep '^{key}.*before-promotion.* /new-script' {file}");
+        await HooksAsync("remove", 0, "Restore", file);
+        Assert.Equal($"{key} /new-script\n", await _host.ShellAsync($"grep '^{key}' {file}"));
+    }
+
+    [Fact]
+    public async Task Repmgr_WhoseDirectoryWasReplacedBeforeTheComment_KeepsTheNewPrograms()
+    {
+        await WriteRepmgrFileAsync();
+        await HooksAsync("install", 0, "The rewind hook is installed", "r.conf");
+
+        await _host.ShellAsync("mv programs upgraded && sed -i s,r.conf.hooks/bin,upgraded, r.conf");
+
+        await HooksAsync("install", 0, "The rewind hook is installed", "r.conf");
+        await _host.ShellAsync("r.conf.hooks/bin/pg_basebackup --version");
+        await HooksAsync("remove", 0, "Restore pg_bindir", "r.conf");
+        Assert.EndsWith("/upgraded'\n", await _host.ShellAsync("grep ^pg_bindir r.conf"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -203,6 +236,11 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await SetVersionAsync("4.1.4");
         await _host.ShellAsync($"sed -i s,/linked,/volume/data, p.yml original.yml && echo '{Token}' >token");
     }
+
+    Task<string> WriteRepmgrFileAsync() =>
+        _host.ShellAsync(
+            """printf "data_directory = '%s'\npg_bindir = '%s'\n" $PWD/volume/data $PWD/programs >r.conf"""
+        );
 
     Task<string> SetVersionAsync(string version) =>
         _host.ShellAsync($"printf '#!/bin/sh\\necho patroni {version}' >patroni && chmod +x patroni");

@@ -48,10 +48,10 @@ public sealed class ManagerConfigurationTests : IDisposable
         Open("patroni.dynamic.json", """{"postgresql": {"bin_name": {"initdb": "own"}}}""");
         var file = Open("p.yml", $"postgresql:\n  data_dir: {_files[""]}\n");
 
-        await file.Set("bin_name", new JsonObject { ["pg_rewind"] = "hook" }).ApplyAsync(Cancellation);
+        await file.Set("bin_name", new JsonObject { ["pg_rewind"] = "hooks/bin/x" }).ApplyAsync(Cancellation);
 
         Assert.Equal(
-            ("hook", "own"),
+            ("hooks/bin/x", "own"),
             ($"{file.Get("bin_name")!["pg_rewind"]}", $"{file.GetFormer("bin_name")!["initdb"]}")
         );
     }
