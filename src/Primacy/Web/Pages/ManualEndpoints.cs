@@ -18,6 +18,7 @@ internal sealed class ManualEndpoints : IEndpoints
             return Path.GetExtension(file) switch
             {
                 ".md" => Templates.Of(Manual.Page(file)),
+                ".gif" => TypedResults.Stream(Manual.Open(file), "image/gif"),
                 ".png" => TypedResults.Stream(Manual.Open(file), "image/png"),
                 ".svg" => TypedResults.Stream(Manual.Open(file), "image/svg+xml"),
                 _ => TypedResults.Text(ReadFor(context.Request, file), "text/plain"),
