@@ -79,4 +79,15 @@ internal sealed class Backups(Site site)
             "the restored backup has replayed the archive"
         );
     }
+
+    /// <summary>Deletes the restored backup, and starts the subscriber again.</summary>
+    public Task DiscardRestoredAsync() =>
+        site.Systems.PostgresAsync(
+            Site.Warehouse,
+            """
+            pg_ctl -s -D restored -m immediate stop
+            rm -rf restored
+            pg_ctl -s -D data -l server.log start
+            """
+        );
 }

@@ -14,6 +14,9 @@ internal sealed class Installation(Site site)
 
     public bool IsInstalled { get; private set; }
 
+    /// <summary>False while the service is that of an earlier release.</summary>
+    public bool IsCurrent => _package == site.Options.Package;
+
     HostSystems Systems => site.Systems;
 
     string Login => $"'host={string.Join(',', site.Stack.Nodes)} user=postgres'";
@@ -28,15 +31,15 @@ internal sealed class Installation(Site site)
         );
         await site.Manager.CompleteConfigurationAsync();
         await RunAsync("systemctl enable --now primacy");
-        await site.Hosts.UntilAsync(async () => await ReadStatusAsync() is not null, "the service answers");
+        await WaitForServiceAsync();
         await RunAsync($"primacy hooks allow-catch-up orders --host {Site.Watcher}");
         foreach (var node in site.Stack.Nodes)
         {
             await InstallOnMemberAsync(node);
             await InstallCatchUpAsync(node);
         }
-        site.Hosts.Write(Site.Watcher, "shop.txt", Shop.Decisions);
-        await RunAsync("primacy recover orders --answers --decisions shop.txt");
+        if (IsCurrent)
+            await GiveAnswersAsync();
         IsInstalled = true;
     }
 
@@ -69,16 +72,24 @@ internal sealed class Installation(Site site)
     public Task WritePasswordAsync() =>
         Systems.RunQuietlyAsync(Site.Watcher, $"umask 077; echo '*:*:*:postgres:{site.SuperuserPassword}' >~/.pgpass");
 
-    /// <summary>Follows "Upgrade" in docs/server.md, and renews the hooks.</summary>
-    public async Task UpgradeAsync()
+    /// <summary>Follows "Upgrade" in docs/server.md, and the steps in docs/releases.md.</summary>
+    public async Task UpgradeServiceAsync()
     {
         _package = site.Options.Package;
         await InstallPackageAsync(Site.Watcher);
+        await WaitForServiceAsync();
+        await RunAsync(
+            $"grep -q '^ *sequenceGap' {Configuration} || "
+                + $@"sed -i -E 's/^( *)mode: protect.*/&\n\1sequenceGap: auto/' {Configuration}"
+        );
+        await RepeatInitAsync();
+        await GiveAnswersAsync();
+    }
+
+    public async Task UpgradeMembersAsync()
+    {
         foreach (var node in site.Stack.Nodes)
-        {
-            await InstallPackageAsync(node);
-            await InstallHooksAsync(node);
-        }
+            await InstallOnMemberAsync(node);
     }
 
     /// <summary>Follows "Remove everything" in docs/server.md.</summary>
@@ -132,6 +143,15 @@ internal sealed class Installation(Site site)
             is ['[', ..] json
             ? JsonNode.Parse(json)?.AsArray().FirstOrDefault()
             : null;
+
+    Task WaitForServiceAsync() =>
+        site.Hosts.UntilAsync(async () => await ReadStatusAsync() is not null, "the service answers");
+
+    Task<string> GiveAnswersAsync()
+    {
+        site.Hosts.Write(Site.Watcher, "shop.txt", Shop.Decisions);
+        return RunAsync("primacy recover orders --answers --decisions shop.txt");
+    }
 
     Task<string> InstallPackageAsync(string host)
     {

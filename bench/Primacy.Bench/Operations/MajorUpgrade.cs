@@ -7,8 +7,10 @@ internal static class MajorUpgrade
 {
     public const int NewVersion = 17;
 
-    public static Task RunAsync(Site site) =>
-        site.Installation.InWindowAsync(
+    public static async Task RunAsync(Site site)
+    {
+        await site.Judge.CheckBackupAsync();
+        await site.Installation.InWindowAsync(
             "major upgrade",
             async () =>
             {
@@ -16,14 +18,16 @@ internal static class MajorUpgrade
                 await site.Subscriber.UnsubscribeAsync();
                 await UpgradeServersAsync(site);
                 site.Shop.Open();
-                foreach (var node in site.Stack.Nodes)
-                    await site.Installation.InstallHooksAsync(node);
-                await site.Installation.RepeatInitAsync();
-                await site.Installation.RunAsync("primacy plan orders --readiness");
                 await site.Subscriber.SubscribeAsync();
                 await site.Backups.BackUpAsync();
             }
         );
+        await site.Judge.CheckHooksAreMissedAsync(site.Stack.Nodes);
+        foreach (var node in site.Stack.Nodes)
+            await site.Installation.InstallHooksAsync(node);
+        await site.Installation.RepeatInitAsync();
+        await site.Installation.RunAsync("primacy plan orders --readiness");
+    }
 
     static async Task UpgradeServersAsync(Site site)
     {

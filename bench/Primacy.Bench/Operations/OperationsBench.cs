@@ -47,7 +47,7 @@ internal static class OperationsBench
             new ParallelOptions { MaxDegreeOfParallelism = RejoinBench.Number(given["--jobs"]) },
             async (seed, _) =>
             {
-                var steps = chosen is [] ? Year.Draw(manager, seed) : chosen;
+                var steps = chosen is [] ? Year.Draw(options, seed) : chosen;
                 if (!await RunYearAsync(options, seed, steps, given["--output"]))
                     Interlocked.Increment(ref failures);
             }
@@ -72,11 +72,11 @@ internal static class OperationsBench
                 site.Note($"STEP {step.Name} at {start:0.0}, with the primary {site.Primary}");
                 await step.RunAsync(site);
                 await site.Judge.CheckAsync(step, start);
-                Console.WriteLine($"{name}: {step.Name} took {Timeline.Now - start:0} s; {site.Judge.Footprints[^1]}");
+                Console.WriteLine($"{name}: {step.Name} took {Timeline.Now - start:0} s; {site.Judge.LastFootprint}");
                 Save();
             }
             if (violations is [])
-                await site.Judge.CheckBackupAsync();
+                await site.Judge.CheckEndAsync();
         }
         catch (Exception fault)
         {
@@ -100,4 +100,7 @@ internal static class OperationsBench
 
 /// <param name="System">The directory of the Debian system that each host gets a copy of.</param>
 /// <param name="FormerPackage">The package with which the year begins, until the step "upgrade".</param>
-internal sealed record YearOptions(PeerKind Manager, string System, string Package, string FormerPackage);
+internal sealed record YearOptions(PeerKind Manager, string System, string Package, string FormerPackage)
+{
+    public bool BeginsWithEarlierRelease => FormerPackage != Package;
+}

@@ -122,9 +122,10 @@ internal static class PlannedWork
                 await site.Systems.PostgresAsync(node, "rm -rf data*");
                 await site.Stack.CloneAsync(node, site.Primary);
                 await site.WaitUntilWholeAsync();
-                await site.Installation.InstallHooksAsync(node);
             }
         );
+        await site.Judge.CheckHooksAreMissedAsync([node]);
+        await site.Installation.InstallHooksAsync(node);
     }
 
     /// <summary>Changes the passwords of Primacy's roles and of the superuser, and the token of the page.</summary>
@@ -146,6 +147,14 @@ internal static class PlannedWork
         foreach (var node in site.Stack.Nodes)
             await site.Manager.ChangePasswordAsync(node, former);
         await site.Installation.WritePasswordAsync();
+    }
+
+    /// <summary>The upgrade restarts the service, which would hide how it has grown until then.</summary>
+    public static async Task UpgradeServiceAsync(Site site)
+    {
+        if (site.Installation.IsCurrent)
+            await site.Judge.CheckGrowthAsync();
+        await site.Installation.UpgradeServiceAsync();
     }
 
     /// <summary>Removes Primacy, and then uses the manager without it.</summary>

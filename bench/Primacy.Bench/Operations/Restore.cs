@@ -9,6 +9,7 @@ internal static class Restore
 
     public static async Task RunAsync(Site site)
     {
+        await site.Judge.CheckBackupAsync();
         await site.Backups.BackUpAsync();
         await site.DelayAsync(3);
         var target = (await site.QueryAsync("SELECT now()::text"))[0];

@@ -10,6 +10,11 @@ internal static class Year
     static readonly YearStep Removal = new("removal", PlannedWork.RemovePrimacyAsync);
     static readonly YearStep NewMember = new("new-member", PlannedWork.AddMemberAsync) { AffectsHooks = true };
     static readonly YearStep RetiredMember = new("retired-member", PlannedWork.RemoveMemberAsync);
+    static readonly YearStep Upgrade = new("upgrade", PlannedWork.UpgradeServiceAsync) { AffectsHooks = true };
+    static readonly YearStep MemberUpgrade = new("member-upgrade", site => site.Installation.UpgradeMembersAsync())
+    {
+        AffectsHooks = true,
+    };
     static readonly YearStep Switchover = new("switchover", PlannedWork.SwitchOverAsync);
     static readonly YearStep UnseenCrash = Fault("unseen-crash", Faults.CrashUnseenAsync);
     static readonly YearStep LaggingCrash = Fault("lagging-crash", Faults.CrashWithLagAsync);
@@ -28,7 +33,7 @@ internal static class Year
         new("new-passwords", PlannedWork.ChangePasswordsAsync),
         new("restore", Restore.RunAsync) { AffectsHooks = true },
         new("major-upgrade", MajorUpgrade.RunAsync) { AffectsHooks = true },
-        new("upgrade", site => site.Installation.UpgradeAsync()) { AffectsHooks = true },
+        Upgrade,
     ];
 
     static readonly YearStep[] AllFaults =
@@ -44,35 +49,39 @@ internal static class Year
     /// <summary>Returns the steps in a list such as "restore,crash"; null if one of them is unknown.</summary>
     public static YearStep[]? Parse(string names)
     {
-        YearStep[] known = [.. Work, RetiredMember, Removal, .. AllFaults];
+        YearStep[] known = [.. Work, RetiredMember, MemberUpgrade, Removal, .. AllFaults];
         var steps = names.Split(',').Select(name => Array.Find(known, one => one.Name == name)).ToArray();
         return steps.Contains(null) ? null : [.. steps.OfType<YearStep>()];
     }
 
     /// <summary>
     /// Shuffles all work. Each kind of fault occurs once, and a crash that needs a hook follows half of the steps that
-    /// could break one.
+    /// could break one. Both hooks are needed again after the last such step.
     /// </summary>
-    public static YearStep[] Draw(PeerKind manager, int seed)
+    public static YearStep[] Draw(YearOptions options, int seed)
     {
         var random = new Random(seed);
         YearStep[] steps =
         [
             .. Work,
             Switchover,
-            .. AllFaults.Where(one => one != HungPatroni || manager is PeerKind.Patroni),
+            .. AllFaults.Where(one => one != HungPatroni || options.Manager is PeerKind.Patroni),
         ];
         random.Shuffle(steps);
         List<YearStep> year = [];
-        foreach (var step in steps)
+        // An earlier release is upgraded first, because the year would only find its known faults.
+        foreach (var step in steps.OrderByDescending(one => one == Upgrade && options.BeginsWithEarlierRelease))
         {
             year.Add(step);
             if (step.AffectsHooks && random.Next(2) == 0)
                 year.Add(random.Next(3) == 0 ? LaggingCrash : UnseenCrash);
             if (step == NewMember)
                 year.Add(RetiredMember);
+            if (step == Upgrade)
+                year.Add(MemberUpgrade);
         }
-        return [.. year, Removal];
+        YearStep[] proofs = [LaggingCrash, UnseenCrash];
+        return [.. year, .. proofs.Except(year[year.FindLastIndex(one => one.AffectsHooks)..]), Removal];
     }
 
     static YearStep Fault(string name, Func<Site, Task> cause) =>

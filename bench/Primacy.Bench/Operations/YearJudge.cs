@@ -1,8 +1,13 @@
+using System.Text.Json.Nodes;
+
 namespace Primacy.Bench.Operations;
 
 /// <summary>Asks the servers and their neighbours after each step. A violation begins with its rule's name.</summary>
 internal sealed class YearJudge(Site site)
 {
+    /// <summary>Three of the service's checks of the hooks.</summary>
+    const int StatusSeconds = 90;
+
     readonly List<Footprint> _footprints = [];
 
     public List<string> Violations { get; } = [];
@@ -10,7 +15,7 @@ internal sealed class YearJudge(Site site)
     /// <summary>The acknowledged commits that were missing after failovers, before the last merge of each.</summary>
     public int Lost { get; private set; }
 
-    public IReadOnlyList<Footprint> Footprints => _footprints;
+    public Footprint? LastFootprint => _footprints.LastOrDefault();
 
     /// <summary>
     /// Every step must end with a cluster that is called protected with both hooks. So every failover begins with one,
@@ -37,7 +42,7 @@ internal sealed class YearJudge(Site site)
                 where alert.At > start && alert.IsFiring
                 select $"quiet: planned work has caused {alert.Name}"
             );
-        if (site.Installation.IsInstalled)
+        if (site.Installation is { IsInstalled: true, IsCurrent: true })
             _footprints.Add(await Footprint.MeasureAsync(site));
     }
 
@@ -78,15 +83,28 @@ internal sealed class YearJudge(Site site)
     {
         if (await site.Installation.ReadStatusAsync() is not { } status)
             return "the service does not answer";
-        var hooked =
-            from one in status["protection"]?["hooks"]?.AsArray() ?? []
-            where $"{one["rewind"]}" == "installed" && $"{one["catchUp"]}" == "installed"
-            select $"{one["instance"]}";
         if ($"{status["verdict"]}" != "healthy" || $"{status["primaries"]?.AsArray().FirstOrDefault()}" != site.Primary)
             return $"{status["verdict"]}: {status["summary"]}";
-        return $"{status["protection"]?["level"]}" == "protected" && hooked.ToHashSet().SetEquals(site.Stack.Nodes)
+        return LevelOf(status) == "protected" && HookedMembersOf(status).SetEquals(site.Stack.Nodes)
             ? null
             : status["protection"]?.ToJsonString() ?? "the status lacks the field 'protection'";
+    }
+
+    /// <summary>Call it outside a maintenance window, which lowers the state by itself.</summary>
+    public async Task CheckHooksAreMissedAsync(IReadOnlyList<string> members)
+    {
+        JsonNode? status = null;
+        var isLowered = await site.Hosts.WithinAsync(
+            StatusSeconds,
+            async () =>
+            {
+                await site.DelayAsync(2);
+                status = await site.Installation.ReadStatusAsync();
+                return status is not null && LevelOf(status) == "partly" && !HookedMembersOf(status).Overlaps(members);
+            }
+        );
+        site.Note($"without the hooks, the protection is {status?["protection"]?.ToJsonString()}");
+        Require(isLowered, $"hooks: the state does not show that {string.Join(", ", members)} lost them");
     }
 
     /// <summary>Compares the service with its start, once it has deleted what it no longer needs.</summary>
@@ -101,7 +119,7 @@ internal sealed class YearJudge(Site site)
             {
                 await site.DelayAsync(2);
                 _footprints.Add(await Footprint.MeasureAsync(site));
-                // The upgrade restarts the service, which would hide the memory that it had until then.
+                // The memory must also have stayed low after every step in between.
                 var last = _footprints[^1] with
                 {
                     MemoryMiB = _footprints.Max(one => one.MemoryMiB),
@@ -134,15 +152,34 @@ internal sealed class YearJudge(Site site)
         Require(objects is [], $"removal: the primary still has {string.Join(", ", objects)}");
     }
 
-    /// <summary>Restores the newest backup through all later timelines.</summary>
-    public async Task CheckBackupAsync()
+    public Task CheckEndAsync()
     {
         Require(site.Reports.Finished > 0, "reports: none has finished");
+        return CheckBackupAsync();
+    }
+
+    /// <summary>
+    /// Restores the newest backup through all later timelines. Call it before each new backup, which would hide a hole
+    /// in the archive.
+    /// </summary>
+    public async Task CheckBackupAsync()
+    {
         await site.Shop.CloseAsync();
         Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
         await site.Backups.RestoreInWarehouseAsync();
         await CheckRowsAsync(Site.Warehouse);
+        await site.Backups.DiscardRestoredAsync();
+        site.Shop.Open();
     }
+
+    static string LevelOf(JsonNode status) => $"{status["protection"]?["level"]}";
+
+    static HashSet<string> HookedMembersOf(JsonNode status) =>
+        [
+            .. from one in status["protection"]?["hooks"]?.AsArray() ?? []
+            where $"{one["rewind"]}" == "installed" && $"{one["catchUp"]}" == "installed"
+            select $"{one["instance"]}",
+        ];
 
     static string Describe(Receipt[] receipts) =>
         $"{receipts.Length} commits, such as {string.Join(", ", receipts.Take(3).Select(one => $"{one.Mark} of {one.Server}"))}";
@@ -151,7 +188,7 @@ internal sealed class YearJudge(Site site)
     {
         string? fault = null;
         await site.Hosts.WithinAsync(
-            90,
+            StatusSeconds,
             async () =>
             {
                 fault = await FindFaultOfStatusAsync() ?? site.Receiver.Firing.FirstOrDefault()?.Name;
