@@ -27,11 +27,11 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/tools
-      - name: Check that the tag is the version
-        if: github.event_name == 'push'
-        run: test "$GITHUB_REF_NAME" = "v$(dotnet msbuild src/Primacy -getProperty:Version)"
       - run: ./package
       - run: eng/package/test
+      - run: eng/package/rehearse "$TAG"
+        env:
+          TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
       - uses: actions/upload-artifact@v6.0.0
         with:
           name: release
