@@ -300,6 +300,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
             entry => entry.Contains("-fetched-", StringComparison.Ordinal)
         );
         Assert.Equal($"{ReadFork().SegmentStart(1 << 20)}", BranchDirectory.ReadManifest(fetched)?.From);
+        Assert.DoesNotContain("Not a directory", File.ReadAllText(_lab.Instances[0].LogFile), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -54,13 +54,15 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
         try
         {
             PrivateDirectory.Create(partial);
-            // The member chooses these names.
-            foreach (var database in (await files.ListAsync(place)).Keys.Where(name => DatabaseName().IsMatch(name)))
+            string[] lists = [ExportDirectory.GapsFile, ExportDirectory.UnappliedFile];
+            // The member chooses these names. It would log an error for a path below one of the files.
+            var names = (await files.ListAsync(place)).Keys.Except([ExportSummary.FileName, .. lists]);
+            foreach (var database in names.Where(name => DatabaseName().IsMatch(name)))
                 await SaveFileAsync(
                     $"{database}/{CopyCatalog.ScriptNameOf(Side)}",
                     $"{database}/{CopyCatalog.ScriptNameOf(loss.Instance.Name)}"
                 );
-            foreach (var list in (string[])[ExportDirectory.GapsFile, ExportDirectory.UnappliedFile])
+            foreach (var list in lists)
                 await SaveFileAsync(list, list);
             Lsn?[] ends = [end, Saved.To is { } read ? Lsn.Parse(read) : null];
             var side = Saved with
