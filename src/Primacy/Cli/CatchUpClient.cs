@@ -175,7 +175,7 @@ internal sealed class CatchUpClient : IDisposable
         {
             var reason =
                 silence.HasExpired ? $"no answer within {DurationSyntax.Format(_silenceMax)}"
-                : cancellation.IsCancellationRequested ? "the time is over"
+                : cancellation.IsCancellationRequested ? "the catch-up has reached its --timeout"
                 : fault.GetBaseException().Message;
             throw new HttpRequestException($"request to {_service} failed: {reason}", fault);
         }

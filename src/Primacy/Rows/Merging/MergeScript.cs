@@ -101,7 +101,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
         {
             if (!merges.IsHistory(file))
-                Hold(file, "changed a table that was dropped, truncated or rewritten");
+                Hold(file, "changed a table that was created, dropped, truncated or rewritten");
         }
         foreach (var (number, transaction) in from.Log.Transactions.Index())
         {

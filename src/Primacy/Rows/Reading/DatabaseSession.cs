@@ -260,6 +260,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                 "42501" => "permission denied, or row-level security hides rows",
                 "42703" => "a column does not exist",
                 "55P03" => "the table is locked",
+                SqlStates.QueryCanceled => "a query was cancelled, or has exceeded its time limit",
                 var state => $"the server reports error {state}",
             };
         }
