@@ -10,8 +10,12 @@ namespace Primacy.Web.Api;
 
 /// <summary>
 /// JSON of the API, the same on the command line and over HTTP. Nulls are written, so that the shape is constant.
+/// Generated writers would only slow the build, because the serializer does not use them with a custom encoder.
 /// </summary>
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    GenerationMode = JsonSourceGenerationMode.Metadata
+)]
 [JsonSerializable(typeof(ClusterReport))]
 [JsonSerializable(typeof(IReadOnlyList<ClusterReport>))]
 [JsonSerializable(typeof(IReadOnlyList<IncidentReport>))]
