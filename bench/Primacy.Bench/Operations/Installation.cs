@@ -53,10 +53,7 @@ internal sealed class Installation(Site site)
     {
         var token = await Systems.RunQuietlyAsync(Site.Watcher, "cat /etc/primacy/orders-catch-up.token");
         Systems.Write(node, "/root/orders-catch-up.token", token);
-        await Systems.RootAsync(
-            node,
-            "primacy hooks install --yes --catch-up --token-file ~/orders-catch-up.token --timeout 1m"
-        );
+        await Systems.RootAsync(node, "primacy hooks install --yes --catch-up --token-file ~/orders-catch-up.token");
     }
 
     public Task InstallHooksAsync(string node) => Systems.RootAsync(node, "primacy hooks install --yes");
