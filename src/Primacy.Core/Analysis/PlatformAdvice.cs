@@ -9,6 +9,10 @@ namespace Primacy.Analysis;
 /// </summary>
 internal static class PlatformAdvice
 {
+    /// <summary>After a rewind that has failed halfway, as on a full disk, only a clone lets a member rejoin.</summary>
+    const string CloneAfterRewind =
+        "Clone it only if it cannot start after its rewind, and 'primacy hooks check' there lists that rewind's copy.";
+
     /// <summary>Returns how to save the commits that only a stopped member has.</summary>
     public static (string Next, string Command) SaveRows(ClusterPlatform platform, string cluster, InstanceId member)
     {
@@ -40,8 +44,10 @@ internal static class PlatformAdvice
     public static string KeepData(ClusterPlatform platform, InstanceId member) =>
         platform switch
         {
-            ClusterPlatform.Patroni => $"Do not run 'patronictl reinit' for {member}, which would delete that WAL.",
-            ClusterPlatform.Repmgr => $"Do not run 'repmgr standby clone' on {member}, which would delete that WAL.",
+            ClusterPlatform.Patroni => $"Do not run 'patronictl reinit' for {member}, which would delete that WAL. "
+                + CloneAfterRewind,
+            ClusterPlatform.Repmgr => $"Do not run 'repmgr standby clone' on {member}, which would delete that WAL. "
+                + CloneAfterRewind,
             ClusterPlatform.Pods => $"Do not delete the volume of {member}, which has that WAL.",
             _ => $"Do not replace the data of {member} by a new base backup, which would delete that WAL.",
         };
