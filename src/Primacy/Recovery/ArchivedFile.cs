@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.IO.Compression;
 using System.Numerics;
 using Primacy.Evidence;
+using Primacy.Losses.Copies;
 using Primacy.Programs;
 using ZstdSharp;
 
@@ -21,11 +22,16 @@ internal sealed class ArchivedFile(string path)
             ? new MemoryStream(plain.GetBuffer(), 0, (int)plain.Length, writable: false)
             : Saved.Open();
 
-    /// <summary>Checks for a segment that cannot be unpacked, or has a size that no segment has.</summary>
-    public bool IsDamagedSegment()
+    /// <summary>Checks for a segment that cannot be unpacked, has a size that no segment has, or has a hole.</summary>
+    /// <param name="name">The name that PostgreSQL has given to the segment.</param>
+    public bool IsDamagedSegment(string name)
     {
         using var content = Open();
-        return _hasFailed || content.Length < 1 << 20 || !BitOperations.IsPow2(content.Length);
+        // A partial file may end anywhere.
+        if (_hasFailed || content.Length < 1 << 20 || !BitOperations.IsPow2(content.Length))
+            return !Path.GetFileName(path).Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
+        return WalSegmentWriter.ParseFileName(name, (ulong)content.Length) is { } start
+            && SegmentDamage.HidesRecords(content, start);
     }
 
     SegmentFile Saved => field ??= new(path);

@@ -82,13 +82,12 @@ internal sealed partial record WalDirectory(string Path)
             .Select(Segment.Read)
             .FirstOrDefault(segment => segment is not null);
 
-    /// <summary>In the last files, damage looks like the end of the WAL. A partial file may end anywhere.</summary>
+    /// <summary>In the last files, damage looks like the end of the WAL.</summary>
     static Gap[] FindDamage(IEnumerable<NamedFile> files) =>
         [
             .. from file in files
             let name = System.IO.Path.GetFileName(file.Path)
-            where !name.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal)
-            where new ArchivedFile(file.Path).IsDamagedSegment()
+            where new ArchivedFile(file.Path).IsDamagedSegment(file.Name)
             select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off. Copy it again."),
         ];
 

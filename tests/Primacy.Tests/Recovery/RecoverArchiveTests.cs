@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.IO.Compression;
 using CliWrap;
 using Primacy.Lab;
@@ -125,6 +126,30 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         var run = await RecoverAsync(_home["archive"]);
 
         Expect(run, 1, "may have lost rows", "damaged or cut off");
+    }
+
+    [Fact]
+    public async Task Wal_WithDamageWithinItsLastFile_ProvesNothing_ButOldBytesAfterItsEndAreHarmless()
+    {
+        const string Offset = "SELECT file_offset FROM pg_walfile_name_offset(pg_current_wal_insert_lsn())";
+        await _lab.Servers.SplitAsync(Kept);
+        var first = int.Parse(await RunAsync(Lost, Offset), CultureInfo.InvariantCulture);
+        var segment = await RunAsync(Lost, Order, "SELECT pg_walfile_name(pg_current_wal_lsn())");
+        await Servers.KillAsync(Lost, Cancellation);
+        var file = Path.Combine(WalOf(Lost), segment);
+        var content = await File.ReadAllBytesAsync(file, Cancellation);
+        content[first + 4] ^= 1;
+        await File.WriteAllBytesAsync(file, content, Cancellation);
+
+        Expect(await RecoverAsync(WalOf(Lost)), 1, "may have lost rows", "damaged or cut off");
+
+        content[first + 4] ^= 1;
+        // The last record may end with zeros.
+        content.AsSpan(content.AsSpan().LastIndexOfAnyExcept((byte)0) + 32).Fill(0x55);
+        await File.WriteAllBytesAsync(file, content, Cancellation);
+        var run = await RecoverAsync(WalOf(Lost));
+        Assert.DoesNotContain("damaged", run.Out + run.Error, StringComparison.Ordinal);
+        Assert.Equal("39 lost", await ReadShopAsync());
     }
 
     [Fact]

@@ -1,0 +1,55 @@
+using System.Buffers.Binary;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Recovery;
+
+/// <summary>
+/// Distinguishes damage within a segment from the end of its WAL. Invalid bytes alone prove nothing, because a standby
+/// leaves half a record or the content of a recycled file there. But each record has the position of its predecessor,
+/// so only damage is followed by positions beyond the last valid record.
+/// </summary>
+internal static class SegmentDamage
+{
+    /// <summary>The search ends after this many pages in a row that are empty or recycled.</summary>
+    const int UnwrittenPagesMax = 128;
+
+    /// <param name="start">The position that the segment's name states.</param>
+    public static bool HidesRecords(Stream segment, Lsn start)
+    {
+        var scan = new BranchScan(start, start, (ulong)segment.Length);
+        var page = new byte[WalReader.PageBytes];
+        while (scan.Next is { } next && TryRead(next))
+            scan.Add(next, page);
+
+        var at = scan.End.SegmentStart(WalReader.PageBytes);
+        for (var unwritten = 0; unwritten < UnwrittenPagesMax && TryRead(at); at = new(at.Value + WalReader.PageBytes))
+        {
+            unwritten = WalPageHeader.Read(page).Address == at ? 0 : unwritten + 1;
+            if (unwritten == 0 && HasRecordAfter(scan.End, page))
+                return true;
+        }
+        return false;
+
+        bool TryRead(Lsn position)
+        {
+            var offset = (long)position.BytesSince(start);
+            if (offset >= segment.Length)
+                return false;
+            segment.Position = offset;
+            return segment.ReadAtLeast(page, page.Length, throwOnEndOfStream: false) == page.Length;
+        }
+    }
+
+    static bool HasRecordAfter(Lsn end, ReadOnlySpan<byte> page)
+    {
+        var header = WalPageHeader.Read(page);
+        for (var offset = header.Bytes; offset < page.Length; offset += sizeof(ulong))
+        {
+            var previous = BinaryPrimitives.ReadUInt64LittleEndian(page[offset..]);
+            if (previous >= end.Value && previous < header.Address.Value + (ulong)offset)
+                return true;
+        }
+        return false;
+    }
+}
