@@ -15,6 +15,10 @@ internal sealed class WalReservation(TimeProvider time)
     /// <summary>The time in which the other standbys have to follow. One that is down must not fill a disk.</summary>
     static readonly TimeSpan Used = TimeSpan.FromMinutes(5);
 
+    /// <summary>A manager may repeat a failing promotion for ever, which must not fill a disk either.</summary>
+    static readonly TimeSpan LifetimeMax = TimeSpan.FromMinutes(30);
+
+    readonly long _createdAt = time.GetTimestamp();
     long _renewedAt = time.GetTimestamp();
     volatile bool _isUsed;
     Task _hold = Task.CompletedTask;
@@ -81,6 +85,9 @@ internal sealed class WalReservation(TimeProvider time)
             created.SetResult();
         }
 
-        bool IsNeeded() => time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < (_isUsed ? Used : Unused) && isNeeded();
+        bool IsNeeded() =>
+            time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < (_isUsed ? Used : Unused)
+            && time.GetElapsedTime(_createdAt) < LifetimeMax
+            && isNeeded();
     }
 }
