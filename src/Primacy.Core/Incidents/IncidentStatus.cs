@@ -154,8 +154,10 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var headline = $"{(incident.Kept is null ? "The split is over." : "One primary again.")} {loss}";
         var failure = incident.Repair is { Phase: RepairPhase.Failed } failed ? failed : null;
         var recover = $"primacy recover {incident.Cluster}";
+        // A further failover can make a repair fail, and its loser the rightful primary.
+        var rejoin = $"Rejoin {names} by hand, unless a later failover has chosen it as the primary";
         IncidentStatus status =
-            failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, $"Rejoin {names} by hand")
+            failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, rejoin)
             : isLossless || (isMerged && isFinal) ? new(headline, NextAction.None)
             : new(headline, NextAction.Recover, "Get the rows back", recover);
         return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless && isFinal };

@@ -60,7 +60,11 @@ public sealed class IncidentStatusTests
         var repair = new RepairProgress("No route.", "", RepairPhase.Failed, "Rejoin failed.");
 
         Assert.Equal(
-            new("One primary again. 2 transactions are not on a. Rejoin failed.", NextAction.None, "Rejoin b by hand")
+            new(
+                "One primary again. 2 transactions are not on a. Rejoin failed.",
+                NextAction.None,
+                "Rejoin b by hand, unless a later failover has chosen it as the primary"
+            )
             {
                 Detail = "No route.",
                 IsContained = true,
