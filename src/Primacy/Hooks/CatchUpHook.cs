@@ -71,7 +71,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                 : (HookChange[])[member.Delete($"{member.MarkerDirectory}/{Token}")],
             .. member.SetNote(HookNotes.Token, credential.Digest),
             .. member.SetNote(HookNotes.Removed + Name, null),
-            .. member.Mark(Name, ManagerConfiguration.SignatureOf(setting)),
+            .. member.Mark(Name, ManagerConfiguration.SignatureOf(setting), program: command[0]),
         ];
     }
 

@@ -101,9 +101,10 @@ internal sealed record ManagedMember(
     /// hook's files and is only linked, so that it disappears with them.
     /// </summary>
     /// <param name="file">That file; null for the manager's configuration.</param>
-    public IEnumerable<HookChange> Mark(string hook, string text, string? file = null)
+    /// <param name="program">A program that must exist as well; null if the hook works without one.</param>
+    public IEnumerable<HookChange> Mark(string hook, string text, string? file = null, string? program = null)
     {
-        yield return Write($"{HookDirectory}/{hook}", $"{file ?? Configuration.Path}\n{text}\n", Private);
+        yield return Write($"{HookDirectory}/{hook}", $"{file ?? Configuration.Path}\n{text}\n{program}", Private);
         if (HookDirectory != MarkerDirectory)
             yield return Link(MarkerOf(hook), $"{HookDirectory}/{hook}") with
             {

@@ -64,6 +64,28 @@ public sealed class WalFunctionsTests
     }
 
     [Fact]
+    public async Task Hook_WhoseProgramWasRemoved_IsBroken()
+    {
+        var cancellation = TestContext.Current.CancellationToken;
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        var (login, host) = (WalEvidenceLab.Settings(servers.Lab, 1), new RejoinedServer(servers.Lab));
+        await servers.RunAsync(1, [.. WalFunctions.Create("primacy")]);
+        await using var files = Assert.IsType<MemberFiles>(await MemberFiles.OpenAsync(login, cancellation));
+        await host.ShellAsync(
+            $"""
+            mkdir -p {host.DirectoryOf(1)}.rescue/hooks && cd {host.DirectoryOf(1)}.rescue
+            echo 'pre_promote: hook' >patroni.yml && touch primacy
+            printf '%s\n' $PWD/patroni.yml pre_promote $PWD/primacy >hooks/catch-up
+            """
+        );
+        Assert.Equal(HookState.Installed, (await files.ReadHooksAsync(new("db"))).CatchUp);
+
+        File.Delete($"{host.DirectoryOf(1)}.rescue/primacy");
+
+        Assert.Equal(HookState.Broken, (await files.ReadHooksAsync(new("db"))).CatchUp);
+    }
+
+    [Fact]
     public async Task Summary_OfAHook_IsNotReadBeyondItsLimit()
     {
         var cancellation = TestContext.Current.CancellationToken;

@@ -61,7 +61,10 @@ internal static class WalFunctions
             """
         );
 
-    /// <summary>Returns the state of a hook. Its marker is empty, or names a file and a text in that.</summary>
+    /// <summary>
+    /// Returns the state of a hook. Its marker is empty, or names a file, a text in that, and any program that the
+    /// hook cannot work without.
+    /// </summary>
     public static WalFunction Hook { get; } =
         new(
             "hook",
@@ -69,13 +72,15 @@ internal static class WalFunctions
             $"""
             SELECT CASE WHEN marker IS NULL THEN 'missing'
                         WHEN marker = '' THEN 'installed'
+                        WHEN program IS NOT NULL AND (pg_stat_file(program, true)).size IS NULL THEN 'broken'
                         WHEN EXISTS (
                             SELECT FROM pg_read_binary_file(split_part(marker, chr(10), 1), 0, 1048576, true) AS file,
                                         unnest(string_to_array(encode(file, 'escape'), chr(10))) AS line,
                                         encode(textsend(split_part(marker, chr(10), 2)), 'escape') AS wanted
                              WHERE line !~ '^[[:space:]]*#' AND strpos(line, wanted) > 0)
                         THEN 'installed' ELSE 'broken' END
-              FROM pg_read_file({Only("[.]rescue/hooks/(rewind|catch-up)")}, 0, 8192, true) AS marker
+              FROM pg_read_file({Only("[.]rescue/hooks/(rewind|catch-up)")}, 0, 8192, true) AS marker,
+                   nullif(split_part(marker, chr(10), 3), '') AS program
             """
         );
 
