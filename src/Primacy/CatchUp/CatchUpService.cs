@@ -82,7 +82,8 @@ internal sealed class CatchUpService(
         var others = Array.FindAll(answers, one => one != caller && one.Snapshot == caller.Snapshot);
         if (request.Restarted is true)
             caller = caller with { Holder = caller.Holder with { MayBeSetAside = false } };
-        var session = await OfferAsync(caller, others, wait);
+        // A hook of version 0.4 gives up after twice the wait.
+        var session = await OfferAsync(caller, others, wait / 2);
         return _sessions[(session.Cluster, caller.Holder.Id)] = session;
 
         bool IsCaller(Answer one) => one.Markers.Contains(request.Marker) && $"{one.Holder.System}" == request.System;
@@ -201,7 +202,7 @@ internal sealed class CatchUpService(
         if (decision.Followers.Count == 0)
             return null;
         var (cluster, standby, settings) = (caller.Snapshot.Cluster, caller.Holder, caller.Wal.Member.Connection);
-        if (_reservations.GetValueOrDefault((cluster, standby.Id)) is { IsHeld: true } held)
+        if (_reservations.GetValueOrDefault((cluster, standby.Id)) is { IsReusable: true } held)
         {
             held.Renew(isUsed: false);
             return held;

@@ -60,7 +60,9 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
         }
         catch (CatchUpException fault)
         {
-            _fault ??= fault.Message;
+            // The promotion finishes the replay, so this alone loses nothing.
+            if (IsIncomplete)
+                _fault ??= fault.Message;
         }
     }
 

@@ -26,7 +26,8 @@ internal sealed class WalReservation(TimeProvider time)
     /// <summary>The start of the reserved WAL.</summary>
     public Lsn From { get; private set; }
 
-    public bool IsHeld => !_hold.IsCompleted;
+    /// <summary>True if it is held, and will last for a further promotion.</summary>
+    public bool IsReusable => !_hold.IsCompleted && time.GetElapsedTime(_createdAt) < LifetimeMax - Used;
 
     /// <summary>Returns null if the slot cannot be created in time.</summary>
     /// <param name="spareSlots">The slots that have to stay free for the HA manager.</param>
