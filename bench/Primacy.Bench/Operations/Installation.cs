@@ -53,7 +53,12 @@ internal sealed class Installation(Site site)
     {
         var token = await Systems.RunQuietlyAsync(Site.Watcher, "cat /etc/primacy/orders-catch-up.token");
         Systems.Write(node, "/root/orders-catch-up.token", token);
-        await Systems.RootAsync(node, "primacy hooks install --yes --catch-up --token-file ~/orders-catch-up.token");
+        // By default, release 0.4 gives up too early on a busy machine.
+        var limit = IsCurrent ? "" : " --timeout 1m";
+        await Systems.RootAsync(
+            node,
+            $"primacy hooks install --yes --catch-up --token-file ~/orders-catch-up.token{limit}"
+        );
     }
 
     public Task InstallHooksAsync(string node) => Systems.RootAsync(node, "primacy hooks install --yes");

@@ -76,7 +76,7 @@ internal static class OperationsBench
                 Save();
             }
             if (violations is [])
-                await site.Judge.CheckEndAsync();
+                await site.Judge.CheckBackupAsync();
         }
         catch (Exception fault)
         {

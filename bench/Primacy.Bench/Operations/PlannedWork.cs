@@ -9,7 +9,7 @@ internal static class PlannedWork
     {
         await site.Manager.SwitchOverAsync(site.DrawStandby());
         await site.WaitUntilWholeAsync();
-        await site.Subscriber.FollowPromotionAsync();
+        await site.Subscriber.FollowPromotionAsync(mayBeAhead: false);
     }
 
     public static async Task RestartInTurnAsync(Site site)

@@ -10,7 +10,7 @@ internal sealed class Reports(Site site) : IDisposable
 
     bool _hasEnded;
 
-    public int Finished { get; private set; }
+    public double LastFinishedAt { get; private set; }
 
     public ConcurrentQueue<string> Imbalances { get; } = new();
 
@@ -28,7 +28,7 @@ internal sealed class Reports(Site site) : IDisposable
                     continue;
                 foreach (var line in await site.Stack.QueryAsync(site.Standbys[0], Report, Site.Database))
                     Imbalances.Enqueue(line);
-                Finished++;
+                LastFinishedAt = Timeline.Now;
             }
             catch (Exception e) when (StackHosts.IsConnectionError(e))
             {

@@ -95,11 +95,11 @@ internal sealed class Subscriber(Site site)
     /// After a promotion, a subscriber cannot go on without its slot. Nor can it if it has commits that the new primary
     /// lacks, because it would skip the new WAL up to their position.
     /// </summary>
-    public async Task FollowPromotionAsync()
+    public async Task FollowPromotionAsync(bool mayBeAhead = true)
     {
         if (_publisher == site.Primary)
             return;
-        if (!site.Manager.KeepsLogicalSlots || (await QueryAsync(Marks)).Except(await site.QueryAsync(Marks)).Any())
+        if (!site.Manager.KeepsLogicalSlots || (mayBeAhead && await IsAheadAsync()))
             await SubscribeAsync();
         _publisher = site.Primary;
     }
@@ -113,9 +113,11 @@ internal sealed class Subscriber(Site site)
                 120,
                 async () => !wanted.Except(await QueryAsync($"{Marks} UNION ALL {Prices}")).Any()
             )
-            && !(await QueryAsync(Marks)).Except(await site.QueryAsync(Marks)).Any()
+            && !await IsAheadAsync()
             && await QueryAsync(Shop.Imbalances) is [];
     }
+
+    async Task<bool> IsAheadAsync() => (await QueryAsync(Marks)).Except(await site.QueryAsync(Marks)).Any();
 
     async Task<bool> DropSlotAsync(string node)
     {

@@ -68,19 +68,21 @@ internal static class Year
             .. AllFaults.Where(one => one != HungPatroni || options.Manager is PeerKind.Patroni),
         ];
         random.Shuffle(steps);
+        YearStep[] proofs = [LaggingCrash, UnseenCrash];
         List<YearStep> year = [];
         // An earlier release is upgraded first, because the year would only find its known faults.
         foreach (var step in steps.OrderByDescending(one => one == Upgrade && options.BeginsWithEarlierRelease))
         {
             year.Add(step);
-            if (step.AffectsHooks && random.Next(2) == 0)
+            if (step == Upgrade && options.BeginsWithEarlierRelease)
+                year.AddRange(proofs);
+            else if (step.AffectsHooks && random.Next(2) == 0)
                 year.Add(random.Next(3) == 0 ? LaggingCrash : UnseenCrash);
             if (step == NewMember)
                 year.Add(RetiredMember);
             if (step == Upgrade)
                 year.Add(MemberUpgrade);
         }
-        YearStep[] proofs = [LaggingCrash, UnseenCrash];
         return [.. year, .. proofs.Except(year[year.FindLastIndex(one => one.AffectsHooks)..]), Removal];
     }
 

@@ -31,15 +31,19 @@ internal sealed class YearJudge(Site site)
         if (site.Installation.IsInstalled)
             await CheckStatusAsync();
         await CheckRowsAsync(site.Primary);
+        Require(
+            await site.Hosts.WithinAsync(60, () => Task.FromResult(site.Reports.LastFinishedAt > start)),
+            "reports: none has finished"
+        );
         Violations.AddRange(site.Reports.Imbalances.Distinct().Select(line => $"reports: {line}"));
         Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
         var dump = await site.Backups.DumpAsync();
         Require(dump.ExitCode == 0, $"dump: {dump.Output}");
-        // The test of init is the only notification that planned work may cause.
-        if (!step.IsFault && step != Year.Installation)
+        // The first alert is the test of init, and the only one that planned work may cause.
+        if (!step.IsFault)
             Violations.AddRange(
-                from alert in site.Receiver.Alerts
-                where alert.At > start && alert.IsFiring
+                from alert in site.Receiver.Alerts.Where(one => one.IsFiring).Skip(1)
+                where alert.At > start
                 select $"quiet: planned work has caused {alert.Name}"
             );
         if (site.Installation is { IsInstalled: true, IsCurrent: true })
@@ -85,7 +89,7 @@ internal sealed class YearJudge(Site site)
             return "the service does not answer";
         if ($"{status["verdict"]}" != "healthy" || $"{status["primaries"]?.AsArray().FirstOrDefault()}" != site.Primary)
             return $"{status["verdict"]}: {status["summary"]}";
-        return LevelOf(status) == "protected" && HookedMembersOf(status).SetEquals(site.Stack.Nodes)
+        return LevelOf(status) == "protected" && FindMembers(status, "installed").SetEquals(site.Stack.Nodes)
             ? null
             : status["protection"]?.ToJsonString() ?? "the status lacks the field 'protection'";
     }
@@ -100,7 +104,9 @@ internal sealed class YearJudge(Site site)
             {
                 await site.DelayAsync(2);
                 status = await site.Installation.ReadStatusAsync();
-                return status is not null && LevelOf(status) == "partly" && !HookedMembersOf(status).Overlaps(members);
+                return status is not null
+                    && LevelOf(status) == "partly"
+                    && FindMembers(status, "missing").IsSupersetOf(members);
             }
         );
         site.Note($"without the hooks, the protection is {status?["protection"]?.ToJsonString()}");
@@ -111,7 +117,7 @@ internal sealed class YearJudge(Site site)
     public async Task CheckGrowthAsync()
     {
         await site.Installation.RunAsync("primacy prune");
-        string[] growth = [];
+        string[] growth = ["it was not measured"];
         // The temporary slots of a promotion outlast it.
         await site.Hosts.WithinAsync(
             site.Hosts.DeadlineSeconds,
@@ -141,21 +147,17 @@ internal sealed class YearJudge(Site site)
                 $"grep -E 'primacy |hooks' {file} || true; ls -d {file}.hooks {site.Data}.rescue 2>/dev/null || true"
             );
             Require(traces is "", $"removal: {node} still has {traces}");
+            var objects = await site.Stack.QueryAsync(
+                node,
+                """
+                SELECT nspname::text FROM pg_namespace WHERE nspname ~ 'primacy'
+                UNION ALL SELECT slot_name::text FROM pg_replication_slots WHERE slot_name ~ 'primacy'
+                UNION ALL SELECT name FROM pg_file_settings WHERE setting ~ 'primacy_'
+                """,
+                Site.Database
+            );
+            Require(objects is [], $"removal: {node} still has {string.Join(", ", objects)}");
         }
-        var objects = await site.QueryAsync(
-            """
-            SELECT nspname::text FROM pg_namespace WHERE nspname ~ 'primacy'
-            UNION ALL SELECT slot_name::text FROM pg_replication_slots WHERE slot_name ~ 'primacy'
-            UNION ALL SELECT name FROM pg_file_settings WHERE setting ~ 'primacy_'
-            """
-        );
-        Require(objects is [], $"removal: the primary still has {string.Join(", ", objects)}");
-    }
-
-    public Task CheckEndAsync()
-    {
-        Require(site.Reports.Finished > 0, "reports: none has finished");
-        return CheckBackupAsync();
     }
 
     /// <summary>
@@ -174,10 +176,11 @@ internal sealed class YearJudge(Site site)
 
     static string LevelOf(JsonNode status) => $"{status["protection"]?["level"]}";
 
-    static HashSet<string> HookedMembersOf(JsonNode status) =>
+    /// <summary>Returns the members on which both hooks have a state.</summary>
+    static HashSet<string> FindMembers(JsonNode status, string state) =>
         [
             .. from one in status["protection"]?["hooks"]?.AsArray() ?? []
-            where $"{one["rewind"]}" == "installed" && $"{one["catchUp"]}" == "installed"
+            where $"{one["rewind"]}" == state && $"{one["catchUp"]}" == state
             select $"{one["instance"]}",
         ];
 
@@ -186,7 +189,7 @@ internal sealed class YearJudge(Site site)
 
     async Task CheckStatusAsync()
     {
-        string? fault = null;
+        string? fault = "it was not read";
         await site.Hosts.WithinAsync(
             StatusSeconds,
             async () =>
