@@ -97,15 +97,20 @@ internal static class BranchDirectory
         {
             try
             {
-                var directory = Path.GetDirectoryName(file)!;
-                if (ReadManifest(directory) is not { State: BranchManifest.Recording } manifest)
-                    continue;
-                var why = "Primacy was stopped during the recording. The files may contain more than is stated here.";
-                WriteManifest(directory, manifest with { WrittenAt = now, State = "incomplete", Why = why });
+                Close(Path.GetDirectoryName(file)!, "Primacy was stopped during the recording.", now);
             }
             // The recording itself is intact, and a broken manifest must not prevent the start.
             catch (Exception fault) when (fault is IOException or UnauthorizedAccessException) { }
         }
+    }
+
+    /// <summary>Ends the manifest of a recording that could not do that itself.</summary>
+    public static void Close(string directory, string reason, DateTimeOffset now)
+    {
+        if (ReadManifest(directory) is not { State: BranchManifest.Recording } manifest)
+            return;
+        var why = $"{reason} The files may contain more than is stated here.";
+        WriteManifest(directory, manifest with { WrittenAt = now, State = "incomplete", Why = why });
     }
 
     /// <summary>Replaces characters that are not safe in a path.</summary>

@@ -33,10 +33,15 @@ internal sealed partial class EndedRecordings(
     /// <summary>The clusters with a recording that may need a step.</summary>
     readonly ConcurrentDictionary<string, bool> _due = new();
 
+    readonly ConcurrentDictionary<string, bool> _unclosed = new();
+
     readonly Dictionary<string, (long At, TimeSpan Pause)> _failures = [];
 
     /// <summary>Has the recordings of a cluster checked again, because they or its ledger have changed.</summary>
     public void Add(string cluster) => _due[cluster] = true;
+
+    /// <summary>Takes over a recording that could not write its end to its manifest, as on a full disk.</summary>
+    public void CloseLater(string path) => _unclosed[path] = true;
 
     /// <summary>Adds the recordings of an earlier process.</summary>
     public void AddStored()
@@ -103,6 +108,13 @@ internal sealed partial class EndedRecordings(
             return false;
         try
         {
+            if (_unclosed.ContainsKey(path))
+            {
+                BranchDirectory.Close(path, "The end of the recording could not be written.", time.GetUtcNow());
+                _unclosed.TryRemove(path, out _);
+                catalog.Obstacles.TryRemove(path, out _);
+                _failures.Remove(path);
+            }
             // A recording in progress is added when it ends.
             return BranchDirectory.ReadManifest(path) is not { State: not BranchManifest.Recording } manifest
                 || await StepAsync(path, manifest, snapshot, cancellation);

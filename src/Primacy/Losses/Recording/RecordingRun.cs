@@ -39,8 +39,8 @@ internal sealed partial class RecordingRun(
 
     ClusterView? View => feed.Newest.GetValueOrDefault(_target.Cluster)?.View;
 
-    /// <param name="ended">Is called when the recording has ended, if it has any WAL.</param>
-    public void Start(Action ended) => _run = Task.Run(() => RunAsync(ended));
+    /// <param name="ended">Receives the recording when it has ended, if it has any WAL.</param>
+    public void Start(EndedRecordings ended) => _run = Task.Run(() => RunAsync(ended));
 
     public async ValueTask DisposeAsync()
     {
@@ -49,7 +49,7 @@ internal sealed partial class RecordingRun(
         _stop.Dispose();
     }
 
-    async Task RunAsync(Action ended)
+    async Task RunAsync(EndedRecordings ended)
     {
         using var files = recording;
         using var stopEarlier = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
@@ -80,9 +80,11 @@ internal sealed partial class RecordingRun(
         catch (BranchStorageException fault)
         {
             LogEnded(_target.Cluster, _target.Instance, fault.Message);
+            if (recording.Directory is { } directory)
+                ended.CloseLater(directory);
         }
         if (recording.Directory is not null)
-            ended();
+            ended.Add(_target.Cluster);
         else if (IsServerGone)
             LogEnded(_target.Cluster, _target.Instance, "it was gone before any WAL had arrived");
     }

@@ -126,7 +126,7 @@ internal sealed partial class SplitRecorder(
         else
             LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
         var run = _recordings[target] = new RecordingRun(recording, feed, lookup, time, logger);
-        run.Start(() => ended.Add(target.Cluster));
+        run.Start(ended);
     }
 
     ClusterView? FindView(RepairTarget target) => feed.Newest.GetValueOrDefault(target.Cluster)?.View;
