@@ -74,7 +74,8 @@ internal sealed class Patroni(Site site, StackOptions options)
         Systems.PostgresAsync(
             node,
             $"sed -i -e '/^  data_dir:/s|/{formerData}$|/{Site.Data}|' "
-                + $"-e 's|^  bin_dir: .*|  bin_dir: {Site.ProgramsOf(Site.Version)}|' patroni.yml"
+                + $"-e 's|^  bin_dir: .*|  bin_dir: {Site.ProgramsOf(Site.Version)}|' patroni.yml\n"
+                + $"sed -i 's|~/{formerData} |~/{Site.Data} |' ctl"
         );
 
     /// <summary>Follows Patroni's manual: the keys of the former system are removed.</summary>
