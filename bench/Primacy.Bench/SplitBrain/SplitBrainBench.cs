@@ -52,6 +52,8 @@ internal sealed class SplitBrainBench(
             quiet + receiver.Arrivals.Count(a => a.AlertName is not ("MultiplePrimaries" or "TwoPrimaries"));
         if (unexpected > 0)
             Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{unexpected} unexpected notifications"));
+        foreach (var (name, count) in receiver.Arrivals.CountBy(a => a.AlertName))
+            Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{count} notifications of {name}"));
         return unexpected == 0 && rounds.TrueForAll(r => r.Primacy < TimeSpan.FromSeconds(1)) ? 0 : 1;
     }
 
