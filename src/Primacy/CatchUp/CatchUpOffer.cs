@@ -8,7 +8,7 @@ namespace Primacy.CatchUp;
 /// <param name="WaitMilliseconds">The time for which the service may wait for the other members.</param>
 internal sealed record CatchUpRequest(string? System, string? Marker, int WaitMilliseconds)
 {
-    /// <summary>The member itself gets this multiple of that time, because there is no catch-up without it.</summary>
+    /// <summary>The multiple of the wait that the calling member gets, because a catch-up needs its answer.</summary>
     public const int WaitsForCaller = 5;
 
     /// <summary>True to catch up a standby that has not streamed since its start. Version 0.4 rejects it.</summary>
