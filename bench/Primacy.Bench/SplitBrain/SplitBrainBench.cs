@@ -67,6 +67,8 @@ internal sealed class SplitBrainBench(
         var promoted = Stopwatch.GetTimestamp();
         var primacy = await receiver.WaitAsync(Contenders.PrimacyPath, "firing", began, Deadline);
         var prometheus = await receiver.WaitAsync(Contenders.PrometheusPath, "firing", began, Deadline);
+        // A rejoin alone kills the server and deletes its WAL, and Primacy then warns that commits may be lost.
+        await lab.StopAsync(standby);
         await lab.RejoinAsync(standby, primaryNumber: 1);
         await receiver.WaitAsync(Contenders.PrimacyPath, "resolved", promoted, Deadline);
         await receiver.WaitAsync(Contenders.PrometheusPath, "resolved", promoted, Deadline);
