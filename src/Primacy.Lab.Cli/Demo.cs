@@ -150,9 +150,9 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
     }
 
     /// <summary>Runs <c>primacy recover</c>, and asks the kept primary for the clients' orders.</summary>
-    public async Task RecoverAsync(LabClients clients, int lost, params string[] options)
+    public async Task RecoverAsync(LabClients clients, int lost)
     {
-        string[] command = ["recover", lab.Name, .. options, "--yes"];
+        string[] command = ["recover", lab.Name, "--yes"];
         output.WriteEvent("recover", "blue", $"The operator runs: primacy {string.Join(' ', command)}");
         var result = await service.RunCommandAsync(lab, command, cancellation);
         if (await clients.CountMissingAsync(lab, Promoted, cancellation) is > 0 and var missing)

@@ -38,10 +38,11 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         }
         var lost = await demo.CountLostAsync(clients);
         Output.WriteEvent("ALERT", "red", await demo.UntilAlertAsync());
-        var source = await RescueAsync();
+        await RescueAsync();
         await Lab.RejoinAsync(Primary, Promoted, demo.Cancellation);
         Output.WriteEvent("rebuilt", "yellow", $"{Name(Primary)} is a standby. No server has the {Orders(lost)} now.");
-        await demo.RecoverAsync(clients, lost, source);
+        await UntilFetchedAsync();
+        await demo.RecoverAsync(clients, lost);
     }
 
     async Task AllowCatchUpAsync()
@@ -92,27 +93,34 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         Output.WriteEvent("lag", "yellow", "The standbys fall behind. Replication is asynchronous, so commits go on.");
     }
 
-    /// <summary>Returns the options with which <c>primacy recover</c> finds the export.</summary>
-    async Task<string[]> RescueAsync()
+    /// <summary>Saves the rows where the hook does, so that the service fetches them after the rejoin.</summary>
+    async Task RescueAsync()
     {
         if (await LabRejoinCommand.FindDenialAsync(Lab, DemoService.Executable, demo.Cancellation) is { } denial)
         {
             Output.WriteEvent("rescue", "yellow", $"{denial}, so {Name(Primary)} is started for the service to read.");
             await Lab.StartAsync(Primary, demo.Cancellation);
             await demo.UntilSavedAsync();
-            return [];
+            return;
         }
         var (account, primary) = (ServerAccount.Choose(), Lab.Instances[Promoted - 1]);
         account.WriteFile(Path.Combine(Lab.Directory, "token"), demo.Service.Token);
         account.WriteFile(Path.Combine(Lab.Directory, "passwords"), $"*:*:*:*:{Lab.Password}");
         var login = $"host={primary.Host} port={primary.Port} user={LabCluster.MonitorRole} passfile=passwords";
-        string[] rescue = ["rescue", "-D", Name(Primary), "--export", "lost"];
+        string[] rescue = ["rescue", "-D", Name(Primary), "--export", $"{Name(Primary)}.rescue/rescue-demo/rows"];
         string[] access = ["--primary", login, "--url", $"{demo.Service.Address}", "--token-file", "token"];
-        Output.WriteEvent("rescue", "blue", $"The operator runs on its host: primacy {string.Join(' ', rescue)} …");
-        Output.WriteDetail("Patroni and repmgr do that by themselves, with the hook from 'primacy hooks install'.");
+        Output.WriteEvent("rescue", "blue", $"Before {Name(Primary)} is rebuilt, 'primacy rescue' saves its rows.");
+        Output.WriteDetail("Patroni and repmgr run that by themselves, with the hook from 'primacy hooks install'.");
         await RunOnMemberAsync([.. rescue, .. access]);
-        return ["--from", "lost"];
     }
+
+    /// <summary>The service's own recording may lack the last orders. The best copy is then on the member.</summary>
+    async Task UntilFetchedAsync() =>
+        await demo.UntilAsync(
+            demo.Service.GetLossesAsync,
+            all => all.Any(loss => loss is { ExportHost: null, ExportPath: not null }),
+            "the saved rows in the service"
+        );
 
     async Task<string> RunOnMemberAsync(string[] command)
     {

@@ -58,7 +58,8 @@ public sealed class LabProgramTests
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Matches(
-            @"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*primacy recover.*has the \1 orders back.* resolved ",
+            @"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*primacy recover \S+ --yes"
+                + @".*has the \1 orders back.* resolved ",
             run.Out
         );
     }
