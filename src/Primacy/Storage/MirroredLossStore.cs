@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
@@ -22,6 +23,9 @@ internal sealed partial class MirroredLossStore(
     const string BranchesExtension = "branches";
 
     readonly string _directory = Path.Combine(stateDirectory, "losses");
+
+    /// <summary>The files whose last write has failed.</summary>
+    readonly ConcurrentDictionary<string, bool> _unwritten = new();
 
     /// <summary>The last write, which is repeated as long as the journal refuses it.</summary>
     Incident? _written;
@@ -70,20 +74,16 @@ internal sealed partial class MirroredLossStore(
 
     public void SaveBranches(string cluster, BranchTracker branches)
     {
-        var file = PathOf(cluster, BranchesExtension);
-        try
+        TryWrite(PathOf(cluster, BranchesExtension), Replace);
+        journal.SaveBranches(cluster, branches);
+
+        // It is not flushed, since the first alert of a split waits for it.
+        void Replace(string file)
         {
-            // It is not flushed, since the first alert of a split waits for it.
-            PrivateDirectory.Create(_directory);
             using (var stream = PrivateFile.Create($"{file}.new", FileMode.Create))
                 JsonSerializer.Serialize(stream, branches.ToStored(), StorageJson.Default.StoredBranchTracker);
             File.Move($"{file}.new", file, overwrite: true);
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            LogFailed(file, fault.Message);
-        }
-        journal.SaveBranches(cluster, branches);
     }
 
     string PathOf(Incident incident) => PathOf(incident.Key, "json");
@@ -107,16 +107,25 @@ internal sealed partial class MirroredLossStore(
         }
     }
 
-    void Write(Incident incident)
+    void Write(Incident incident) =>
+        TryWrite(
+            PathOf(incident),
+            file => DurableFile.Write(file, Encoding.UTF8.GetBytes(StoredIncident.Write(incident)))
+        );
+
+    /// <summary>On a full disk, every check of a cluster tries again, so only the first failure is logged.</summary>
+    void TryWrite(string file, Action<string> write)
     {
         try
         {
             PrivateDirectory.Create(_directory);
-            DurableFile.Write(PathOf(incident), Encoding.UTF8.GetBytes(StoredIncident.Write(incident)));
+            write(file);
+            _unwritten.TryRemove(file, out _);
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            LogFailed(PathOf(incident), fault.Message);
+            if (_unwritten.TryAdd(file, true))
+                LogFailed(file, fault.Message);
         }
     }
 

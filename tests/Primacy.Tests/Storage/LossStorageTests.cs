@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Incidents;
 using Primacy.Ledger;
@@ -170,6 +171,31 @@ public sealed class LossStorageTests : IDisposable
 
         var fired = Assert.Single(store.Written, one => one.Kind is IncidentEventKind.Fired);
         Assert.Contains("No member is known to have a copy", fired.Incident.Verdict.Summary, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void SaveBranches_FailsAtEveryCheck_IsLoggedOncePerOutage()
+    {
+        using var log = new LogLines();
+        var store = new MirroredLossStore(
+            _first,
+            _files.Path,
+            TimeProvider.System,
+            log.CreateLogger<MirroredLossStore>()
+        );
+
+        for (var outage = 1; outage <= 2; outage++)
+        {
+            File.WriteAllText(_files["losses"], "in the way of the directory");
+            for (var check = 0; check < 10; check++)
+                store.SaveBranches("orders", BranchTracker.None);
+            File.Delete(_files["losses"]);
+            store.SaveBranches("orders", BranchTracker.None);
+
+            Assert.NotNull(store.RestoreBranches("orders"));
+            Assert.Equal(outage, log.All.Count);
+            Directory.Delete(_files["losses"], recursive: true);
+        }
     }
 
     MirroredLossStore Mirror(SqliteJournal journal) =>
