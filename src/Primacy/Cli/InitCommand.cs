@@ -196,7 +196,7 @@ internal sealed class InitCommand(CommandCall call)
     async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)
     {
         var file = ConsoleOutput.ShellQuoted(files.Configuration);
-        var start = file is "/etc/primacy/primacy.yaml" ? "systemctl enable --now primacy" : $"primacy watch -c {file}";
+        var start = StartCommandOf(files.Configuration, AppContext.BaseDirectory);
         _screen.Line();
         var checklist = new SetupChecklist(_screen, options, files.Configuration, call.Time);
         while (!await checklist.RunAsync(firesAlert: !_isRepeated, call.Cancellation))
@@ -211,6 +211,13 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Line($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return true;
     }
+
+    /// <summary>Packages and the tarball have a unit for the default file. A checkout has none.</summary>
+    public static string StartCommandOf(string configuration, string programDirectory) =>
+        configuration is "/etc/primacy/primacy.yaml"
+        && File.Exists(Path.Combine(programDirectory, "../lib/systemd/system/primacy.service"))
+            ? "systemctl enable --now primacy"
+            : $"primacy watch -c {ConsoleOutput.ShellQuoted(configuration)}";
 
     /// <summary>Returns the value of an option, or else the answer. The first choice is the default.</summary>
     async Task<string> ChooseAsync(Option<string?> option, string question, params string[] choices)
