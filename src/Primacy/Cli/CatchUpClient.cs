@@ -106,7 +106,9 @@ internal sealed class CatchUpClient : IDisposable
         {
             socket.Dispose();
             if (deadline.HasExpired)
-                throw new IOException($"no connection within {DurationSyntax.Format(_connectMax)}");
+                throw new IOException(
+                    $"no connection within {DurationSyntax.Format(_connectMax)}; check the service's host and any firewall"
+                );
             throw;
         }
     }
