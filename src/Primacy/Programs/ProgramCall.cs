@@ -108,11 +108,18 @@ internal sealed partial class ProgramCall(string program, IEnumerable<string> ar
     public static string Locate(string name) =>
         name.Contains('/', StringComparison.Ordinal) || OperatingSystem.IsWindows()
             ? name
-            : (Environment.GetEnvironmentVariable("PATH") ?? "")
-                .Split(':', StringSplitOptions.RemoveEmptyEntries)
-                .Select(directory => Path.GetFullPath(Path.Combine(directory, name)))
-                .FirstOrDefault(IsExecutable)
-                ?? throw new ProgramStartException($"cannot run {name}: it is not in PATH", null);
+            : FindInPath(name)
+                ?? throw new ProgramStartException(
+                    $"cannot run {name}: it is not in PATH. Install it, or add its directory",
+                    null
+                );
+
+    /// <summary>Returns the first program of a name in PATH; null if there is none.</summary>
+    public static string? FindInPath(string name) =>
+        (Environment.GetEnvironmentVariable("PATH") ?? "")
+            .Split(':', StringSplitOptions.RemoveEmptyEntries)
+            .Select(directory => Path.GetFullPath(Path.Combine(directory, name)))
+            .FirstOrDefault(IsExecutable);
 
     static bool IsExecutable(string path) =>
         new FileInfo(path) is { Exists: true } file && file.UnixFileMode.HasFlag(UnixFileMode.UserExecute);

@@ -152,9 +152,7 @@ internal sealed partial class RepairCommand
     }
 
     static bool IsInstalled(string program) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "")
-            .Split(':')
-            .Any(one => File.Exists(Path.Combine(one, program)));
+        Path.IsPathRooted(program) ? File.Exists(program) : ProgramCall.FindInPath(program) is not null;
 
     public static string Quote(string word) =>
         PlainWord().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
