@@ -80,6 +80,8 @@ internal sealed partial class RecordingRun(
         catch (BranchStorageException fault)
         {
             LogEnded(_target.Cluster, _target.Instance, fault.Message);
+            // A compression writes the manifest, and would undo the later close.
+            recording.Archive?.WaitForCompression();
             if (recording.Directory is { } directory)
                 ended.CloseLater(directory);
         }
