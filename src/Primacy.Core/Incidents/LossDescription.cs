@@ -36,28 +36,32 @@ internal static class LossDescription
     public static string AmountOf(Loss loss) =>
         loss is { RecoveryTarget: { } target, IsMerged: false }
             ? $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}"
-            : LostAmountOf(loss);
+            : LostAmountOf(loss, SourceOf(loss));
 
     static string RestoredAmountOf(Loss loss) =>
         loss.Missing > 0
             ? $"That left out {(loss.IsExact ? "" : "at least ")}{HumanReadable.Count(loss.Missing, "transaction")}."
             : $"That {(loss.IsCertain ? "left" : "may have left")} out later commits.";
 
-    static string LostAmountOf(Loss loss) =>
+    /// <summary>The former primary can be the primary again, after it was rewound.</summary>
+    static string SourceOf(Loss loss) =>
+        loss.Instance == loss.Kept ? HumanReadable.Timeline(loss.Timeline) : loss.Instance.Name;
+
+    static string LostAmountOf(Loss loss, string source) =>
         loss switch
         {
             { HasOnlyUnknownRest: true } =>
-                $"All saved transactions of {loss.Instance} are back on {loss.Kept}, but its last ones may be unsaved.",
+                $"All saved transactions of {source} are back on {loss.Kept}, but its last ones may be unsaved.",
             { IsCountMerged: false, Missing: > 0 and var count } =>
-                $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {loss.Instance} "
+                $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {source} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
             { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
-                $"The WAL of {loss.Instance} goes on after the merged part, and the rest is missing on {loss.Kept}.",
+                $"The WAL of {source} goes on after the merged part, and the rest is missing on {loss.Kept}.",
             { IsCertain: true, UncountedBytes: > 0, MayEndWithPadding: true } =>
-                $"A part of the WAL of {loss.Instance} is missing on {loss.Kept}.",
+                $"A part of the WAL of {source} is missing on {loss.Kept}.",
             { IsCertain: true, UncountedBytes: > 0 and var bytes } =>
-                $"At least {HumanReadable.Bytes(bytes)} of the WAL of {loss.Instance} is missing on {loss.Kept}.",
-            _ => $"The last commits of {loss.Instance} may be missing on {loss.Kept}: the loss is unknown.",
+                $"At least {HumanReadable.Bytes(bytes)} of the WAL of {source} is missing on {loss.Kept}.",
+            _ => $"The last commits of {source} may be missing on {loss.Kept}: the loss is unknown.",
         };
 
     static string DetailOf(Loss loss)

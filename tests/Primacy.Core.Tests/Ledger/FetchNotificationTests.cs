@@ -133,6 +133,13 @@ public sealed class FetchNotificationTests
             LossDescription.AmountOf(Newest.Loss! with { Reached = new Lsn(0x100_0000) })
         );
 
+    [Fact]
+    public void Loss_OfThePresentPrimary_IsNamedByItsTimeline() =>
+        Assert.Equal(
+            "At least 6 transactions of timeline 2 are missing on a.",
+            LossDescription.AmountOf(new(new("a"), new("a"), new(2), new(0x5000)) { Commits = 6 })
+        );
+
     void Fetch()
     {
         _cluster.Apply(_cluster.Ledger.WithReading(true));

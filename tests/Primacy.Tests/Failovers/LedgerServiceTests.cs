@@ -163,7 +163,10 @@ public sealed class LedgerServiceTests
 
         await service.PageShowsAsync(Losses, "The last commits of timeline 2 may be missing on node-1");
         await Eventually.Holds(
-            async () => !(await service.GetAsync(Losses)).Contains("commits of node-1", StringComparison.Ordinal),
+            async () =>
+                await service.GetAsync(Losses) is var losses
+                && !losses.Contains("commits of node-1", StringComparison.Ordinal)
+                && !losses.Contains("commits of timeline 1", StringComparison.Ordinal),
             "the switchover is proven"
         );
     }
