@@ -224,6 +224,9 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await Service.NotifiedAsync("node-1 still has WAL of this loss");
         await Service.PageShowsAsync(Losses, "of the WAL of node-1 is missing");
         Assert.DoesNotContain("primacy dismiss", await Service.GetAsync(Losses), StringComparison.Ordinal);
+        var early = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+        Assert.Equal(1, early.Exit);
+        Assert.Matches(@"(?s)The loss stays open.*node-1\s+still\s+has\s+WAL", early.Out);
         File.Delete($"{store}/sparse");
         await AssertRecoversAsync();
     }

@@ -209,6 +209,9 @@ internal sealed class RecoverCommand(
         catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
             dialog.ReportError(fault.Message);
+            // The error is about one copy. Only the service knows of others, and why it lacks them.
+            if (reports is [])
+                _output.WriteSentence($"The loss stays open. {loss.State.Detail}");
             reports.Add(
                 new()
                 {
