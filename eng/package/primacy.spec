@@ -11,7 +11,7 @@ License:  Apache-2.0
 # OpenSSL is loaded at run time, so that it is not found in the program.
 Requires: openssl-libs
 Recommends: libunistring
-Requires(pre): shadow-utils
+Requires(pre): shadow-utils, findutils
 # rpm 4.19 and later require the group of /etc/primacy, which is created before the installation.
 Provides: group(primacy)
 Recommends: ca-certificates
@@ -25,8 +25,13 @@ mkdir -p %{buildroot}/usr %{buildroot}/etc/primacy
 cp -a %{tree}/. %{buildroot}/usr
 
 %pre
-getent passwd primacy >/dev/null ||
+if ! getent passwd primacy >/dev/null; then
     useradd --system --user-group --no-create-home --home-dir /var/lib/primacy --shell /sbin/nologin primacy
+    # Before there was this group, 'primacy init' in a checkout has written its files for root alone.
+    [ ! -e /etc/primacy/primacy.yaml ] || find /etc/primacy -maxdepth 1 -type f -user root -group root -perm 600 \
+        \( -name primacy.yaml -o -name '*.password' -o -name '*.token' -o -name catch-up.pem \) \
+        -exec chgrp primacy {} \; -exec chmod 640 {} \;
+fi
 
 %post
 if [ -d /run/systemd/system ]; then
