@@ -44,6 +44,12 @@ internal sealed record DivergedMember
     /// <summary>The postmasters observed since then; null if there were none.</summary>
     public PostmasterHistory? Postmasters { get; init; }
 
+    /// <summary>
+    /// The host and port from which it has streamed at every check since it was found, as long as no member lists it.
+    /// Null once that stream has ended. It is not stored.
+    /// </summary>
+    public (string? Host, int? Port)? UnidentifiedSource { get; init; }
+
     /// <summary>True for a former primary without a known divergence.</summary>
     internal bool IsFormerPrimary => OtherPrimary == Instance;
 

@@ -173,6 +173,7 @@ internal static partial class StoredMapper
 
     private static partial StoredDivergedMember ToStored(DivergedMember diverged);
 
+    [MapperIgnoreTarget(nameof(DivergedMember.UnidentifiedSource))]
     private static partial DivergedMember ToDivergedMember(StoredDivergedMember stored);
 
     private static partial StoredAlias ToStored(ServerAlias alias);

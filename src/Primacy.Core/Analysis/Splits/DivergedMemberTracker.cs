@@ -15,6 +15,7 @@ internal static class DivergedMemberTracker
     /// </param>
     public static EquatableArray<DivergedMember> Update(ClusterView view, List<DivergedMember> formerPrimaries)
     {
+        view = UnidentifiedSources.Identify(view);
         List<DivergedMember> observed = [];
         foreach (var primary in view.Primaries)
             AddDiverged(view, primary, observed);
@@ -181,7 +182,10 @@ internal static class DivergedMemberTracker
     static DivergedMember Refresh(ClusterView view, DivergedMember now)
     {
         var previous = view.DivergedMembers.FirstOrDefault(known => IsSame(known, now));
-        return FreshCopyDetection.TrackPostmasters(view, previous is null ? now : Merge(previous, now));
+        return FreshCopyDetection.TrackPostmasters(
+            view,
+            previous is null ? UnidentifiedSources.Note(view, now) : Merge(previous, now)
+        );
     }
 
     /// <summary>Keeps what is already known about the same postmaster.</summary>
@@ -195,6 +199,7 @@ internal static class DivergedMemberTracker
             Fork = now.Fork is null || previous.Fork < now.Fork ? previous.Fork : now.Fork,
             ReachedLsn = Lsn.Max(previous.ReachedLsn, now.ReachedLsn),
             HistoryWrittenAt = now.HistoryWrittenAt ?? previous.HistoryWrittenAt,
+            UnidentifiedSource = previous.UnidentifiedSource,
         };
     }
 
