@@ -45,10 +45,10 @@ internal sealed record DivergedMember
     public PostmasterHistory? Postmasters { get; init; }
 
     /// <summary>
-    /// The host and port from which it has streamed at every check since it was found, as long as no member lists it.
-    /// Null once that stream has ended. It is not stored.
+    /// The process ID of the WAL receiver that streamed when it was found, as long as no member lists it. Null once
+    /// that stream has ended. It is not stored.
     /// </summary>
-    public (string? Host, int? Port)? UnidentifiedSource { get; init; }
+    public int? UnlistedReceiver { get; init; }
 
     /// <summary>True for a former primary without a known divergence.</summary>
     internal bool IsFormerPrimary => OtherPrimary == Instance;

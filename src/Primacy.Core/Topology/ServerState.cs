@@ -28,6 +28,9 @@ internal sealed record ServerState
     /// <summary>On a standby, the end of the WAL that was received and flushed.</summary>
     public Lsn? ReceivedLsn { get; init; }
 
+    /// <summary>The process ID of the WAL receiver, which is new for each connection. It is not stored.</summary>
+    public int? ReceiverProcess { get; init; }
+
     /// <summary>The end of all WAL that it has. WAL from an archive is replayed without being received.</summary>
     public Lsn WalEnd => Lsn.Max(Lsn, ReceivedLsn ?? Lsn);
 

@@ -39,6 +39,7 @@ internal sealed record ServerPosition(
             Lsn = Lsn,
             IsReadOnly = IsReadOnly,
             ReceivedLsn = Role is ServerRole.Standby ? Received : null,
+            ReceiverProcess = Receiver.Process,
             RecoveryEnd = RecoveryEnd,
             WasStreaming = Received is { },
             LagSeconds = LagSeconds,

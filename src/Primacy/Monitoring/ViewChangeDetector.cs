@@ -40,6 +40,7 @@ internal static class ViewChangeDetector
                 {
                     Lsn = before.Lsn,
                     ReceivedLsn = before.ReceivedLsn,
+                    ReceiverProcess = before.ReceiverProcess,
                     Clients = before.Clients,
                     Usage = before.Usage,
                     Sessions = before.Sessions,

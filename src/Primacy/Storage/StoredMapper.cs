@@ -145,6 +145,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ServerState.Sessions))]
     [MapperIgnoreTarget(nameof(ServerState.Setup))]
     [MapperIgnoreTarget(nameof(ServerState.IsFenceChosen))]
+    [MapperIgnoreTarget(nameof(ServerState.ReceiverProcess))]
     private static partial ServerState ToState(StoredServerState stored);
 
     [MapPropertyFromSource(nameof(LastKnownState.Awaits), Use = nameof(ToAwaited))]
@@ -173,7 +174,7 @@ internal static partial class StoredMapper
 
     private static partial StoredDivergedMember ToStored(DivergedMember diverged);
 
-    [MapperIgnoreTarget(nameof(DivergedMember.UnidentifiedSource))]
+    [MapperIgnoreTarget(nameof(DivergedMember.UnlistedReceiver))]
     private static partial DivergedMember ToDivergedMember(StoredDivergedMember stored);
 
     private static partial StoredAlias ToStored(ServerAlias alias);

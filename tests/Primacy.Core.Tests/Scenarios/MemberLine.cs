@@ -142,6 +142,9 @@ sealed record MemberLine
     /// <summary>The time since the last replayed commit; "lag=".</summary>
     public TimeSpan? Lag { get; init; }
 
+    /// <summary>The process ID of its WAL receiver; "receiver=".</summary>
+    public int? Receiver { get; init; }
+
     public bool IsAnswer => Kind is Primary or Standby;
 
     public static MemberLine Parse(string line)
@@ -221,6 +224,7 @@ sealed record MemberLine
             "major" => this with { Major = int.Parse(value, CultureInfo.InvariantCulture) },
             "fenced" => this with { IsFenced = true },
             "local" => this with { CommitsLocally = true },
+            "receiver" => this with { Receiver = int.Parse(value, CultureInfo.InvariantCulture) },
             "clock" => this with { Clock = ScenarioDuration.Parse(value) },
             _ => throw new ScenarioException($"{Name}: unknown setting '{key}'."),
         };

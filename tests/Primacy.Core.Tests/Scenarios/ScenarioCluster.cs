@@ -121,6 +121,7 @@ static class ObservationBuilder
             CommitsWaitForStandbys = !line.CommitsLocally,
             ClockOffset = line.Clock,
             ReceivedLsn = line.Received,
+            ReceiverProcess = line.Receiver,
             LagSeconds = line.Lag?.TotalSeconds,
             Upstream = line is { Kind: MemberLine.Standby, IsHidden: false, Of: { } of }
                 ? new(

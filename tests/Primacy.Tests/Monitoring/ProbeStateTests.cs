@@ -38,6 +38,7 @@ public sealed class ProbeStateTests
         Assert.True(standby.WasStreaming);
         Assert.Null(standby.RecoveryEnd);
         Assert.NotNull(standby.ReceivedLsn);
+        Assert.NotNull(standby.ReceiverProcess);
         Assert.Empty(primary.MissingPrivileges);
 
         var link = Assert.Single(primary.Standbys);

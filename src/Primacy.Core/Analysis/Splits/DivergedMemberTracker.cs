@@ -199,7 +199,7 @@ internal static class DivergedMemberTracker
             Fork = now.Fork is null || previous.Fork < now.Fork ? previous.Fork : now.Fork,
             ReachedLsn = Lsn.Max(previous.ReachedLsn, now.ReachedLsn),
             HistoryWrittenAt = now.HistoryWrittenAt ?? previous.HistoryWrittenAt,
-            UnidentifiedSource = previous.UnidentifiedSource,
+            UnlistedReceiver = previous.UnlistedReceiver,
         };
     }
 
