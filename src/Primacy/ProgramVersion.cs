@@ -5,11 +5,12 @@ namespace Primacy;
 /// <summary>The version of Primacy.</summary>
 internal static class ProgramVersion
 {
-    /// <summary>The version with the commit hash, which the build appends after a plus sign.</summary>
-    public static string Full { get; } =
+    public static string Number { get; } =
         typeof(ProgramVersion)
             .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion;
 
-    public static string Number => Full.Split('+')[0];
+    /// <summary>The version with the commit hash, which only a build from a git checkout has.</summary>
+    public static string Full { get; } =
+        EmbeddedFiles.Names.Contains("commit") ? $"{Number}+{EmbeddedFiles.ReadText("commit").Trim()}" : Number;
 }

@@ -11,16 +11,7 @@ internal static class RewindWrapper
     /// <summary>The script calls the file with its own name and this suffix, which is that of dpkg-divert.</summary>
     public const string RealSuffix = ".distrib";
 
-    public static string Text
-    {
-        get
-        {
-            using var reader = new StreamReader(
-                typeof(RewindWrapper).Assembly.GetManifestResourceStream("hooks/pg_rewind")!
-            );
-            return reader.ReadToEnd();
-        }
-    }
+    public static string Text => EmbeddedFiles.ReadText("hooks/pg_rewind");
 
     public static bool IsAt(string path) =>
         File.Exists(path) && File.ReadAllText(path, Encoding.Latin1).Contains(Signature, StringComparison.Ordinal);

@@ -28,7 +28,7 @@ internal sealed partial class MergeRecorder(MergeLab lab)
     /// <summary>All files of the merge's SQL.</summary>
     public static string Sql { get; } =
         string.Concat(
-            from name in typeof(MergeSql).Assembly.GetManifestResourceNames()
+            from name in EmbeddedFiles.Names
             where name.StartsWith("sql/", StringComparison.Ordinal)
             select MergeSql.Read(Path.GetFileNameWithoutExtension(name))
         );

@@ -51,9 +51,5 @@ internal static class MergeSql
     public static IEnumerable<string> Begin(string isolation) =>
         [Read("Wait"), $"BEGIN ISOLATION LEVEL {isolation};", .. Parts.Select(Read)];
 
-    public static string Read(string name)
-    {
-        using var reader = new StreamReader(typeof(MergeSql).Assembly.GetManifestResourceStream($"sql/{name}.sql")!);
-        return reader.ReadToEnd();
-    }
+    public static string Read(string name) => EmbeddedFiles.ReadText($"sql/{name}.sql");
 }

@@ -29,9 +29,8 @@ internal static partial class Manual
         .DisableHtml()
         .Build();
 
-    static readonly FrozenSet<string> s_files = typeof(Manual)
-        .Assembly.GetManifestResourceNames()
-        .Where(name =>
+    static readonly FrozenSet<string> s_files = EmbeddedFiles
+        .Names.Where(name =>
             name.StartsWith("docs/", StringComparison.Ordinal) || name.StartsWith("deploy/", StringComparison.Ordinal)
         )
         .ToFrozenSet();
@@ -91,7 +90,7 @@ internal static partial class Manual
     /// <summary>Returns a rendered page. The files do not change, so each is rendered once.</summary>
     public static ManualPage Page(string file) => s_pages.GetOrAdd(file, Render);
 
-    public static Stream Open(string file) => typeof(Manual).Assembly.GetManifestResourceStream(file)!;
+    public static Stream Open(string file) => EmbeddedFiles.Open(file)!;
 
     /// <summary>Returns the target of a link; null if the program does not contain it.</summary>
     /// <param name="link">The link as written in the file.</param>

@@ -103,7 +103,7 @@ internal sealed class PageEndpoints(
             ".svg" => "image/svg+xml",
             _ => null,
         };
-        if (type is null || typeof(PageEndpoints).Assembly.GetManifestResourceStream($"assets/{name}") is not { } file)
+        if (type is null || EmbeddedFiles.Open($"assets/{name}") is not { } file)
             throw new RequestException(404, $"There is no asset '{name}'.");
         context.Response.Headers.CacheControl = "no-cache";
         return TypedResults.Stream(file, $"{type}; charset=utf-8");
