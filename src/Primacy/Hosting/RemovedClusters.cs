@@ -24,9 +24,10 @@ internal sealed partial class RemovedClusters(
             )
                 Resolve(cluster);
         }
-        catch (Exception)
+        catch (Exception fault)
         {
             // No defect of the journal may stop the watchers. They report its state, and the next call tries again.
+            logger.LogIfDefect("Resolving the incidents of removed clusters", fault);
         }
     }
 

@@ -140,7 +140,8 @@ internal static class RepairServices
         services.AddSingleton<IBranchRecorder>(provider => new BranchRecorder(
             provider.GetRequiredService<ServerLookup>().FindConnection,
             branches,
-            provider.GetRequiredService<TimeProvider>()
+            provider.GetRequiredService<TimeProvider>(),
+            provider.GetRequiredService<ILogger<BranchRecorder>>()
         ));
         services.AddSingleton<SequenceMover>();
         services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());

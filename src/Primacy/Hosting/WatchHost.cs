@@ -185,6 +185,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
         }
         catch (Exception fault)
         {
+            Logger<WatchHost>().LogIfDefect("Restoring the state", fault);
             LogJournalFault(Logger<WatchHost>(), fault.Message);
         }
     }

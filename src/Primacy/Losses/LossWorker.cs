@@ -136,6 +136,7 @@ internal sealed partial class LossWorker(
         // Whatever has failed, the loss is notified and stays open.
         catch (Exception fault)
         {
+            logger.LogIfDefect("Reading the state of a loss", fault);
             if (!stop.IsCancellationRequested)
                 LogUnread(fault.Message);
         }

@@ -90,6 +90,7 @@ internal sealed partial class JournalWriter(
         }
         catch (Exception fault)
         {
+            logger.LogIfDefect("Reading the journal", fault);
             LogUnreadable(cluster, fault.Message);
             return AsJournaled(_newest ?? ClusterState.Initial);
         }
@@ -206,7 +207,10 @@ internal sealed partial class JournalWriter(
         catch (Exception fault)
         {
             if (Error is null)
+            {
+                logger.LogIfDefect("Writing the journal", fault);
                 LogFailed(cluster, fault.Message);
+            }
             Error = fault.Message;
             _waiting = _waiting.Concat(events).TakeLast(WaitingEventsMax).ToEquatableArray();
             if (events.Count > 0)

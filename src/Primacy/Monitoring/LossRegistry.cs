@@ -103,6 +103,7 @@ internal sealed partial class LossRegistry(
         // Whatever has failed, the branch needs its entry.
         catch (Exception fault)
         {
+            logger.LogIfDefect("Listing saved copies", fault);
             LogUnlisted(cluster, fault.Message);
         }
         Change(cluster, ledger => ledger.Add(CatchUpReceipt.AddTo(branch, ReceiptsOf(cluster))));

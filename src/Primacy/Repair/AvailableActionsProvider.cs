@@ -9,7 +9,12 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>Determines which fences and recorders are available for a case, and caches that for pages.</summary>
-internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts timeouts, TimeProvider time)
+internal sealed class AvailableActionsProvider(
+    RepairTools tools,
+    RepairTimeouts timeouts,
+    TimeProvider time,
+    ILogger<AvailableActionsProvider> logger
+)
 {
     /// <summary>Age from which a cached result is updated in the background.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
@@ -175,6 +180,7 @@ internal sealed class AvailableActionsProvider(RepairTools tools, RepairTimeouts
         // One that is broken must not hide the others: there is a split to end.
         catch (Exception error)
         {
+            logger.LogIfDefect("Checking an action of a repair", error);
             return new ActionAvailability.Impossible($"The check failed: {error.Message.TrimEnd('.')}.", remedy);
         }
     }

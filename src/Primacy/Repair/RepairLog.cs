@@ -170,6 +170,8 @@ internal sealed partial class RepairLog(
         }
     }
 
+    public void LogIfDefect(Exception fault) => logger.LogIfDefect("A step of a repair", fault);
+
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: repair {Run} failed unexpectedly")]
     public partial void LogFailed(Exception error, string cluster, string run);
 

@@ -56,6 +56,7 @@ internal sealed class StepActions(
                 && !(fault is OperationCanceledException && stop.IsCancellationRequested)
             )
         {
+            log.LogIfDefect(fault);
             return StepResult.Failed($"It failed, and its effect is unknown: {fault.Message}");
         }
     }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
@@ -47,7 +48,12 @@ public sealed class AvailableActionsProviderTests
 
     async Task<ActionAvailability> CheckAsync(Func<CancellationToken, Task<ActionAvailability>> check)
     {
-        var provider = new AvailableActionsProvider(new([new StubFence(check)], []), new RepairTimeouts(), _time);
+        var provider = new AvailableActionsProvider(
+            new([new StubFence(check)], []),
+            new RepairTimeouts(),
+            _time,
+            NullLogger<AvailableActionsProvider>.Instance
+        );
         var split = SplitSnapshots.At(_time.GetUtcNow());
         var found = RepairCaseFinder.Find(split.View, split.Assessment, split.Incidents);
         var actions = await provider.QueryAsync(Assert.IsType<RepairCaseResult.Open>(found).Case, Cancellation);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Incidents;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
@@ -330,7 +331,12 @@ public sealed class PlanExecutorTests : IAsyncLifetime
         _repairLog = new RepairLog(_journal.Repairs, _feed, notifier, Time, new Logger<RepairLog>(_log));
         return new RepairCoordinator(
             _feed,
-            new AvailableActionsProvider(new RepairTools([_fence], _rejoiners, _fence), times, Time),
+            new AvailableActionsProvider(
+                new RepairTools([_fence], _rejoiners, _fence),
+                times,
+                Time,
+                NullLogger<AvailableActionsProvider>.Instance
+            ),
             new RepairPolicy(new ServerLookup(() => [cluster])),
             _repairLog,
             times,

@@ -188,6 +188,7 @@ internal sealed partial class ServerExports(
         // Whatever has failed, the rows count as not saved.
         catch (Exception fault)
         {
+            logger.LogIfDefect("Exporting rows", fault);
             const string TimedOut =
                 "The export was not finished in time. Run 'primacy divergence CLUSTER --export DIR'.";
             return new(null, [fault is OperationCanceledException ? TimedOut : fault.Message]);

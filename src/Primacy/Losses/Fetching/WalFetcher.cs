@@ -176,6 +176,7 @@ internal sealed partial class WalFetcher(
         // Whatever has failed, the WAL is still on the member.
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
         {
+            logger.LogIfDefect("Fetching WAL", fault);
             return fault.Message;
         }
     }

@@ -17,7 +17,8 @@ namespace Primacy.Losses.Recording;
 internal sealed class BranchRecorder(
     Func<RepairTarget, ConnectionSettings?> findConnection,
     string root,
-    TimeProvider time
+    TimeProvider time,
+    ILogger logger
 ) : IBranchRecorder
 {
     const string NoSettings = "Primacy has no connection settings for this server.";
@@ -141,7 +142,7 @@ internal sealed class BranchRecorder(
                 throw new BranchStorageException(shortage);
         }
         var wal = new WalRecording(loser, new(fork) { IsSplit = true, IsFork = true }, root, time);
-        return new BranchRecording(wal, settings, source.Server.FlushedLsn, stop);
+        return new BranchRecording(wal, settings, source.Server.FlushedLsn, logger, stop);
     }
 
     /// <summary>Returns why the disk is too small for the branch and the journal; null if it is large enough.</summary>

@@ -14,6 +14,7 @@ internal sealed class BranchRecording : IBranchRecording
     const string StoppedEarly = "Recording was stopped before the server ended its stream.";
 
     readonly WalRecording _wal;
+    readonly ILogger _logger;
     readonly CancellationTokenSource _cancellation;
     readonly TaskCompletionSource _started = new(TaskCreationOptions.RunContinuationsAsynchronously);
     readonly Task<RecordingResult> _run;
@@ -29,10 +30,11 @@ internal sealed class BranchRecording : IBranchRecording
         WalRecording wal,
         ConnectionSettings settings,
         Lsn initialLsn,
+        ILogger logger,
         CancellationTokenSource cancellation
     )
     {
-        (_wal, _initialLsn, _cancellation) = (wal, initialLsn, cancellation);
+        (_wal, _initialLsn, _logger, _cancellation) = (wal, initialLsn, logger, cancellation);
         wal.Flush = Sync;
         _run = Task.Run(() => RunAsync(settings));
     }
@@ -112,6 +114,7 @@ internal sealed class BranchRecording : IBranchRecording
         // Expected or not: a repair that is about to fence the server has to learn that recording has failed.
         catch (Exception fault)
         {
+            _logger.LogIfDefect("Recording WAL for a repair", fault);
             _failure = fault;
             result = new RecordingResult(FlushedLsn, DescribeError(fault));
         }
@@ -149,6 +152,7 @@ internal sealed class BranchRecording : IBranchRecording
         }
         catch (Exception fault)
         {
+            _logger.LogIfDefect("Closing the recording of a repair", fault);
             _failure ??= fault;
             return result.Fault is null ? new(FlushedLsn, fault.Message) : result;
         }

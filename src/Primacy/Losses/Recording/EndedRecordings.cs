@@ -122,6 +122,7 @@ internal sealed partial class EndedRecordings(
         // Whatever has failed, the WAL is still there.
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
         {
+            logger.LogIfDefect("Decoding a recording", fault);
             var pause = Math.Clamp(2 * failure.Pause.Ticks, RetryPauseMin.Ticks, RetryPauseMax.Ticks);
             _failures[path] = (time.GetTimestamp(), TimeSpan.FromTicks(pause));
             catalog.Obstacles[path] = $"Its rows were not decoded: {fault.Message}";

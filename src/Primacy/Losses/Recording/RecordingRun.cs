@@ -67,6 +67,7 @@ internal sealed partial class RecordingRun(
         // Whatever has failed, monitoring continues.
         catch (Exception fault)
         {
+            logger.LogIfDefect("Recording WAL", fault);
             Failure = why = fault.Message;
             _failedAt = time.GetTimestamp();
             LogEnded(_target.Cluster, _target.Instance, why);

@@ -110,6 +110,7 @@ internal sealed partial class WalRetainer(
         // Whatever has failed, the slot ends with its session, and the export names the rows that this costs.
         catch (Exception fault)
         {
+            logger.LogIfDefect("Retaining WAL", fault);
             obstacle = fault is OperationCanceledException ? "it did not answer in time" : fault.Message;
         }
         if (obstacle is null || stop.IsCancellationRequested)

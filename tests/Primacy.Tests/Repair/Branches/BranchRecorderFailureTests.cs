@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Postgres;
@@ -98,7 +99,12 @@ public sealed class BranchRecorderFailureTests
     {
         await using var fixture = await BranchRecorderLab.StartAsync();
         var clock = new BrokenClock();
-        var recorder = new BranchRecorder(_ => WalEvidenceLab.Settings(fixture.Servers.Lab, 1), fixture.Root, clock);
+        var recorder = new BranchRecorder(
+            _ => WalEvidenceLab.Settings(fixture.Servers.Lab, 1),
+            fixture.Root,
+            clock,
+            NullLogger.Instance
+        );
         var started = await recorder.StartAsync(
             await fixture.GetTargetAsync(),
             await fixture.PositionAsync(),
@@ -183,7 +189,7 @@ static class BranchRecorderProcess
             new TimelineId(uint.Parse(parts[4], CultureInfo.InvariantCulture)),
             new DateTimeOffset(long.Parse(parts[5], CultureInfo.InvariantCulture), TimeSpan.Zero)
         );
-        var recorder = new BranchRecorder(_ => settings, parts[0], TimeProvider.System);
+        var recorder = new BranchRecorder(_ => settings, parts[0], TimeProvider.System, NullLogger.Instance);
         var start = recorder.StartAsync(loser, Lsn.Parse(parts[6]), CancellationToken.None).GetAwaiter().GetResult();
         if (start is not RecordingStart.Started { Recording: var recording })
         {

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
@@ -299,7 +300,8 @@ internal sealed class BranchRecorderLab : IAsyncDisposable
 
     public string Root => _state["branches"];
 
-    public BranchRecorder Recorder => new(_ => WalEvidenceLab.Settings(Servers.Lab, 1), Root, TimeProvider.System);
+    public BranchRecorder Recorder =>
+        new(_ => WalEvidenceLab.Settings(Servers.Lab, 1), Root, TimeProvider.System, NullLogger.Instance);
 
     public LabInstance Loser => Servers.Lab.Instances[0];
 
