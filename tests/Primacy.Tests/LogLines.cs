@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 
 namespace Primacy.Tests;
 
-/// <summary>Records log entries.</summary>
-sealed class LogLines : ILoggerFactory, ILogger
+/// <summary>Records log entries, or forwards them.</summary>
+sealed class LogLines(Action<string>? forward = null) : ILoggerFactory, ILoggerProvider, ILogger
 {
     readonly ConcurrentQueue<string> _lines = new();
 
@@ -21,7 +21,7 @@ sealed class LogLines : ILoggerFactory, ILogger
         TState state,
         Exception? exception,
         Func<TState, Exception?, string> formatter
-    ) => _lines.Enqueue($"{logLevel}: {formatter(state, exception)} {exception}");
+    ) => (forward ?? _lines.Enqueue)($"{logLevel}: {formatter(state, exception)} {exception}");
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 

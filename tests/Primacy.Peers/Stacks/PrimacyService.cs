@@ -23,6 +23,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     /// <summary>True gives the service and its commands the heap and the budget of the chart's pod.</summary>
     public bool HasLimitsOfChart { get; init; }
 
+    /// <summary>Receives each line of the service and its commands.</summary>
+    public Action<string>? Logged { get; init; }
+
     public string StateDirectory => Path.Combine(Home, "state");
 
     public IEnumerable<TimelineEvent> Notifications => timeline.Events.Where(one => one.Source == AlertReceiver.Source);
@@ -230,8 +233,10 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     void Log(object sender, DataReceivedEventArgs line)
     {
-        if (line.Data is { } text)
-            timeline.Add(LogSource, text);
+        if (line.Data is not { } text)
+            return;
+        timeline.Add(LogSource, text);
+        Logged?.Invoke(text);
     }
 
     static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];

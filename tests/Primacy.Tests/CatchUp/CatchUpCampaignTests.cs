@@ -145,7 +145,7 @@ sealed class CatchUpAttempt(CatchUpLab lab, CatchUpFault fault, Random random, u
                 await InterruptAsync(hook => Task.FromResult(LibC.Kill(hook, (int)UnixSignal.Kill)));
                 return;
             case CatchUpFault.ServiceKilled:
-                Assert.Equal(0, await InterruptAsync(_ => lab.Service.KillAsync()));
+                Assert.Equal(0, await InterruptAsync(_ => Task.Run(lab.Service.Kill, Cancellation)));
                 await lab.StartServiceAsync();
                 return;
             case CatchUpFault.Restartpoint:

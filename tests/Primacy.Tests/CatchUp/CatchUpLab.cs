@@ -20,7 +20,7 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
 
     readonly IReadOnlyList<int> _ports = PortPicker.Pick(2, []);
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
-    LabProcess? _service;
+    WatchProcess? _service;
 
     public static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -30,7 +30,7 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
 
     public TemporaryDirectory Files { get; } = new();
 
-    public LabProcess Service => _service!;
+    public WatchProcess Service => _service!;
 
     public string Url => $"http://127.0.0.1:{_ports[0]}";
 
@@ -68,12 +68,8 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
     {
         if (_service is not null)
             File.Delete(Files["state/primacy.token"]);
-        _service = LabProcess.Start(
-            TestedProgram.Path,
-            ["watch", "-c", Files["primacy.yaml"]],
-            Files.Path,
-            Files["log"]
-        );
+        _service?.Dispose();
+        _service = TestService.StartProgram(password: null, "-c", Files["primacy.yaml"]);
         await Eventually.Holds(() => File.Exists(Files["state/primacy.token"]), "the service listens");
         await UntilApiHasAsync("clusters/orders", "node-1");
     }
@@ -252,11 +248,7 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (_service is not null)
-        {
-            await _service.KillAsync();
-            TestContext.Current.TestOutputHelper?.WriteLine(LogTail.Read(_service.Log, 15));
-        }
+        _service?.Dispose();
         await lab.DisposeAsync();
         _http.Dispose();
         Files.Dispose();

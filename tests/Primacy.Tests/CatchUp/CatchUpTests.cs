@@ -94,9 +94,9 @@ public sealed class CatchUpTests
         }
         await AssertServesNothingElseAsync(credential);
 
-        lab.Service.Send(UnixSignal.Freeze);
+        lab.Service.Freeze();
         await lab.AssertHookAsync(0, "failed", "--refuse-incomplete --timeout 5s");
-        lab.Service.Send(UnixSignal.Thaw);
+        lab.Service.Resume();
         await lab.Host.SqlAsync(2, "SELECT pg_wal_replay_pause()");
         await lab.AssertHookAsync(2, "left alone, because its replay is paused", "--refuse-incomplete");
         await lab.ConfigureAsync(2, "recovery_min_apply_delay = 1h");

@@ -11,7 +11,7 @@ public sealed class ContinuousRecordingTests
     public async Task Recording_WhoseEndCannotBeWritten_YieldsItsRowsOnceTheDiskWorks()
     {
         await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 16);
-        await lab.Service.KillAsync();
+        lab.Service.Kill();
         Directory.Delete(lab.Files["state"], recursive: true);
         Directory.CreateDirectory(lab.Files["state"]);
         await File.AppendAllTextAsync(lab.Files["primacy.yaml"], "\nsplits: { exportRows: true }\n", Cancellation);

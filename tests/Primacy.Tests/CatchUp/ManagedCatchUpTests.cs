@@ -27,7 +27,7 @@ public sealed class ManagedCatchUpTests
         await using var hosts = new StackHosts(TestContext.Current.CancellationToken);
         ManagedStack stack =
             manager is PeerKind.Patroni ? new PatroniStack(hosts, options) : new RepmgrStack(hosts, options);
-        using var service = new PrimacyService(TestedProgram.Path, stack, new());
+        using var service = new PrimacyService(TestedProgram.Path, stack, new()) { Logged = ServiceLog.Current.Add };
         await hosts.CreateAsync();
         await hosts.LinkProgramsAsync();
         await stack.StartAsync();

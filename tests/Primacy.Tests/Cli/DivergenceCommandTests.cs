@@ -52,7 +52,7 @@ public sealed class DivergenceCommandTests : IDisposable
         await servers.CatchUpAsync(1, 3);
         await lab.PartitionAsync(3, Cancellation);
         await servers.RunAsync(1, "INSERT INTO t VALUES (2), (3)");
-        await using var service = await InProcessService.StartAsync(await ConfigureAsync(lab, lab.Password));
+        await using var service = await TestService.StartAsync(await ConfigureAsync(lab, lab.Password));
         string[] command = ["divergence", "orders", "--url", service.Address!.ToString()];
         await LabPolling.UntilAsync(async () =>
             await CliRun.Of(command) is { Exit: 0 } && service.Divergences.GetLatest("orders") is { Complete: true }

@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Runtime.Versioning;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 using Primacy.Cli;
 using Primacy.Configuration;
@@ -239,13 +238,8 @@ public sealed partial class InitCommandTests : IAsyncLifetime
             State = _files["state"],
             Timeout = "20s",
         };
-        await using var host = await WatchHost.StartAsync(
-            Assert
-                .IsType<LoadedConfiguration.Valid>(new ConfigurationSource(settings, TestEnvironment.Nothing).Load())
-                .Options,
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
-            Cancellation,
+        await using var host = await TestService.StartAsync(
+            settings,
             services => services.AddSingleton(new RepairTimeouts { Availability = TimeSpan.FromSeconds(30) })
         );
         await SeesAsync("node-1");

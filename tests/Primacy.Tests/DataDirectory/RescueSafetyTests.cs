@@ -150,7 +150,7 @@ public sealed class RescueSafetyTests
             lab.Password,
             "mode: observe"
         );
-        await server.ShellAsync($"echo {Hosting.WatchProcess.Token} >token");
+        await server.ShellAsync($"echo {WatchProcess.Token} >token");
         string[] report = ["--url", $"{service.Address}", "--token-file", "token"];
 
         if (isByGuard)

@@ -132,7 +132,7 @@ public sealed class RescueTests
             lab.Password,
             "mode: observe"
         );
-        var variables = $"PRIMACY_URL={service.Address} PRIMACY_TOKEN={Hosting.WatchProcess.Token}";
+        var variables = $"PRIMACY_URL={service.Address} PRIMACY_TOKEN={WatchProcess.Token}";
 
         var refused = await failover.RescueAsync(1, 0, "rows", "--url", $"{service.Address}");
         Assert.Contains("is not reported", refused, StringComparison.Ordinal);
@@ -160,7 +160,7 @@ public sealed class RescueTests
             lab.Password,
             "mode: observe"
         );
-        await failover.RewindAsync($"PRIMACY_URL={service.Address} PRIMACY_TOKEN={Hosting.WatchProcess.Token}");
+        await failover.RewindAsync($"PRIMACY_URL={service.Address} PRIMACY_TOKEN={WatchProcess.Token}");
         await service.NotifiedAsync("node-1.rescue");
 
         await failover.AssertMergesAsync("node-1.rescue");

@@ -137,7 +137,7 @@ public sealed class SplitBrainScenario : IAsyncLifetime
 
             """
         );
-        _watcher = WatchProcess.Start(lab.Password, "--config", _directory["primacy.yaml"]);
+        _watcher = TestService.StartProgram(lab.Password, "--config", _directory["primacy.yaml"]);
         await _watcher.ReadyAsync();
         Proxy = await RecordingProxy.StartAsync(_watcher.Address!);
     }

@@ -45,7 +45,7 @@ public sealed partial class ManualCommandTests(ServiceLab fixture) : IClassFixtu
         await using var receiver = await RecordingReceiver.Start();
         using var directory = new TemporaryDirectory();
         await fixture.ConfigureAsync(directory, receiver);
-        using var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
+        using var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
         await watcher.ReadyAsync();
         await fixture.Lab.PromoteAsync(2, Cancellation);
         await Eventually.Holds(() => receiver.Received.Count > 0, "the split is notified");

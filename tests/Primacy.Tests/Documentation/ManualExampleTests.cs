@@ -1,7 +1,9 @@
 using System.Diagnostics;
 using System.Text.RegularExpressions;
+using CliWrap.Buffered;
 using Primacy.Configuration;
 using Primacy.Configuration.Yaml;
+using Primacy.Lab.Servers;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Deployment;
@@ -34,20 +36,19 @@ public sealed partial class ManualExampleTests
             using var directory = new TemporaryDirectory();
             await WriteWithFilesAsync(example, directory);
 
-            using var check = Start(directory, "config", "check", "primacy.yaml");
-            var output = await check.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
+            var isolated = Isolated(directory);
+            var check = await ExternalProgram
+                .Command(isolated[0], [.. isolated[1..], TestedProgram.Path, "config", "check", "primacy.yaml"])
+                .ExecuteBufferedAsync(TestContext.Current.CancellationToken);
+            var output = check.StandardOutput + check.StandardError;
             Assert.Contains("primacy.yaml is valid", output, StringComparison.Ordinal);
             Assert.DoesNotContain("warning", output, StringComparison.Ordinal);
 
-            using var watch = Start(
-                directory,
-                ["watch", "--config", "primacy.yaml", "--state", "state", "--listen", "127.0.0.1:0"]
+            using var watch = TestService.StartProgramBy(
+                isolated,
+                ["--config", "primacy.yaml", "--state", "state", "--listen", "127.0.0.1:0"]
             );
-            string? line;
-            do line = await watch.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken);
-            while (line?.StartsWith("primacy: page, API and metrics at", StringComparison.Ordinal) is false);
-            watch.Kill(entireProcessTree: true);
-            Assert.NotNull(line);
+            await watch.LogsAsync("primacy: page, API and metrics at");
         }
     }
 
@@ -133,21 +134,19 @@ public sealed partial class ManualExampleTests
         return trial.ExitCode == 0;
     }
 
-    /// <summary>Starts Primacy in a network namespace of its own, with all output on standard output.</summary>
-    static Process Start(TemporaryDirectory directory, params string[] arguments)
-    {
-        const string Isolated = "ip link set lo up; exec \"$0\" \"$@\" 2>&1";
-        var start = new ProcessStartInfo(
+    /// <summary>Returns the command that runs a program in a directory, in a network namespace of its own.</summary>
+    static string[] Isolated(TemporaryDirectory directory) =>
+        [
+            "env",
+            $"--chdir={directory.Path}",
+            $"PROMETHEUS_TOKEN={WatchProcess.Token}",
             "unshare",
-            ["--net", "--map-root-user", "sh", "-c", Isolated, TestedProgram.Path, .. arguments]
-        )
-        {
-            WorkingDirectory = directory.Path,
-            RedirectStandardOutput = true,
-            Environment = { ["PROMETHEUS_TOKEN"] = "a-token-of-the-tests-0123456789" },
-        };
-        return Process.Start(start)!;
-    }
+            "--net",
+            "--map-root-user",
+            "sh",
+            "-c",
+            "ip link set lo up; exec \"$0\" \"$@\"",
+        ];
 
     [GeneratedRegex(@"(?:\w*[fF]ile|sslrootcert): ([\w.-]+)")]
     private static partial Regex NamedFile();

@@ -29,7 +29,7 @@ static class PlannedSwitchovers
             """,
             Cancellation
         );
-        using var watcher = WatchProcess.Start(cluster.Password, "--config", directory["primacy.yaml"]);
+        using var watcher = TestService.StartProgram(cluster.Password, "--config", directory["primacy.yaml"]);
         await HealthyAsync(watcher);
         for (var round = 1; round <= Rounds; round++)
         {

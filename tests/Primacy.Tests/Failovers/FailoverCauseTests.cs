@@ -28,7 +28,7 @@ public sealed class FailoverCauseTests
             """,
             Cancellation
         );
-        using var watcher = WatchProcess.Start(cluster.Password, "--config", directory["primacy.yaml"]);
+        using var watcher = TestService.StartProgram(cluster.Password, "--config", directory["primacy.yaml"]);
         await watcher.HoldsAsync(
             async () =>
                 await watcher.GetAsync("/api/v1/clusters/orders") is { } answer

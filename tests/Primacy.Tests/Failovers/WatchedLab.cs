@@ -35,7 +35,7 @@ sealed class WatchedLab(ProbeLab servers) : IAsyncDisposable
     }
 
     public WatchProcess Watch(string address = "127.0.0.1") =>
-        WatchProcess.Start(servers.Lab.Password, "--config", Configuration, "--listen", $"{address}:0");
+        TestService.StartProgram(servers.Lab.Password, "--config", Configuration, "--listen", $"{address}:0");
 
     /// <summary>Copies a file of deploy/integrations with other addresses and paths, and returns the copy.</summary>
     public string Example(string name, params IEnumerable<(string Old, string New)> changes)

@@ -28,7 +28,7 @@ public sealed class ManagedHookTests
         await using var hosts = new StackHosts(TestContext.Current.CancellationToken);
         ManagedStack stack =
             manager is PeerKind.Patroni ? new PatroniStack(hosts, options) : new RepmgrStack(hosts, options);
-        using var service = new PrimacyService(TestedProgram.Path, stack, timeline);
+        using var service = new PrimacyService(TestedProgram.Path, stack, timeline) { Logged = ServiceLog.Current.Add };
         try
         {
             await hosts.CreateAsync();

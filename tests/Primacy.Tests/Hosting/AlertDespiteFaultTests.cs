@@ -60,12 +60,13 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
     [InlineData(typeof(SystemdStatus))]
     public async Task Component_Throws_IsRestartedAndAlertArrives(Type component)
     {
+        ServiceLog.Current.ExpectsDefects = true;
         var faults = new InjectedFaults(component);
         // Discovery only does something if it is configured; it logs that the file is missing.
         if (component == typeof(DiscoveryService))
             await File.AppendAllTextAsync(ConfigurationFile, "\nkubernetes: { kubeconfig: missing }", Cancellation);
 
-        await using var host = await InProcessService.StartAsync(ConfigurationFile, faults.AddTo);
+        await using var host = await TestService.StartAsync(ConfigurationFile, faults.AddTo);
 
         await Eventually.Holds(() => faults.IsCalledAfterwards, "the component has failed twice and runs again");
         await AlertArrivesAsync();
@@ -79,7 +80,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
     {
         var clock = new AdjustableClock(TimeSpan.Zero);
         _receiver.Answer = _ => Task.FromResult(503);
-        await using var host = await InProcessService.StartAsync(
+        await using var host = await TestService.StartAsync(
             ConfigurationFile,
             services => services.AddSingleton<TimeProvider>(clock)
         );
@@ -113,7 +114,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
         };
         await Process.Start("sh", ["-c", script, State]).WaitForExitAsync(Cancellation);
 
-        await using var host = await InProcessService.StartAsync(ConfigurationFile);
+        await using var host = await TestService.StartAsync(ConfigurationFile);
 
         await AlertArrivesAsync();
         await Eventually.Holds(
@@ -145,7 +146,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
             entered.SetResult();
             disk.Wait(Cancellation);
         }
-        await using var host = await InProcessService.StartAsync(ConfigurationFile, Block);
+        await using var host = await TestService.StartAsync(ConfigurationFile, Block);
 
         await AlertArrivesAsync();
         await Eventually.Holds(() => JournalError(host)?.Contains("does not respond") is true, "the fault is shown");
@@ -182,7 +183,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
             await Process.Start("cp", ["-a", _directory["live"], State]).WaitForExitAsync(Cancellation);
         }
 
-        using var watcher = WatchProcess.StartMounted(
+        using var watcher = TestService.StartProgramMounted(
             $"mount --bind {State} {State}; mount -o remount,bind,ro {State}",
             "--config",
             ConfigurationFile
@@ -201,7 +202,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
         const int Limit = 512;
         var both = await File.ReadAllTextAsync(ConfigurationFile, Cancellation);
         Configure([split.Servers.Lab.Instances[0].Port]);
-        using var watcher = WatchProcess.StartBy(["prlimit", $"--nofile={Limit}"], "--config", ConfigurationFile);
+        using var watcher = TestService.StartProgramBy(["prlimit", $"--nofile={Limit}"], "--config", ConfigurationFile);
         await watcher.ReadyAsync();
         var clients = new List<TcpClient>();
         try

@@ -24,7 +24,7 @@ public sealed class GroupedDeliveryCrashTests
         };
         using var directory = new TemporaryDirectory();
         await File.WriteAllTextAsync(directory["primacy.yaml"], Configuration(receiver), Cancellation);
-        using (var watcher = WatchProcess.Start("unused", "--config", directory["primacy.yaml"]))
+        using (var watcher = TestService.StartProgram("unused", "--config", directory["primacy.yaml"]))
         {
             await Eventually.Holds(() => receiver.Bodies.Count > 0, "a notification is being sent");
             watcher.Kill();
@@ -33,7 +33,7 @@ public sealed class GroupedDeliveryCrashTests
         receiver.Answer = _ => Task.FromResult(200);
         var before = receiver.Bodies.Count;
 
-        using (var watcher = WatchProcess.Start("unused", "--config", directory["primacy.yaml"]))
+        using (var watcher = TestService.StartProgram("unused", "--config", directory["primacy.yaml"]))
         {
             await Eventually.Holds(
                 () => Clusters.All(receiver.Bodies.Skip(before).SelectMany(ClustersIn).Contains),

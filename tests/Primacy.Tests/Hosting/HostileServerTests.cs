@@ -43,7 +43,7 @@ public sealed class HostileServerTests
             """,
             Cancellation
         );
-        using var watcher = WatchProcess.Start("unused", "--config", directory["primacy.yaml"]);
+        using var watcher = TestService.StartProgram("unused", "--config", directory["primacy.yaml"]);
         await watcher.ReadyAsync();
         await Eventually.Holds(() => receiver.Bodies.Count > 0, "the unreachable cluster is notified");
         await watcher.HoldsAsync(

@@ -20,7 +20,7 @@ public sealed class IncidentTimelineServiceTests(ServiceLab fixture) : IClassFix
         await fixture.ConfigureAsync(directory, receiver, timeout: "10s");
         var key = "";
         IReadOnlyList<string> before = [];
-        using (var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
+        using (var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
         {
             await watcher.ReadyAsync();
             await watcher.HoldsAsync(
@@ -44,7 +44,7 @@ public sealed class IncidentTimelineServiceTests(ServiceLab fixture) : IClassFix
             watcher.Kill();
         }
 
-        using (var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
+        using (var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
         {
             await watcher.ReadyAsync();
             Assert.Equal(200, await AcknowledgeAsync(watcher, key));

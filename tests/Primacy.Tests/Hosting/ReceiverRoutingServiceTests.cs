@@ -100,7 +100,7 @@ public sealed class ReceiverRoutingServiceTests : IAsyncLifetime
                 for: { no-primary: 0, blind: 24h }
             """
         );
-        return InProcessService.StartAsync(_directory["primacy.yaml"]);
+        return TestService.StartAsync(_directory["primacy.yaml"]);
     }
 
     async Task<

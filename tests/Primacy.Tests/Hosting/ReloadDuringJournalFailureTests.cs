@@ -1,5 +1,4 @@
 using Microsoft.Data.Sqlite;
-using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Monitoring;
@@ -84,13 +83,7 @@ public sealed class ReloadDuringJournalFailureTests : IDisposable
         return command.ExecuteScalar();
     }
 
-    Task<WatchHost> StartAsync(RecordingReceiver receiver) =>
-        WatchHost.StartAsync(
-            Options(port: 1, receiver),
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
-            TestContext.Current.CancellationToken
-        );
+    Task<WatchHost> StartAsync(RecordingReceiver receiver) => TestService.StartAsync(Options(port: 1, receiver));
 
     /// <summary>Configures a cluster with a single, unreachable server.</summary>
     WatchOptions Options(int port, RecordingReceiver receiver)

@@ -19,7 +19,7 @@ public sealed class SilencePersistenceTests(ServiceLab fixture) : IClassFixture<
         using var directory = new TemporaryDirectory();
         await fixture.ConfigureAsync(directory, receiver);
         string id;
-        using (var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
+        using (var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
         {
             await watcher.ReadyAsync();
             id = await SilenceAsync(watcher);
@@ -29,7 +29,7 @@ public sealed class SilencePersistenceTests(ServiceLab fixture) : IClassFixture<
         }
         Assert.Empty(receiver.Received);
 
-        using (var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
+        using (var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]))
         {
             await watcher.ReadyAsync();
             await watcher.HoldsAsync(

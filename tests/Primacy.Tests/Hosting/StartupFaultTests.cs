@@ -19,7 +19,7 @@ public sealed class StartupFaultTests : IDisposable
     [Fact]
     public async Task Without_OpenSSL_the_service_does_not_start()
     {
-        using var watcher = WatchProcess.StartMounted(
+        using var watcher = TestService.StartProgramMounted(
             """
             for library in $(/sbin/ldconfig -p | sed -n 's/.*libssl.* => //p'); do
                 mount --bind /dev/null "$library"
@@ -44,7 +44,7 @@ public sealed class StartupFaultTests : IDisposable
     {
         await File.WriteAllTextAsync(_directory["primacy.yaml"], "clusters: []", TestContext.Current.CancellationToken);
 
-        using var watcher = WatchProcess.StartIn(
+        using var watcher = TestService.StartProgramIn(
             isService ? [("NOTIFY_SOCKET", _directory["notify"])] : [],
             "--config",
             _directory["primacy.yaml"]
@@ -58,7 +58,7 @@ public sealed class StartupFaultTests : IDisposable
     {
         await using var receiver = await RecordingReceiver.Start();
         Directory.CreateDirectory(_directory["state"]);
-        using var watcher = WatchProcess.StartMounted(
+        using var watcher = TestService.StartProgramMounted(
             $"""
             mount -t tmpfs -o size=1m none {_directory["state"]}
             head -c 2000000 /dev/zero > {_directory["state"]}/ballast 2>/dev/null || true
@@ -83,7 +83,11 @@ public sealed class StartupFaultTests : IDisposable
     [Fact]
     public async Task SIGHUP_during_the_start_under_nohup_reloads_the_configuration_afterwards()
     {
-        using var watcher = WatchProcess.StartBy(["nohup"], "--config", await ConfigureAsync("http://127.0.0.1:1"));
+        using var watcher = TestService.StartProgramBy(
+            ["nohup"],
+            "--config",
+            await ConfigureAsync("http://127.0.0.1:1")
+        );
         await watcher.HoldsAsync(() => Task.FromResult(HandlesHangUp(watcher.Id)), "SIGHUP is handled");
 
         watcher.Signal(PosixSignal.SIGHUP);

@@ -21,7 +21,7 @@ public sealed class SystemdStatusTests
         using var directory = new TemporaryDirectory();
         using var systemd = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
         systemd.Bind(new UnixDomainSocketEndPoint(directory["notify"]));
-        using var watcher = WatchProcess.StartIn(
+        using var watcher = TestService.StartProgramIn(
             [("NOTIFY_SOCKET", directory["notify"]), ("WATCHDOG_USEC", "200000")],
             "host=127.0.0.1 port=1 user=primacy",
             "--state",

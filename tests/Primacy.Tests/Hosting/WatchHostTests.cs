@@ -54,7 +54,7 @@ public sealed class WatchHostTests : IDisposable
             clusters: [{ name: north, host: 127.0.0.1, port: 1 }]
             """
         );
-        return InProcessService.StartAsync(file, services => services.AddHostedService(_ => new ServiceSpy(_calls)));
+        return TestService.StartAsync(file, services => services.AddHostedService(_ => new ServiceSpy(_calls)));
     }
 
     sealed class ServiceSpy(List<string> calls) : IHostedService, IDisposable

@@ -52,7 +52,7 @@ public sealed class WatchServiceTests(ServiceLab fixture) : IClassFixture<Servic
         using var directory = new TemporaryDirectory();
         var file = directory["primacy.yaml"];
         await WriteAsync(file, "orders");
-        using var watcher = WatchProcess.Start(null, "--config", file);
+        using var watcher = TestService.StartProgram(null, "--config", file);
         await watcher.ReadyAsync();
 
         await WriteAsync(file, "orders", "stock");
@@ -152,7 +152,7 @@ public sealed class WatchServiceTests(ServiceLab fixture) : IClassFixture<Servic
     }
 
     WatchProcess Watch(TemporaryDirectory state, string listen = "127.0.0.1:0") =>
-        WatchProcess.Start(
+        TestService.StartProgram(
             fixture.Lab.Password,
             fixture.Lab.Conninfo(),
             "--name",

@@ -116,7 +116,7 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
     }
 
     WatchProcess Watch(TemporaryDirectory state, RecordingReceiver receiver) =>
-        WatchProcess.Start(
+        TestService.StartProgram(
             fixture.Lab.Password,
             fixture.Lab.Conninfo(),
             "--name",

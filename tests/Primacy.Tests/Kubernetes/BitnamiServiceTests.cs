@@ -47,7 +47,7 @@ public sealed class BitnamiServiceTests(PgpoolFixture fixture, ControlPlaneFixtu
             cancellation
         );
 
-        using var watcher = WatchProcess.Start(null, "--config", directory["primacy.yaml"]);
+        using var watcher = TestService.StartProgram(null, "--config", directory["primacy.yaml"]);
         await watcher.ReadyAsync();
         var shown = "";
         await watcher.HoldsAsync(

@@ -23,7 +23,7 @@ public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPla
         var file = await ConfigureAsync(plane, ns, directory);
         var path = $"/api/v1/clusters/{ns}.orders";
 
-        using (var watcher = WatchProcess.Start(null, "--config", file))
+        using (var watcher = TestService.StartProgram(null, "--config", file))
         {
             await watcher.ReadyAsync();
             await watcher.HoldsAsync(
@@ -42,7 +42,7 @@ public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPla
             Assert.DoesNotContain(fixture.Lab.Password, watcher.Errors, StringComparison.Ordinal);
         }
 
-        using var again = WatchProcess.Start(null, "--config", file);
+        using var again = TestService.StartProgram(null, "--config", file);
         await again.ReadyAsync();
         await again.HoldsAsync(
             () => ContainsAsync(again, path, "\"orders-2\""),
@@ -63,7 +63,7 @@ public sealed class DiscoveredClusterServiceTests(ServiceLab fixture, ControlPla
             TestContext.Current.CancellationToken
         );
 
-        using var watcher = WatchProcess.Start(null, "--config", file);
+        using var watcher = TestService.StartProgram(null, "--config", file);
         await watcher.ReadyAsync();
 
         await watcher.HoldsAsync(

@@ -29,7 +29,7 @@ public sealed class KubectlDescribeTests(ControlPlaneFixture kube)
             var pod = Manifest.Pod($"orders-{instance.Number}", $"app=db,db/name=orders,db/port={port}", instance.Host);
             await plane.CreateAsync(ns, pod);
         }
-        using var watcher = WatchProcess.Start(null, "--config", await ConfigureAsync(plane, ns, lab, directory));
+        using var watcher = TestService.StartProgram(null, "--config", await ConfigureAsync(plane, ns, lab, directory));
         await watcher.ReadyAsync();
         await watcher.HoldsAsync(
             async () =>

@@ -38,9 +38,7 @@ public sealed class RealNodeTests
 
         var partitioned = await release.PartitionAsync(isSilent: false);
 
-        TestContext.Current.TestOutputHelper!.WriteLine(
-            string.Join('\n', [returned, partitioned, .. release.Log().Select(line => line.Text)])
-        );
+        ServiceLog.Current.Add(string.Join('\n', [returned, partitioned, .. release.Log().Select(line => line.Text)]));
         Assert.Equal(0, partitioned.Missing);
 
         static bool Has(string line, string text) => line.Contains(text, StringComparison.Ordinal);

@@ -242,16 +242,13 @@ internal sealed class ServiceMonitor : IAsyncDisposable
         now.Assessment.Headline.Evidence.Select(evidence => evidence.Text);
 
     Task<WatchHost> WatchAsync(ClusterOptions cluster) =>
-        WatchHost.StartAsync(
+        TestService.StartAsync(
             new WatchOptions
             {
                 Clusters = [cluster],
                 Webhooks = [new WebhookOptions(_receiver.Url)],
                 Listen = null,
                 StateDirectory = _state.Path,
-            },
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            _ => { },
-            MonitoredCluster.Cancellation
+            }
         );
 }

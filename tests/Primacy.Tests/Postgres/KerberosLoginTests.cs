@@ -55,7 +55,7 @@ public sealed class KerberosLoginTests
         Task center = Kerberos("krb5kdc", "-n").ExecuteAsync(stop.Token);
         try
         {
-            using var watcher = WatchProcess.StartIn(
+            using var watcher = TestService.StartProgramIn(
                 [("KRB5_CONFIG", files["krb5.conf"])],
                 [
                     $"host=localhost port={servers.Settings(1).Port} user=primacy",

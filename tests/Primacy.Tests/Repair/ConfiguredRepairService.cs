@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Hosting;
@@ -137,13 +136,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
             Availability = TimeSpan.FromSeconds(30),
             Observation = TimeSpan.FromMinutes(1),
         };
-        _host = await WatchHost.StartAsync(
-            _options,
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
-            Cancellation,
-            services => services.AddSingleton(generous)
-        );
+        _host = await TestService.StartAsync(_options, services => services.AddSingleton(generous));
     }
 
     public Task<CliRun> PlanAsync(params string[] arguments) => CommandAsync("plan", arguments);

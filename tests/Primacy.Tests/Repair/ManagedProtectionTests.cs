@@ -32,7 +32,7 @@ public sealed class ManagedProtectionTests
             TestContext.Current.CancellationToken
         );
 
-        TestContext.Current.TestOutputHelper!.WriteLine(run.Timeline);
+        ServiceLog.Current.Add(run.Timeline);
         Assert.Null(run.Error);
         var result = Assert.Single(run.Events);
         Assert.Contains(result.Actions, one => one.Text.Contains("repair.fence", StringComparison.Ordinal));

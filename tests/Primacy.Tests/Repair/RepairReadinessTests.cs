@@ -114,7 +114,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         const string NotTried = "are not tried without a login";
         using var files = new TemporaryDirectory();
         var instances = string.Join(", ", _lab.Instances.Select(one => $"'127.0.0.1:{one.Port}'"));
-        await File.WriteAllTextAsync(files["token"], Hosting.WatchProcess.Token, Cancellation);
+        await File.WriteAllTextAsync(files["token"], WatchProcess.Token, Cancellation);
         foreach (var isOff in (bool[])[true, false])
         {
             await File.WriteAllTextAsync(
@@ -133,7 +133,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
                 """,
                 Cancellation
             );
-            await using var host = await Hosting.InProcessService.StartAsync(files["primacy.yaml"]);
+            await using var host = await TestService.StartAsync(files["primacy.yaml"]);
             await Eventually.Holds(
                 () => host.Feed.Newest.GetValueOrDefault("orders") is { IsComplete: true },
                 "it has probed"
@@ -142,7 +142,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
             Task<string> CheckAsync() => http.GetStringAsync("/api/v1/clusters/orders/repair/readiness", Cancellation);
 
             Assert.Contains(NotTried, await CheckAsync(), StringComparison.Ordinal);
-            http.DefaultRequestHeaders.Authorization = new("Bearer", Hosting.WatchProcess.Token);
+            http.DefaultRequestHeaders.Authorization = new("Bearer", WatchProcess.Token);
             http.DefaultRequestHeaders.Add("Sec-Fetch-Site", "cross-site");
             Assert.Contains(NotTried, await CheckAsync(), StringComparison.Ordinal);
             Assert.False(File.Exists(files["ran"]));

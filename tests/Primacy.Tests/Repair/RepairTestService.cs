@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
 using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Hosting;
@@ -65,16 +64,13 @@ sealed class RepairTestService : IAsyncDisposable
     )
     {
         var service = new RepairTestService(lab, state, cancellation);
-        service._host = await WatchHost.StartAsync(
+        service._host = await TestService.StartAsync(
             new WatchOptions
             {
                 Clusters = [OptionsOf(lab, user) with { RepairLogin = login }],
                 StateDirectory = state,
                 Listen = null,
             },
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders(),
-            cancellation,
             more =>
             {
                 more.AddSingleton(Times);

@@ -33,12 +33,12 @@ public sealed class ReleasedLossTests
         await File.WriteAllTextAsync(files["admin.token"], WatchProcess.Token, Cancellation);
         string[] arguments = ["--config", files["primacy.yaml"], "--state", state.Path, "--listen", "127.0.0.1:0"];
 
-        using (var upgrading = WatchProcess.Start(null, arguments))
+        using (var upgrading = TestService.StartProgram(null, arguments))
         {
             await AssertOpenAsync(upgrading, sample);
             upgrading.Kill();
         }
-        using var service = WatchProcess.Start(null, arguments);
+        using var service = TestService.StartProgram(null, arguments);
         await AssertOpenAsync(service, sample);
 
         string[] connection = ["--url", $"{service.Address}", "--token-file", files["admin.token"]];

@@ -44,7 +44,7 @@ public sealed partial class ReleasedServiceTests : IAsyncLifetime
         await lab.ExecuteAsync(1, $"ALTER ROLE postgres PASSWORD '{lab.Password}'", Cancellation);
         await _servers.CaughtUpAsync(2);
         await _servers.CaughtUpAsync(3);
-        using var service = WatchProcess.StartIn(
+        using var service = TestService.StartProgramIn(
             [("PGPASSWORD", lab.Password), ("PGSSLMINPROTOCOLVERSION", "TLSv1.3"), ("PGGSSDELEGATION", "1")],
             ["--config", directory["primacy.yaml"], "--state", state.Path]
         );

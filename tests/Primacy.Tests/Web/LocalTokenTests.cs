@@ -22,7 +22,7 @@ public sealed class LocalTokenTests : IDisposable
     public async Task Command_ServiceWithoutUsers_MayActOnlyWithItsStateDirectory()
     {
         using var elsewhere = new TemporaryDirectory();
-        using var service = WatchProcess.StartIn(
+        using var service = TestService.StartProgramIn(
             [("STATE_DIRECTORY", _state.Path)],
             $"host=127.0.0.1 port={PeerEnvironment.Ports(1)[0]}",
             "--listen",

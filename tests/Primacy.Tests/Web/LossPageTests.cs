@@ -52,7 +52,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
             """,
             Cancellation
         );
-        _service = WatchProcess.Start(lab.Password, "--config", _files["primacy.yaml"]);
+        _service = TestService.StartProgram(lab.Password, "--config", _files["primacy.yaml"]);
         await _service.ReadyAsync();
     }
 

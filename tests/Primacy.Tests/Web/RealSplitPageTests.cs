@@ -22,7 +22,7 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
     public async Task Pages_RealSplit_ShowForkAndBothPrimaries()
     {
         using var state = new TemporaryDirectory();
-        using var watcher = WatchProcess.Start(
+        using var watcher = TestService.StartProgram(
             fixture.Lab.Password,
             fixture.Lab.Conninfo(),
             "--name",

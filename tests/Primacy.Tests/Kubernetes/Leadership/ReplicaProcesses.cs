@@ -156,7 +156,7 @@ sealed class ReplicaProcesses(ControlPlane plane, string ns, ServiceLab lab, Rec
     }
 
     WatchProcess Start(int number) =>
-        WatchProcess.StartIn(
+        TestService.StartProgramIn(
             [("PGPASSWORD", lab.Lab.Password), ("POD_NAME", $"primacy-{number}")],
             "--config",
             Configuration(number)

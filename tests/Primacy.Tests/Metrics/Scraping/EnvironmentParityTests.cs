@@ -43,7 +43,7 @@ public sealed class EnvironmentParityTests
             ("PG_EXPORTER_COLLECTION_TIMEOUT", "30s"),
         ];
         using var exporter = PostgresExporter.StartIn(environment);
-        using var primacy = WatchProcess.StartIn(
+        using var primacy = TestService.StartProgramIn(
             environment,
             "--listen",
             "127.0.0.1:0",

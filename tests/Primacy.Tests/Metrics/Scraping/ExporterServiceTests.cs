@@ -104,7 +104,7 @@ public sealed class ExporterServiceTests(ServiceLab fixture) : IClassFixture<Ser
             """,
             Cancellation
         );
-        using var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
+        using var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
         await watcher.HoldsAsync(async () => await watcher.GetAsync("/metrics") is { }, "it serves");
         using var http = new HttpClient();
 
@@ -196,7 +196,7 @@ public sealed class ExporterServiceTests(ServiceLab fixture) : IClassFixture<Ser
             """,
             Cancellation
         );
-        var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
+        var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
         await watcher.HoldsAsync(
             async () => (await watcher.GetAsync("/api/v1/clusters/orders"))?.Contains("\"healthy\"") is true,
             "the cluster is healthy"

@@ -139,7 +139,7 @@ public sealed class ProbeEndpointTests(ServiceLab fixture) : IClassFixture<Servi
             """,
             Cancellation
         );
-        var watcher = WatchProcess.Start(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
+        var watcher = TestService.StartProgram(fixture.Lab.Password, "--config", directory["primacy.yaml"]);
         await watcher.ReadyAsync();
         return watcher;
     }

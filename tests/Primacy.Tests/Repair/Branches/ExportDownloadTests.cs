@@ -4,7 +4,6 @@ using Primacy.Hosting;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Tests.Cli;
-using Primacy.Tests.Configuration;
 using Xunit;
 
 namespace Primacy.Tests.Repair.Branches;
@@ -28,14 +27,7 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             clusters: [{ name: orders, host: 127.0.0.1, port: 1 }]
             """
         );
-        var settings = new CommandLineSettings { ConfigFile = _directory["primacy.yaml"] };
-        var loaded = new ConfigurationSource(settings, TestEnvironment.Nothing).Load();
-        _host = await WatchHost.StartAsync(
-            ((LoadedConfiguration.Valid)loaded).Options,
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            _ => { },
-            TestContext.Current.CancellationToken
-        );
+        _host = await TestService.StartAsync(_directory["primacy.yaml"]);
         await Eventually.Holds(() => _host.Feed.Newest.ContainsKey("orders"), "the cluster is checked");
     }
 

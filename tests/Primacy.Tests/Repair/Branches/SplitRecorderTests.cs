@@ -239,7 +239,7 @@ public sealed class SplitRecorderTests : IDisposable
             new Instance(new InstanceId(one.Name), one.Host, one.RealPort),
             WalEvidenceLab.Settings(servers.Lab, one.Number)
         ));
-        return WatchHost.StartAsync(
+        return TestService.StartAsync(
             new WatchOptions
             {
                 Clusters =
@@ -255,9 +255,7 @@ public sealed class SplitRecorderTests : IDisposable
                 StateDirectory = state,
                 Listen = null,
             },
-            _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
-            logging => logging.ClearProviders().Services.AddSingleton<ILoggerFactory>(log ?? new()),
-            Cancellation
+            services => services.AddSingleton<ILoggerProvider>(log ?? new())
         );
     }
 

@@ -48,7 +48,7 @@ internal sealed class SecuredService : IDisposable
     public async Task BeginAsync(string web)
     {
         Write(web);
-        _process = WatchProcess.Start(null, Arguments());
+        _process = TestService.StartProgram(null, Arguments());
         await _process.HoldsAsync(() => Task.FromResult(_process.Address is { }), "it listens");
     }
 
@@ -56,7 +56,7 @@ internal sealed class SecuredService : IDisposable
     public async Task<(int Exit, string Errors)> FailAsync(string web)
     {
         Write(web);
-        _process = WatchProcess.Start(null, Arguments());
+        _process = TestService.StartProgram(null, Arguments());
         return (await _process.ExitAsync(), _process.Errors);
     }
 

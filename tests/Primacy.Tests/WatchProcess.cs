@@ -4,9 +4,9 @@ using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
 using Xunit;
 
-namespace Primacy.Tests.Hosting;
+namespace Primacy.Tests;
 
-/// <summary>Runs <c>primacy watch</c> in a separate process.</summary>
+/// <summary>The service as a separate process, which <see cref="TestService"/> has started.</summary>
 sealed partial class WatchProcess : IDisposable
 {
     /// <summary>The API token in the configuration files of the tests.</summary>
@@ -16,9 +16,20 @@ sealed partial class WatchProcess : IDisposable
     readonly ConcurrentQueue<string> _errors = new();
     readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(60) };
 
-    WatchProcess(Process process)
+    public WatchProcess(ProcessStartInfo start, ServiceLog log)
     {
-        _process = process;
+        start.RedirectStandardError = true;
+        start.RedirectStandardOutput = true;
+        _process = Process.Start(start)!;
+        _process.ErrorDataReceived += (_, line) =>
+        {
+            if (line.Data is not { } text)
+                return;
+            log.Add(text);
+            _errors.Enqueue(text);
+        };
+        _process.BeginErrorReadLine();
+        _process.BeginOutputReadLine();
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
     }
 
@@ -43,44 +54,6 @@ sealed partial class WatchProcess : IDisposable
             _process.Refresh();
             return _process.PeakWorkingSet64 / (1024 * 1024);
         }
-    }
-
-    public static WatchProcess Start(string? password, params IEnumerable<string> arguments) =>
-        StartIn(password is null ? [] : [("PGPASSWORD", password)], arguments);
-
-    /// <summary>Starts the process with additional environment variables.</summary>
-    public static WatchProcess StartIn(
-        IEnumerable<(string Name, string Value)> environment,
-        params IEnumerable<string> arguments
-    )
-    {
-        var start = new ProcessStartInfo(TestedProgram.Path, ["watch", .. arguments]);
-        foreach (var (name, value) in environment)
-            start.Environment[name] = value;
-        return Start(start);
-    }
-
-    /// <summary>Starts the process after a shell script has changed its mounts, which end with it.</summary>
-    public static WatchProcess StartMounted(string script, params IEnumerable<string> arguments) =>
-        StartBy(["unshare", "-rm", "sh", "-ec", $"{script}\nexec \"$0\" \"$@\""], arguments);
-
-    /// <summary>Starts the process through a program that replaces itself by it, such as nohup.</summary>
-    public static WatchProcess StartBy(string[] program, params IEnumerable<string> arguments) =>
-        Start(new ProcessStartInfo(program[0], [.. program[1..], TestedProgram.Path, "watch", .. arguments]));
-
-    static WatchProcess Start(ProcessStartInfo start)
-    {
-        start.RedirectStandardError = true;
-        start.RedirectStandardOutput = true;
-        var process = new WatchProcess(Process.Start(start)!);
-        process._process.ErrorDataReceived += (_, line) =>
-        {
-            if (line.Data is { } text)
-                process._errors.Enqueue(text);
-        };
-        process._process.BeginErrorReadLine();
-        process._process.BeginOutputReadLine();
-        return process;
     }
 
     public async Task ReadyAsync() =>
