@@ -13,25 +13,32 @@ namespace Primacy.Tests;
 /// </summary>
 public sealed class PostgresVersions : IAsyncLifetime
 {
-    /// <summary>True to test every supported version, not only the oldest and the newest.</summary>
-    public static bool AreAllWanted { get; } = Environment.GetEnvironmentVariable("PRIMACY_TEST_VERSIONS") == "all";
+    /// <summary>True if the chosen tests name no version, so that no other one has to be downloaded.</summary>
+    static bool IsDefaultEnough => Environment.GetEnvironmentVariable("PRIMACY_TEST_VERSIONS") == "default";
 
     /// <summary>For tests of formats, catalogs and privileges, which differ between versions.</summary>
     public static TheoryData<int?> Tested { get; } = UpTo(PostgresSource.MajorMax);
 
     /// <summary>For scenarios whose parts have such tests: only the newest, unless all are wanted.</summary>
-    public static TheoryData<int?> Newest { get; } = AreAllWanted ? Tested : [PostgresSource.MajorMax];
+    public static TheoryData<int?> Newest { get; } = Repetitions.AreWanted ? Tested : [PostgresSource.MajorMax];
 
     /// <summary>The only build of the newest version has no pg_rewind.</summary>
     public static TheoryData<int?> WithRewind { get; } = UpTo(PostgresSource.DownloadedMajor);
 
     public async ValueTask InitializeAsync()
     {
-        foreach (var major in Majors(PostgresSource.MajorMax).Append(PostgresSource.DownloadedMajor).Distinct())
+        var named = IsDefaultEnough ? [] : Majors(PostgresSource.MajorMax);
+        foreach (var major in named.Append(PostgresSource.DownloadedMajor).Distinct())
         {
             try
             {
-                await PostgresSource.GetAsync(major, ServerAccount.Choose(), null, CancellationToken.None);
+                await PostgresSource.GetAsync(
+                    major,
+                    ServerAccount.Choose(),
+                    null,
+                    CancellationToken.None,
+                    mayUseApt: false
+                );
             }
             catch (LabException)
             {
@@ -45,7 +52,7 @@ public sealed class PostgresVersions : IAsyncLifetime
     static TheoryData<int?> UpTo(int newest) => [.. Majors(newest).Select(major => (int?)major)];
 
     static IEnumerable<int> Majors(int newest) =>
-        AreAllWanted
+        Repetitions.AreWanted
             ? Enumerable.Range(PostgresSource.MajorMin, newest - PostgresSource.MajorMin + 1)
             : [PostgresSource.MajorMin, newest];
 }

@@ -23,7 +23,8 @@ internal static class PostgresSource
         int? major,
         ServerAccount account,
         IProgress<string>? progress,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        bool mayUseApt = true
     )
     {
         if (major is { } requested && !IsSupported(requested))
@@ -33,11 +34,12 @@ internal static class PostgresSource
             return chosen;
         var installed = await search.InstalledAsync(cancellationToken);
         return installed.FirstOrDefault(binaries => binaries.Matches(major))
-            ?? await FetchAsync(major, account, progress, cancellationToken);
+            ?? await FetchAsync(major, mayUseApt, account, progress, cancellationToken);
     }
 
     static async Task<PostgresBinaries> FetchAsync(
         int? major,
+        bool mayUseApt,
         ServerAccount account,
         IProgress<string>? progress,
         CancellationToken cancellationToken
@@ -53,7 +55,7 @@ internal static class PostgresSource
             return built;
         // Debian has a single version, which its package without a number selects.
         var package = major is null ? "postgresql" : $"postgresql-{major}";
-        if (await AptPackage.InstallAsync(package, failures, progress, cancellationToken))
+        if (mayUseApt && await AptPackage.InstallAsync(package, failures, progress, cancellationToken))
         {
             var installed = await search.InstalledAsync(cancellationToken);
             if (installed.FirstOrDefault(binaries => binaries.Matches(major)) is { } packaged)

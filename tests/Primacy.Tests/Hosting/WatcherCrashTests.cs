@@ -11,7 +11,7 @@ namespace Primacy.Tests.Hosting;
 [Trait("Category", "Slow")]
 public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<ServiceLab>
 {
-    static int Rounds => PostgresVersions.AreAllWanted ? 10 : 3;
+    static int Rounds => Repetitions.AreWanted ? 10 : 3;
 
     [Fact]
     public async Task An_incident_keeps_its_key_when_the_watcher_is_killed()

@@ -11,6 +11,6 @@ public static class MechanismVersions
     /// <summary>Versions that Debian's Patroni 3.0.2 supports: up to 15, like its pg_basebackup.</summary>
     public static TheoryData<int> UnderPatroni { get; } =
         NotificationTimes.IsReported ? [13, 15]
-        : PostgresVersions.AreAllWanted ? [13, 14, 15]
+        : Repetitions.AreWanted ? [13, 14, 15]
         : [15];
 }

@@ -10,25 +10,12 @@ using static Primacy.Tests.Rows.MergeLab;
 namespace Primacy.Tests.Recovery;
 
 /// <summary>
-/// Runs the cases of <see cref="MergeScriptTests"/> on the way that follows a crash: from the loser's WAL, through
+/// Runs all <see cref="MergeCases"/> on the way that follows a crash: from the loser's WAL, through
 /// <c>primacy recover</c>. They share one split and one decoding.
 /// </summary>
 [Trait("Category", "Slow")]
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
-    /// <summary>One case for each thing that the decoder has to supply. A run on all versions has all cases.</summary>
-    static readonly string[] Representative =
-    [
-        "transfer_is_held_whole",
-        "balances_are_added",
-        "serial_keys_are_followed",
-        "cascade_spares_kept_rows",
-        "moved_row_exists_once",
-        "rules_settle_conflicts",
-        "repeated_payment_is_held",
-        "definitions_are_held",
-    ];
-
     /// <summary>The rows of the cases in which the decoder holds back more than queries do.</summary>
     static readonly Dictionary<string, string> Fewer = new()
     {
@@ -36,9 +23,7 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         ["definitions_are_held"] = "(plain)",
     };
 
-    static IEnumerable<string> Names => PostgresVersions.AreAllWanted ? MergeCases.All.Keys : Representative;
-
-    public static TheoryData<string> Cases => [.. Names];
+    public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
 
     [Theory]
     [MemberData(nameof(Cases))]
@@ -106,11 +91,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
             await Lab.SplitDatabasesAsync(
-                MergeCases
-                    .All.IntersectBy(Names, one => one.Key)
-                    .ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
+                MergeCases.All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
             );
-            foreach (var database in Names)
+            foreach (var database in MergeCases.All.Keys)
                 await Lab.RunAsync(Lost, database, LogSequences);
             // As "recover --from" does. Each case would otherwise decode the WAL of all.
             var wal = new WalDirectory(Path.Combine(Lab.Servers.Lab.Instances[Lost - 1].DataDirectory, "pg_wal"));

@@ -117,7 +117,7 @@ public sealed class DecodedTypeTests
     public async Task Merge_OtherEncodings_AreEqual(int? major)
     {
         (string Name, string Text)[] encodings = [("win1252", "€é"), ("euc_jp", "日本ｱ丂"), ("sql_ascii", "é日")];
-        if (PostgresVersions.AreAllWanted && major == 18)
+        if (Repetitions.AreWanted && major == 18)
             encodings =
             [
                 .. encodings,

@@ -11,9 +11,24 @@ namespace Primacy.Tests.Rows;
 [Trait("Category", "Slow")]
 public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixture<MergeScriptTests.Split>
 {
+    /// <summary>DecodedMergeTests has all cases. Only a run with repetitions runs them all with psql, too.</summary>
+    static readonly string[] Representative =
+    [
+        "transfer_is_held_whole",
+        "balances_are_added",
+        "serial_keys_are_followed",
+        "cascade_spares_kept_rows",
+        "moved_row_exists_once",
+        "rules_settle_conflicts",
+        "repeated_payment_is_held",
+        "definitions_are_held",
+    ];
+
+    static IEnumerable<string> Names => Repetitions.AreWanted ? MergeCases.All.Keys : Representative;
+
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
+    public static TheoryData<string> Cases => [.. Names];
 
     MergeLab Lab => split.Lab;
 
@@ -265,7 +280,8 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
             var cases = MergeCases
-                .All.Select(one => KeyValuePair.Create(one.Key, (one.Value.Fork, one.Value.Lost, one.Value.Kept)))
+                .All.IntersectBy(Names, one => one.Key)
+                .Select(one => KeyValuePair.Create(one.Key, (one.Value.Fork, one.Value.Lost, one.Value.Kept)))
                 .Concat(MergeCases.Others)
                 .ToDictionary();
             await Lab.SplitDatabasesAsync(cases);
