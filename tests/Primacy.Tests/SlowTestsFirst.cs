@@ -1,4 +1,4 @@
-using System.Reflection;
+using Primacy.Tests.Tidy;
 using Xunit;
 using Xunit.Sdk;
 using Xunit.v3;
@@ -7,7 +7,7 @@ using Xunit.v3;
 
 namespace Primacy.Tests;
 
-/// <summary>Starts the slow classes first, so that none of them is left to run alone at the end.</summary>
+/// <summary>Starts the classes with servers first, so that none of them is left to run alone at the end.</summary>
 public sealed class SlowTestsFirst : ITestCollectionOrderer
 {
     public IReadOnlyCollection<TCollection> OrderTestCollections<TCollection>(
@@ -17,12 +17,10 @@ public sealed class SlowTestsFirst : ITestCollectionOrderer
         [
             .. DefaultTestCollectionOrderer
                 .Instance.OrderTestCollections(testCollections)
-                .OrderByDescending(one => IsSlow(one)),
+                .OrderByDescending(one => PlaceOf(one)),
         ];
 
     /// <summary>The name of a collection of one class is "Test collection for CLASS (id: ID)".</summary>
-    static bool IsSlow(ITestCollection collection) =>
-        collection.TestCollectionDisplayName.Split(' ') is [_, _, _, var name, ..]
-        && typeof(SlowTestsFirst).Assembly.GetType(name) is { } type
-        && type.GetCustomAttributes<TraitAttribute>().Any(trait => trait.Value is "Slow" or "Mechanisms");
+    static TestPlace? PlaceOf(ITestCollection collection) =>
+        collection.TestCollectionDisplayName.Split(' ') is [_, _, _, var name, ..] ? TestPlaces.Of(name) : null;
 }

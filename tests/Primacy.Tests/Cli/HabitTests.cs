@@ -63,7 +63,7 @@ public sealed class HabitTests
     {
         using var files = new TemporaryDirectory();
         var example = Path.Combine(Repository.Root, "deploy/systemd/primacy.example.yaml");
-        await ManualExampleTests.WriteWithFilesAsync(await File.ReadAllTextAsync(example, Cancellation), files);
+        await ExampleFiles.WriteAsync(await File.ReadAllTextAsync(example, Cancellation), files);
 
         var run = await CliRun.Of(["config", "check", files["primacy.yaml"]]);
 

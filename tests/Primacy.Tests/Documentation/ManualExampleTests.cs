@@ -1,10 +1,8 @@
 using System.Diagnostics;
-using System.Text.RegularExpressions;
 using CliWrap.Buffered;
 using Primacy.Configuration;
 using Primacy.Configuration.Yaml;
 using Primacy.Lab.Servers;
-using Primacy.Tests.Cli;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Deployment;
 using Xunit;
@@ -14,13 +12,10 @@ namespace Primacy.Tests.Documentation;
 
 /// <summary>Runs the examples of the manual.</summary>
 [Trait("Category", "Slow")]
-public sealed partial class ManualExampleTests
+public sealed class ManualExampleTests
 {
     public static TheoryData<string> PagesWithConfigurations =>
         [.. ManualText.Pages.Keys.Where(page => ManualText.Examples(page).Any()).Order(StringComparer.Ordinal)];
-
-    public static TheoryData<string> PagesWithCommands =>
-        [.. ManualText.Pages.Keys.Where(page => ManualText.Commands(page).Any()).Order(StringComparer.Ordinal)];
 
     /// <summary>
     /// Checks each configuration as the user does, and starts it. The network namespace has only a loopback device, so
@@ -34,7 +29,7 @@ public sealed partial class ManualExampleTests
         foreach (var example in ManualText.Examples(page))
         {
             using var directory = new TemporaryDirectory();
-            await WriteWithFilesAsync(example, directory);
+            await ExampleFiles.WriteAsync(example, directory);
 
             var isolated = Isolated(directory);
             var check = await ExternalProgram
@@ -101,32 +96,6 @@ public sealed partial class ManualExampleTests
         }
     }
 
-    [Theory]
-    [MemberData(nameof(PagesWithCommands))]
-    public void Commands_AreAccepted(string page) =>
-        Assert.All(
-            ManualText.Commands(page),
-            command => Assert.Empty(Cli.CliRun.RootFor([.. command]).Parse(command).Errors.Select(one => one.Message))
-        );
-
-    /// <summary>Writes an example with the files that it names, below a directory.</summary>
-    internal static async Task WriteWithFilesAsync(string example, TemporaryDirectory directory)
-    {
-        var local = example.Replace("/etc/primacy/", "", StringComparison.Ordinal);
-        foreach (Match file in NamedFile().Matches(local))
-            await File.WriteAllTextAsync(directory[file.Groups[1].Value], "https://hooks.example/0123456789");
-        if (File.Exists(directory["root.crt"]))
-        {
-            using var root = Certificates.SelfSigned("db1");
-            Certificates.Write(root, directory["root.crt"], directory["root.key"]);
-        }
-        await File.WriteAllTextAsync(directory["primacy.yaml"], local);
-        if (OperatingSystem.IsWindows())
-            return;
-        foreach (var file in Directory.EnumerateFiles(directory.Path))
-            File.SetUnixFileMode(file, UnixFileMode.UserRead | UnixFileMode.UserWrite);
-    }
-
     static async Task<bool> CanIsolateAsync()
     {
         using var trial = Process.Start("unshare", ["--net", "--map-root-user", "true"]);
@@ -147,7 +116,4 @@ public sealed partial class ManualExampleTests
             "-c",
             "ip link set lo up; exec \"$0\" \"$@\"",
         ];
-
-    [GeneratedRegex(@"(?:\w*[fF]ile|sslrootcert): ([\w.-]+)")]
-    private static partial Regex NamedFile();
 }

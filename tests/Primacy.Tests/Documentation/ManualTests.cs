@@ -23,6 +23,17 @@ public sealed partial class ManualTests
 
     public static TheoryData<string> Slugs => [.. VerdictCodes.All.Select(code => code.Slug)];
 
+    public static TheoryData<string> PagesWithCommands =>
+        [.. ManualText.Pages.Keys.Where(page => ManualText.Commands(page).Any()).Order(StringComparer.Ordinal)];
+
+    [Theory]
+    [MemberData(nameof(PagesWithCommands))]
+    public void Commands_AreAccepted(string page) =>
+        Assert.All(
+            ManualText.Commands(page),
+            command => Assert.Empty(Cli.CliRun.RootFor([.. command]).Parse(command).Errors.Select(one => one.Message))
+        );
+
     [Fact]
     public void Links_InTheRepository_LeadToFilesAndSections() =>
         Repository.AssertNone(

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting.Systemd;
 using Primacy.Monitoring;
 using Primacy.Tests.Tidy;
 using Xunit;
@@ -26,13 +27,13 @@ public sealed class ServiceLogTests : IDisposable
     [Fact]
     public async Task BackgroundTask_Throws_FailsTheTestWithItsStackTrace()
     {
-        HealthyInterval defect = _ => throw new InvalidOperationException("Injected fault.");
+        ISystemdNotifier defect = new FailingNotifier();
 
         await using (await TestService.StartAsync(Configuration, services => services.AddSingleton(defect)))
             await Eventually.Holds(() => Output.Contains("Injected fault.", StringComparison.Ordinal), "it is logged");
 
         var failure = Assert.Throws<TrueException>(ServiceLog.Current.AssertNoDefect);
-        Assert.Matches("(?s)Injected fault.*at Primacy.Monitoring", failure.Message);
+        Assert.Matches("(?s)Injected fault.*at Primacy.Hosting", failure.Message);
     }
 
     [Fact]
@@ -66,4 +67,11 @@ public sealed class ServiceLogTests : IDisposable
             where file.Text.Contains(start, StringComparison.Ordinal)
             select $"{file}: use TestService instead of {start}"
         );
+
+    sealed class FailingNotifier : ISystemdNotifier
+    {
+        public bool IsEnabled => true;
+
+        public void Notify(ServiceState state) => throw new InvalidOperationException("Injected fault.");
+    }
 }

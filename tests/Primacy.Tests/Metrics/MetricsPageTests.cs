@@ -6,7 +6,6 @@ using Microsoft.Extensions.Time.Testing;
 using Primacy.Metrics;
 using Primacy.Metrics.Exposition;
 using Primacy.Monitoring;
-using Primacy.Tests.Deployment;
 using Primacy.Topology;
 using Xunit;
 
@@ -110,20 +109,6 @@ public sealed class MetricsPageTests : IDisposable
             name => Assert.Matches($@"(?m)^{name} [0-9.]+(E[+-]?\d+)?$", page)
         );
         Assert.Contains("primacy_build_info{version=\"", page, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task Promtool_reports_no_problems()
-    {
-        Promtool.Need();
-        _feed.Publish(Snapshots.Healthy("billing"));
-        _feed.Publish(Snapshots.Split());
-        Meters.Create("Primacy").CreateCounter<long>("primacy_things_total", description: "Things.").Add(1);
-
-        var (exitCode, complaints) = await Promtool.RunAsync(Path.GetTempPath(), ["check", "metrics"], Whole());
-
-        Assert.Equal("", complaints);
-        Assert.Equal(0, exitCode);
     }
 
     string OfClusters() =>

@@ -35,6 +35,13 @@ static class TypeReferences
         where toFolder is not null && toFolder != fromFolder
         select new TypeReference(Outermost(type), fromFolder, Outermost(used), toFolder);
 
+    /// <summary>Returns which top-level types each top-level type of an assembly uses, also of other assemblies.</summary>
+    public static IEnumerable<(Type From, Type To)> All(Assembly assembly) =>
+        assembly
+            .GetTypes()
+            .SelectMany(type => Used(type).SelectMany(Parts).Select(used => (Outermost(type), Outermost(used))))
+            .Distinct();
+
     static string? Folder(Type type, string root)
     {
         var space = Outermost(type).Namespace ?? "";

@@ -23,7 +23,7 @@ public sealed class ReleasedInputTests
         foreach (var input in Read(release, "configurations.yaml"))
         {
             using var directory = new TemporaryDirectory();
-            await ManualExampleTests.WriteWithFilesAsync(input, directory);
+            await ExampleFiles.WriteAsync(input, directory);
 
             AssertOutcome(
                 input,

@@ -34,7 +34,8 @@ public sealed partial class ReleasedNamesTests
     [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
     public void ChartValues_OfEarlierRelease_AreInChart(string release)
     {
-        var current = Values(File.ReadAllText(Path.Combine(Helm.Chart, "values.yaml"))).ToHashSet();
+        var current = Values(File.ReadAllText(Path.Combine(Repository.Root, "deploy/helm/primacy/values.yaml")))
+            .ToHashSet();
         var released = File.ReadAllText(new ReleaseSample(release)["values.yaml"]);
 
         AssertContains(current, Values(released));
