@@ -12,6 +12,8 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yaml
+    with:
+      repetitions: true
 
   package:
     runs-on: ubuntu-24.04

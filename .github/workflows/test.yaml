@@ -5,7 +5,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
-  # Once a week, on every supported version of PostgreSQL.
+    inputs:
+      repetitions:
+        type: boolean
+        default: false
+  # Once a week, with the repetitions on further versions, managers and seeds.
   schedule:
     - cron: '17 3 * * 0'
 
@@ -15,7 +19,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ github.event_name == 'schedule' && 300 || 90 }}
+    timeout-minutes: ${{ (github.event_name == 'schedule' || inputs.repetitions) && 300 || 90 }}
     # The tests install packages of Debian 12, split networks and boot a container.
     container:
       image: debian:12
@@ -31,7 +35,7 @@ jobs:
         run: |
           git config --system --add safe.directory '*'
           # The runners have cgroup v2.
-          .ci/run --no-kubelet ${{ github.event_name == 'schedule' && '--versions' || '' }}
+          .ci/run --no-kubelet ${{ (github.event_name == 'schedule' || inputs.repetitions) && '--versions' || '' }}
 
   operations:
     if: github.event_name == 'schedule'

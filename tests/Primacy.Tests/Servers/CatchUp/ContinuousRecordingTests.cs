@@ -1,0 +1,48 @@
+using Primacy.Tests.Recovery;
+using Xunit;
+using static Primacy.Tests.CatchUp.CatchUpLab;
+
+namespace Primacy.Tests.CatchUp;
+
+public sealed class ContinuousRecordingTests
+{
+    [Fact]
+    public async Task Recording_WhoseEndCannotBeWritten_YieldsItsRowsOnceTheDiskWorks()
+    {
+        await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 16);
+        lab.Service.Kill();
+        Directory.Delete(lab.Files["state"], recursive: true);
+        Directory.CreateDirectory(lab.Files["state"]);
+        await File.AppendAllTextAsync(lab.Files["primacy.yaml"], "\nsplits: { exportRows: true }\n", Cancellation);
+        await lab.StartServiceAsync();
+        await lab.DetachAsync(2);
+        await lab.WriteAsync(5);
+        await lab.CrashAsync();
+        var obstacle = $"{Assert.Single(Directory.GetDirectories(lab.Files["state/splits/orders"]))}/manifest.json.new";
+        await Eventually.Holds(TryBlock, "the manifest cannot be written");
+        await lab.Servers.PromoteAsync(2, Cancellation);
+        await lab.UntilApiHasAsync("losses", "Its rows were not decoded");
+
+        Directory.Delete(obstacle);
+
+        await lab.UntilApiHasAsync("losses", "has 5 transactions");
+        var terminal = new Terminal(
+            new() { ["XDG_STATE_HOME"] = lab.Files.Path, ["PGPASSWORD"] = lab.Servers.Password }
+        );
+        await terminal.RecoverAsync(["orders", "--url", lab.Url, "--token-file", lab.Files["admin"], "--yes"]);
+        Assert.Equal(lab.Orders, await lab.CountAsync(2));
+
+        // The service has a file of that name while it writes.
+        bool TryBlock()
+        {
+            try
+            {
+                return Directory.CreateDirectory(obstacle).Exists;
+            }
+            catch (IOException)
+            {
+                return false;
+            }
+        }
+    }
+}

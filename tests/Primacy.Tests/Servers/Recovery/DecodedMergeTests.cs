@@ -1,0 +1,111 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Primacy.Lab;
+using Primacy.Recovery;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>
+/// Runs all <see cref="MergeCases"/> on the way that follows a crash: from the loser's WAL, through
+/// <c>primacy recover</c>. They share one split and one decoding.
+/// </summary>
+public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
+{
+    /// <summary>The rows of the cases in which the decoder holds back more than queries do.</summary>
+    static readonly Dictionary<string, string> Fewer = new()
+    {
+        // Only the loser has the columns of a table that it has altered.
+        ["definitions_are_held"] = "(plain)",
+    };
+
+    public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
+
+    [Theory]
+    [MemberData(nameof(Cases))]
+    public async Task Recover_LeavesTheExpectedRows_AndItsUndoTheFormerOnes(string database)
+    {
+        var (given, lab) = (MergeCases.All[database], split.Lab);
+        var before = await lab.DumpAsync(database);
+        var decisions = split.Files[$"{database}.txt"];
+        await File.WriteAllTextAsync(
+            decisions,
+            given.Decisions ?? given.Variables.Replace('=', ' '),
+            TestContext.Current.CancellationToken
+        );
+
+        var merge = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions);
+
+        Assert.Equal(
+            Fewer.GetValueOrDefault(database) ?? given.Expected ?? await lab.ListAsync(Lost, database, given.Query),
+            await lab.ListAsync(Kept, database, given.Query)
+        );
+        if (!Fewer.ContainsKey(database) && Counts().Match(given.Printed) is { Success: true, Value: var counts })
+            Assert.Equal(counts, $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back");
+        Assert.DoesNotContain(" -v ", merge.GetRawText(), StringComparison.Ordinal);
+        await RecoverAsync(database, "--undo");
+        Assert.Equal(before, await lab.DumpAsync(database));
+    }
+
+    async Task<JsonElement> RecoverAsync(string database, params string[] options)
+    {
+        var servers = split.Lab.Servers.Lab;
+        var terminal = new Terminal(new() { ["XDG_STATE_HOME"] = split.Files.Path, ["PGPASSWORD"] = servers.Password });
+        var primary = $"host=127.0.0.1 port={servers.Instances[Kept - 1].RealPort}";
+        var run = await terminal.RecoverAsync([
+            "--primary",
+            primary,
+            "--database",
+            database,
+            "--yes",
+            "--output",
+            "json",
+            .. options,
+        ]);
+        Assert.True(run.Exit != 1, $"{run}");
+        return JsonElement.Parse(run.Out);
+    }
+
+    [GeneratedRegex("[0-9]+ carried, [0-9]+ held back")]
+    private static partial Regex Counts();
+
+    /// <summary>The servers after all cases were written, and the loser's WAL was decoded.</summary>
+    public sealed class Split : IAsyncLifetime
+    {
+        /// <summary>WAL has sequences up to 32 numbers ahead, so new keys would not be the expected ones.</summary>
+        const string LogSequences = """
+            SELECT setval(format('%I.%I', schemaname, sequencename), last_value) FROM pg_sequences
+            """;
+
+        internal MergeLab Lab { get; private set; } = null!;
+
+        internal TemporaryDirectory Files { get; } = new();
+
+        internal string Export => Files["decoded"];
+
+        public async ValueTask InitializeAsync()
+        {
+            Lab = new MergeLab(await WalEvidenceLab.StartAsync());
+            await Lab.SplitDatabasesAsync(
+                MergeCases.All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
+            );
+            foreach (var database in MergeCases.All.Keys)
+                await Lab.RunAsync(Lost, database, LogSequences);
+            // As "recover --from" does. Each case would otherwise decode the WAL of all.
+            var wal = new WalDirectory(Path.Combine(Lab.Servers.Lab.Instances[Lost - 1].DataDirectory, "pg_wal"));
+            var primary = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
+            Assert.Single(
+                await wal.ExportAsync(primary, () => Export, TimeProvider.System, TestContext.Current.CancellationToken)
+            );
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            await Lab.DisposeAsync();
+            Files.Dispose();
+        }
+    }
+}

@@ -1,0 +1,228 @@
+using System.Text.Json;
+using Npgsql;
+using Primacy.Lab;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Hosting;
+using Primacy.Tests.Lab;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary>Readiness, automation and standing orders on real servers.</summary>
+public sealed class AutomaticRepairTests : IAsyncLifetime
+{
+    readonly ServiceLab _servers = new();
+
+    LabCluster Lab => _servers.Lab;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        await _servers.InitializeAsync();
+        await Lab.CreateShopAsync(1, Cancellation);
+        await Lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
+        await _servers.CaughtUpAsync(2);
+    }
+
+    public ValueTask DisposeAsync() => _servers.DisposeAsync();
+
+    [Fact]
+    public async Task Automation_AfterShadowAndVeto_RejoinsOnce()
+    {
+        string[] program = [TestedProgram.Path];
+        Assert.SkipWhen(
+            await LabRejoinCommand.FindObstacleAsync(Lab, program, Cancellation) is not null,
+            "'primacy rejoin' cannot run here"
+        );
+        var rejoin = $"mode: rejoin, rejoinCommand: {JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program))}";
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab,
+            $"{rejoin}, shadow: true, vetoTime: 0s"
+        );
+        await Lab.PromoteAsync(2, Cancellation);
+        await WriteAsync(1);
+
+        await service.PageShowsAsync("/api/v1/audit", "Primacy would now fence and rejoin node-2.");
+        Assert.DoesNotContain(
+            service.Receiver.Bodies,
+            body => body.Contains("rejoin node-2", StringComparison.Ordinal)
+        );
+
+        service.Configure($"{rejoin}, vetoTime: 1h");
+        await service.NotifiedAsync("Primacy will fence and rejoin node-2 in 3600 s.");
+        await service.PageShowsAsync("/clusters/orders", "/repair/veto?cluster=orders");
+        await service.SubmitAsync("/repair/veto?cluster=orders", "a restore test");
+        service.Configure($"{rejoin}, vetoTime: 1s");
+        await service.RestartAsync();
+        await service.PlanShowsAsync("anna vetoed it.");
+        Assert.Null(service.Run);
+
+        await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "the test is over");
+        await service.NotifiedAsync("node-2 is fenced. No more writes are lost.");
+        await service.NotifiedAsync("One primary again. Nothing was lost with node-2.");
+        await service.PlanShowsAsync("approved by Primacy: keep node-1, stop node-2 verified:");
+        await service.PageShowsAsync("/clusters/orders", "One primary again. Nothing was lost with node-2.");
+        await service.PlanShowsAsync("Automation: blocked");
+        Assert.Single(Directory.GetDirectories(Lab.Directory, "node-2/base/pgsql_tmp.rejoin-*"));
+        var timeline = await service.GetAsync(
+            $"/api/v1/incidents/{Uri.EscapeDataString(service.Run!.Incident)}/report.md"
+        );
+        Assert.Matches(
+            "(?s)would now.*anna vetoed.*re.?-armed.*Primacy will.*step 2, fence.*step 5, rejoin.*only primary",
+            timeline
+        );
+    }
+
+    [Theory]
+    [InlineData("mode: rejoin, vetoTime: 0s")]
+    [InlineData("mode: protect, vetoTime: 1s, routerTime: 1s")]
+    public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome(string settings)
+    {
+        string[] program = [TestedProgram.Path];
+        Assert.SkipWhen(
+            await LabRejoinCommand.FindObstacleAsync(Lab, program, Cancellation) is not null,
+            "'primacy rejoin' cannot run here"
+        );
+        var command = JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program));
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab.Instances.Select(one => one.Port),
+            Lab.Password,
+            $"{settings}, rejoinCommand: {command}",
+            "managers: none"
+        );
+        await Lab.PromoteAsync(2, Cancellation);
+        await LabPolling.UntilAsync(async () =>
+        {
+            await WriteAsync(1);
+            return service.Receiver.Bodies.Any(body => body.Contains("Primacy will", StringComparison.Ordinal));
+        });
+
+        await service.NotifiedAsync("One primary again.");
+        await service.PlanShowsAsync("verified:");
+
+        string[] sent =
+        [
+            .. service.Receiver.Bodies.Where(body => body.Contains("\"state\":", StringComparison.Ordinal)),
+        ];
+        Assert.True(sent.Length <= 4, string.Join('\n', sent));
+        Assert.Contains(
+            "\"summary\":\"One primary again. Nothing was lost with node-2.",
+            sent[^1],
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task Automation_RejoinFails_StaysDisarmedAndLoserClosed()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab,
+            "mode: rejoin, vetoTime: 0s, rejoinCommand: [sh, -c, 'echo no route to {instance} >&2; exit 255']"
+        );
+        await Lab.PromoteAsync(2, Cancellation);
+        await WriteAsync(1);
+
+        await service.NotifiedAsync("exit code 255: no route to node-2.");
+        await service.RestartAsync();
+
+        await service.PlanShowsAsync("Automation: disarmed");
+        await service.PageShowsAsync("/clusters/orders", "node-2 is fenced. Rejoin failed.");
+        await service.PageShowsAsync("/metrics", "primacy_repair_disarmed{cluster=\"orders\"} 1");
+        await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(2));
+    }
+
+    [Fact]
+    public async Task Automation_ModeFence_ClosesLoserAndRunsNoCommand()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab,
+            "mode: fence, vetoTime: 0s, stopCommand: [echo, '{host}'], rejoinCommand: [echo, '{host}']"
+        );
+        await Lab.PromoteAsync(2, Cancellation);
+        await WriteAsync(1);
+
+        await service.NotifiedAsync("node-2 is fenced. node-2 is read-only");
+
+        Assert.Equal(
+            ["keep-branch", "fence (sql)", "count-rows", "complete-branch", "verify"],
+            service.Run!.Steps.Select(step => step.Title)
+        );
+        await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(2));
+        Assert.False(await Lab.QueryScalarAsync<bool>(2, "SELECT pg_is_in_recovery()", Cancellation));
+    }
+
+    [Fact]
+    public async Task StandingOrder_SurvivesRestart_ClosesReturningPrimary()
+    {
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab,
+            "mode: propose, stopCommand: [echo, '{instance} is off']"
+        );
+        await service.PlanShowsAsync("node-1 answers.", "--close", "node-1", "--reason", "too early");
+        await Lab.KillAsync(1, Cancellation);
+        await Lab.PromoteAsync(2, Cancellation);
+        await service.PlanShowsAsync(
+            "node-1 is off. Primacy cannot verify",
+            "--stop",
+            "node-1",
+            "--reason",
+            "its rack is down"
+        );
+        await service.PlanShowsAsync("anna withdrew", "--withdraw", "--reason", "a mistake");
+        await service.PageShowsAsync("/clusters/orders", "/repair/close?cluster=orders&amp;instance=node-1");
+        await service.PlanShowsAsync(
+            "node-1 is closed as soon as",
+            "--close",
+            "node-1",
+            "--reason",
+            "its rack is down"
+        );
+        await service.RestartAsync();
+
+        await Lab.StartAsync(1, Cancellation);
+
+        await service.NotifiedAsync("node-1 is closed by order of anna.");
+        await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(1));
+        await WriteAsync(2);
+        Assert.DoesNotContain("Standing order", (await service.PlanAsync()).Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Readiness_PrivilegesMissing_NamesRemedyEverywhere()
+    {
+        const string Remedy = "Run on the primary, in the database postgres: GRANT ALTER SYSTEM ON PARAMETER";
+        await Lab.ExecuteAsync(1, "DROP OWNED BY primacy; ALTER ROLE primacy NOREPLICATION", Cancellation);
+        await using var service = await ConfiguredRepairService.StartAsync(
+            Lab,
+            "mode: propose, checkCommand: [echo, '{instance} has room']"
+        );
+
+        await service.PageShowsAsync("/metrics", "primacy_repair_ready{cluster=\"orders\",server=\"node-1\"} 0");
+        await service.PlanShowsAsync("The WAL of node-3 cannot be read.", "--readiness");
+        await service.PageShowsAsync("/clusters/orders", Remedy);
+        Assert.Equal(2, (await service.PlanAsync("--readiness")).Exit);
+        await Eventually.Holds(
+            async () => await CheckAsync() is { Exit: 1 } run && run.Out.Contains(Remedy, StringComparison.Ordinal),
+            "the check names the remedy"
+        );
+
+        await Lab.ExecuteAsync(1, "GRANT shop TO primacy; ALTER ROLE primacy REPLICATION", Cancellation);
+        await service.PlanShowsAsync("orders: ready for a repair", "--readiness");
+        await service.PlanShowsAsync("node-2 has room.", "--readiness");
+        await Eventually.Holds(async () => (await CheckAsync()).Exit == 0, "the check passes");
+
+        Task<CliRun> CheckAsync() => CliRun.Of(["config", "check", "--connect", service.ConfigFile]);
+    }
+
+    async Task WriteAsync(int number)
+    {
+        await using var source = NpgsqlDataSource.Create(
+            Lab.ConnectionString(number, LabCluster.ShopRole, LabCluster.ShopDatabase)
+        );
+        await using var write = source.CreateCommand(
+            "CREATE TABLE IF NOT EXISTS sold (); INSERT INTO sold DEFAULT VALUES"
+        );
+        await write.ExecuteNonQueryAsync(Cancellation);
+    }
+}

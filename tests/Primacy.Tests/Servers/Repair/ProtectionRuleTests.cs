@@ -1,0 +1,191 @@
+using System.Text.Json;
+using Npgsql;
+using Primacy.Lab;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary>The rules of <c>protect</c> on two servers with default settings and the roles of <c>init</c>.</summary>
+public sealed class ProtectionRuleTests : IAsyncLifetime
+{
+    const string None = "managers: none";
+
+    LabCluster _lab = null!;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        _lab = await LabCluster.StartAsync(
+            new LabOptions { Name = $"rules-{Guid.NewGuid().ToString("N")[..12]}", Instances = 2 }
+        );
+        await _lab.CreateShopAsync(1, Cancellation);
+        await RunAsync(1, "CREATE TABLE sold (mark text PRIMARY KEY)");
+        await _lab.ExecuteAsync(1, "CREATE TABLE notes (note text)", Cancellation);
+        await _lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
+        var written = await _lab.QueryScalarAsync<string>(1, "SELECT pg_current_wal_flush_lsn()::text", Cancellation);
+        await LabPolling.UntilAsync(() =>
+            _lab.QueryScalarAsync<bool>(2, $"SELECT pg_last_wal_replay_lsn() >= '{written}'", Cancellation)
+        );
+    }
+
+    public ValueTask DisposeAsync() => _lab.DisposeAsync();
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Primary_ReturnsAfterItsSuccessorHasRecycledTheFork_IsFencedAndMerged(bool isPrimacyDown)
+    {
+        await using var service = await StartAsync("vetoTime: 30s");
+        if (isPrimacyDown)
+            await service.StopAsync();
+        await FailOverAsync();
+        var segment = await _lab.QueryScalarAsync<string>(
+            2,
+            "SELECT pg_walfile_name(pg_current_wal_lsn())",
+            Cancellation
+        );
+        await LabPolling.UntilAsync(async () =>
+        {
+            await _lab.ExecuteAsync(2, "SELECT pg_switch_wal()", Cancellation);
+            await _lab.ExecuteAsync(2, "CHECKPOINT", Cancellation);
+            // The time of the history file has a resolution of one second.
+            var isLate = $"""
+                SELECT bool_and(name <> '{segment}' AND (name NOT LIKE '%.history' OR modification < now() - interval '2 s'))
+                FROM pg_ls_waldir()
+                """;
+            return await _lab.QueryScalarAsync<bool>(2, isLate, Cancellation);
+        });
+
+        await _lab.StartAsync(1, Cancellation);
+        if (isPrimacyDown)
+            await service.RestartAsync();
+
+        await service.NotifiedAsync("Primacy has fenced node-1.");
+        await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
+        Assert.True(await service.RoutesAsync("primary/node-2?unknown=last"));
+        await service.ReportShowsAsync("| Rows | node-1: The rows are in ");
+        using var laptop = new TemporaryDirectory();
+        await service.CommandAsync("divergence", "--export", laptop["export"]);
+        var scripts = Directory.GetFiles(laptop["export/rows"], "merge.node-1.sql", SearchOption.AllDirectories);
+        await LabPsql.RunAsync(_lab, 2, LabCluster.ShopDatabase, scripts[0], [], Cancellation);
+        await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'kept')");
+    }
+
+    [Fact]
+    public async Task Drill_WithATestRow_LeavesProductionInService_AlsoAfterARestartOfPrimacy()
+    {
+        await using var service = await StartAsync("vetoTime: 0s, routerTime: 0s");
+
+        await _lab.PromoteAsync(2, Cancellation);
+        await SellAsync(2, "test");
+
+        await service.PlanShowsAsync("may be a drill");
+        await service.NotifiedAsync("Primacy does not repair this split by itself.");
+        Assert.True(await service.RoutesAsync("primary/node-1"));
+        await service.RestartAsync();
+        await LabPolling.UntilAsync(() => service.RoutesAsync("primary/node-1"));
+        Assert.False(await service.RoutesAsync("primary/node-2"));
+        await SellAsync(1, "order");
+    }
+
+    [Fact]
+    public async Task Copy_RecoveredToATarget_IsNotRejoined()
+    {
+        await using var service = await StartAsync("vetoTime: 0s, routerTime: 0s, rejoinCommand: [echo, '{instance}']");
+        await _lab.ExecuteAsync(2, "ALTER SYSTEM SET recovery_target_name = 'before'", Cancellation);
+        await _lab.ExecuteAsync(2, "ALTER SYSTEM SET recovery_target_action = promote", Cancellation);
+        await _lab.StopAsync(2, Cancellation);
+        await _lab.ExecuteAsync(1, "SELECT pg_create_restore_point('before')", Cancellation);
+        await _lab.ExecuteAsync(1, "DROP TABLE notes", Cancellation);
+
+        await _lab.StartAsync(2, Cancellation);
+        await LabPolling.UntilAsync(async () =>
+        {
+            await SellAsync(1, $"{Guid.NewGuid()}");
+            return IsNotified(service, "node-2 was recovered to a target");
+        });
+
+        Assert.Null(service.Run);
+        Assert.Equal(0, await _lab.QueryScalarAsync<long>(2, "SELECT count(*) FROM notes", Cancellation));
+    }
+
+    /// <summary>A superuser cannot be kept out of the database of the probe.</summary>
+    [Fact]
+    public async Task Fence_ThatLeaks_ShowsInTheState_AndItsServerIsStoppedUnlessVetoed()
+    {
+        const string Insist = "SET synchronous_commit = local; BEGIN READ WRITE; INSERT INTO notes VALUES (''); COMMIT";
+        string[] stop =
+        [
+            "sh",
+            "-c",
+            "kill -INT $(head -n 1 \"$0\")",
+            Path.Combine(_lab.Directory, "{instance}/postmaster.pid"),
+        ];
+        var command = $"stopCommand: {JsonSerializer.Serialize(stop)}";
+        await using var service = await StartAsync($"vetoTime: 1h, {command}");
+        await FailOverAsync();
+        await _lab.StartAsync(1, Cancellation);
+        await service.NotifiedAsync("Primacy has fenced node-1.");
+
+        await InsistUntilAsync("Primacy will stop node-1 in 3600 s.");
+        Assert.True(IsNotified(service, "The fence of node-1 leaks."));
+        await service.PlanShowsAsync("anna vetoed", "--veto", "--reason", "it has to stay up");
+        service.Configure(Settings($"vetoTime: 0s, {command}"), None);
+        await InsistUntilAsync("anna vetoed it.");
+        Assert.Null(service.Run);
+        await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "it may stop");
+        await InsistUntilAsync("The server no longer answers.");
+
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => RunAsync(1, Insist, LabCluster.SuperuserRole, "postgres"));
+        await SellAsync(2, "again");
+
+        Task InsistUntilAsync(string text) =>
+            LabPolling.UntilAsync(async () =>
+            {
+                await Record.ExceptionAsync(() => RunAsync(1, Insist, LabCluster.SuperuserRole, "postgres"));
+                return IsNotified(service, text);
+            });
+    }
+
+    static bool IsNotified(ConfiguredRepairService service, string text) =>
+        service.Receiver.Bodies.Any(body => body.Contains(text, StringComparison.Ordinal));
+
+    string Settings(string more) =>
+        $"mode: protect, user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(_lab)}, {more}";
+
+    Task<ConfiguredRepairService> StartAsync(string settings) =>
+        ConfiguredRepairService.StartAsync(
+            _lab.Instances.Select(one => one.Port),
+            _lab.Password,
+            Settings(settings),
+            None
+        );
+
+    /// <summary>Lets node-1 fail with a commit that its standby lacks, and a client use that standby.</summary>
+    async Task FailOverAsync()
+    {
+        await _lab.StopAsync(2, Cancellation);
+        await SellAsync(1, "stranded");
+        await _lab.KillAsync(1, Cancellation);
+        await _lab.StartAsync(2, Cancellation);
+        await _lab.PromoteAsync(2, Cancellation);
+        await SellAsync(2, "kept");
+    }
+
+    Task SellAsync(int number, string mark) => RunAsync(number, $"INSERT INTO sold VALUES ('{mark}')");
+
+    async Task RunAsync(
+        int number,
+        string sql,
+        string role = LabCluster.ShopRole,
+        string database = LabCluster.ShopDatabase
+    )
+    {
+        await using var client = new NpgsqlConnection(_lab.ConnectionString(number, role, database) + ";Pooling=false");
+        await client.OpenAsync(Cancellation);
+        await WalEvidenceLab.RunAsync(client, sql);
+    }
+}

@@ -1,0 +1,90 @@
+using Npgsql;
+using Primacy.Lab;
+using Primacy.Tests.Hosting;
+using Primacy.Tests.Lab;
+using Xunit;
+
+namespace Primacy.Tests.Repair;
+
+/// <summary>The keys that clients get after a failover under <c>protect</c>, with the roles of <c>init</c>.</summary>
+public sealed class SequenceProtectionTests
+{
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(true, "node-2 needs no gap", 100)]
+    [InlineData(false, "Moved 1 sequence of node-2 ahead", 10_100)]
+    public async Task Promotion_AfterAShutdownOrACrash_LeavesAGapOnlyAfterTheCrash(bool isClean, string text, int last)
+    {
+        await using var servers = new ServiceLab();
+        await servers.InitializeAsync();
+        var lab = servers.Lab;
+        await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
+        await lab.ExecuteAsync(1, "CREATE SEQUENCE orders; SELECT setval('orders', 100)", Cancellation);
+        await lab.ExecuteAsync(1, $"GRANT USAGE ON orders TO {LabCluster.RepairRole}", Cancellation);
+        await servers.CaughtUpAsync(2);
+        await using var service = await StartAsync(lab, "auto");
+
+        await (isClean ? lab.StopAsync(1, Cancellation) : lab.KillAsync(1, Cancellation));
+        await lab.PromoteAsync(2, Cancellation);
+
+        await service.PageShowsAsync("/api/v1/audit", text);
+        Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
+    }
+
+    static Task<ConfiguredRepairService> StartAsync(LabCluster lab, string gap) =>
+        ConfiguredRepairService.StartAsync(
+            lab.Instances.Select(one => one.Port),
+            lab.Password,
+            $"mode: protect, sequenceGap: {gap}, user: {LabCluster.RepairRole}, passwordFile: {LabInit.PasswordFileOf(lab)}",
+            "managers: none"
+        );
+
+    [Theory]
+    [InlineData(0, 1, 101)]
+    [InlineData(5000, 5002, 5003)]
+    public async Task NewPrimary_AfterTheGapOrTheFence_SkipsTheLosersKeys(int gap, int afterPromotion, int afterFence)
+    {
+        await using var servers = new ServiceLab();
+        await servers.InitializeAsync();
+        var lab = servers.Lab;
+        await lab.CreateShopAsync(1, Cancellation);
+        await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
+        await RunAsync(1, "CREATE TABLE orders (id serial PRIMARY KEY)");
+        await servers.CaughtUpAsync(2);
+        await using var service = await StartAsync(lab, $"{gap}");
+        await lab.StopAsync(3, Cancellation);
+        await lab.StopAsync(2, Cancellation);
+        await OrderAsync(1, 100);
+        await lab.StopAsync(1, Cancellation);
+        await lab.StartAsync(2, Cancellation);
+
+        await lab.PromoteAsync(2, Cancellation);
+
+        if (gap > 0)
+            await service.PageShowsAsync("/api/v1/audit", "Moved 1 sequence of node-2 ahead");
+        Assert.Equal(afterPromotion, await OrderAsync(2, 1));
+        await LabPolling.UntilAsync(() => service.RoutesAsync("primary/node-2"));
+        var seen = service.Cycle;
+        await Eventually.Holds(() => service.Cycle > seen + 3, "node-2 is probed again");
+
+        await lab.StartAsync(1, Cancellation);
+
+        await service.ExportsAsync("public.orders.node-1.jsonl", "100");
+        if (gap == 0)
+            await service.PageShowsAsync("/api/v1/audit", "Moved 1 sequence of node-2 beyond");
+        Assert.Equal(afterFence, await OrderAsync(2, 1));
+
+        Task<object?> OrderAsync(int number, int count) =>
+            RunAsync(number, $"INSERT INTO orders SELECT FROM generate_series(1, {count}) RETURNING id");
+
+        async Task<object?> RunAsync(int number, string sql)
+        {
+            await using var source = NpgsqlDataSource.Create(
+                lab.ConnectionString(number, LabCluster.ShopRole, LabCluster.ShopDatabase)
+            );
+            await using var command = source.CreateCommand(sql);
+            return await command.ExecuteScalarAsync(Cancellation);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+using System.Text.RegularExpressions;
+using Primacy.Peers;
+using Primacy.Rows.Merging;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Tidy;
+using Primacy.Tests.Upgrades;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>
+/// Real splits reach every routine of the merge's SQL, and hold back a transaction with each code. A new routine or
+/// code needs a case here, usually in hold-codes.sql. Server 3 has an earlier fork, so that merges can be lost.
+/// </summary>
+public sealed partial class MergeCoverageTests : IAsyncLifetime
+{
+    const int First = 3;
+    const string Held = "postgres";
+    const string Schema = """
+        CREATE TABLE orders (id serial PRIMARY KEY, mark text); CREATE TABLE stock (id int PRIMARY KEY, n numeric);
+        INSERT INTO stock VALUES (7, 40)
+        """;
+
+    static readonly MergeOptions Adding = new() { Decisions = "add stock.n" };
+
+    readonly ILookup<string, string> _blocks = Block()
+        .Matches(File.ReadAllText($"{Repository.Root}/tests/Primacy.Tests/Servers/Rows/hold-codes.sql"))
+        .ToLookup(one => one.Groups[1].Value, one => one.Groups[2].Value);
+
+    /// <summary>The expected code of each lost transaction of that file, by its ID.</summary>
+    readonly Dictionary<string, string> _expected = [];
+    MergeLab _lab = null!;
+    MergeRecorder _recorder = null!;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync() =>
+        _recorder = new(_lab = new(await WalEvidenceLab.StartAsync(instances: 3)));
+
+    public ValueTask DisposeAsync() => _lab.DisposeAsync();
+
+    [Fact]
+    public async Task Merges_OfEachKind_ReachEveryRoutineAndEveryHoldCode()
+    {
+        await LoseTwiceAsync();
+
+        await HoldEachKindAsync();
+        await ContinueAsync();
+        await MergeLostMergesAsync();
+        await MergeReleasedScriptAsync();
+        await MergeAfterARestoreAsync();
+
+        var manual = await File.ReadAllTextAsync($"{Repository.Root}/docs/design/merge.md", Cancellation);
+        var table = manual.Split("| cause | codes |")[1].Split("\n\n")[0];
+        var codes = table.Split('\n').SelectMany(line => Code().Matches(line.Split(" | ")[^1]));
+        var documented = codes.Select(one => one.Groups[1].Value).Order(StringComparer.Ordinal).ToList();
+        Assert.Equal("", string.Join(", ", _recorder.UncalledRoutines.Concat(documented.Except(_recorder.Codes))));
+        Assert.Equal(documented, _recorder.Codes.Order(StringComparer.Ordinal));
+        // Only the sign of repeated work has the form of a code without being one.
+        var literals = HyphenatedLiteral().Matches(MergeRecorder.Sql).Select(one => one.Groups[1].Value);
+        Assert.Equal(["same-key"], literals.Except(documented));
+    }
+
+    async Task LoseTwiceAsync()
+    {
+        var servers = _lab.Servers;
+        await servers.Lab.KeepWalAsync();
+        await DivergenceReaderTests.ConfigureAsync(servers, ["wal_level = logical"], First, Kept, Lost);
+        string[] twice = ["undone", "remerged"];
+        foreach (var database in twice.Append("continued"))
+        {
+            await servers.RunAsync(Lost, $"CREATE DATABASE {database}");
+            await _lab.RunAsync(Lost, database, Schema);
+        }
+        await servers.SplitAsync(First);
+        foreach (var database in twice)
+            await _lab.RunAsync(First, database, Order("first"));
+        await _lab.ExportAsync([First, Lost], "first");
+        await _lab.RunAsync(First, "remerged", "INSERT INTO stock VALUES (8, 1)");
+        // Servers 2 and 3 will share their timeline. With the same IDs committed, only the rows tell them apart.
+        await _lab.RunAsync(Lost, Held, Enumerable.Repeat("SELECT txid_current()", 50));
+        await ExpectAsync("applied", Lost, "undone", Script("undone", First, "first"));
+        await _lab.RunAsync(Lost, Held, _blocks["fork"]);
+        await servers.SplitAsync(Kept);
+
+        await ExpectAsync("applied", Lost, "undone", MergeStatements.ForUndo);
+        await _lab.RunAsync(Lost, "undone", "INSERT INTO primacy_merge.keys VALUES (3, now())");
+        await ExpectAsync("applied", Lost, "remerged", Script("remerged", First, "first"));
+        await _lab.RunAsync(Lost, "remerged", "UPDATE orders SET mark = 'changed'");
+        await _lab.RunAsync(Lost, "continued", Order("one"));
+        await _lab.RunAsync(Kept, "continued", Order("kept"));
+        _expected[await _lab.RunAsync(Lost, Held, "SELECT transaction FROM pg_prepared_xacts")] = "prepared";
+        await _lab.RunAsync(Lost, Held, "COMMIT PREPARED 'both'");
+        foreach (var blocks in _blocks.Where(one => one.Key.StartsWith("lost ", StringComparison.Ordinal)))
+        foreach (var sql in blocks)
+            _expected[await _lab.RunAsync(Lost, Held, $"SELECT txid_current(); {sql}")] = blocks.Key["lost ".Length..];
+        await _lab.RunAsync(Kept, Held, _blocks["kept"]);
+        await _lab.ExportAsync();
+    }
+
+    async Task HoldEachKindAsync()
+    {
+        var options = new MergeOptions
+        {
+            Decisions = _blocks["decisions"].Single(),
+            Skips = new(
+                [.. _expected.Where(one => one.Value is "skipped").Select(one => long.Parse(one.Key, null))],
+                false
+            ),
+        };
+        var before = await _lab.DumpAsync(Held);
+        foreach (var isDryRun in (bool[])[true, false])
+        {
+            var codes = await _recorder.RunAsync(Kept, Held, Script(Held), options with { IsDryRun = isDryRun });
+            Assert.Equal(
+                "",
+                string.Join(
+                    ", ",
+                    _expected
+                        .Where(one => codes.GetValueOrDefault(one.Key) != one.Value)
+                        .Select(one => $"{one} is {codes.GetValueOrDefault(one.Key)}")
+                )
+            );
+        }
+        await ExpectAsync("applied", Kept, Held, MergeStatements.ForUndo);
+        Assert.Equal(before, await _lab.DumpAsync(Held));
+    }
+
+    async Task ContinueAsync()
+    {
+        const string Database = "continued";
+        var output = await _recorder.RunScriptAsync(Database, _lab.Decide(Database, Adding.Decisions));
+        Assert.Contains("1 carried, 0 held back", output, StringComparison.Ordinal);
+        await _lab.RunAsync(Lost, Database, $"UPDATE orders SET mark = 'paid'; {Order("two")}");
+        await _lab.ExportAsync("second");
+        await ExpectAsync("applied carried", Kept, Database, Script(Database, export: "second"));
+        Assert.Equal("(37) (kept) (paid) (two)", await ListOrdersAsync(Kept, Database));
+
+        await ExpectAsync(
+            "continued-later",
+            Kept,
+            Database,
+            options => MergeStatements.ForUndo(options with { KeptMerges = 1 })
+        );
+        await _lab.RunAsync(Kept, Database, "UPDATE orders SET mark = 'shipped' WHERE mark = 'two'");
+        await ExpectAsync("changed-later", Kept, Database, MergeStatements.ForUndo);
+        var prune = new MergeStatement("SELECT prune_journals('0 s', '{}')");
+        await ExpectAsync("", Kept, Database, options => MergeStatements.ForPrune(options).Append(prune));
+        await _lab.RunAsync(Lost, Database, "UPDATE orders SET mark = 'returned'");
+        await _lab.ExportAsync("third");
+        // A script of 0.3 leaves no journal at all.
+        await _lab.RunAsync(Kept, Database, "DROP MATERIALIZED VIEW primacy_merge.pruned_000001");
+        await ExpectAsync("carried not-continued", Kept, Database, Script(Database, export: "third"));
+        Assert.Equal("(37) (kept) (paid) (shipped)", await ListOrdersAsync(Kept, Database));
+    }
+
+    async Task MergeLostMergesAsync()
+    {
+        const string Database = "remerged";
+        await ExpectAsync("lost-undo unnamed-merge", Kept, "undone", Script("undone"));
+        await ExpectAsync("applied", Kept, Database, Script(Database));
+        await _lab.ExportAsync([First, Lost], "longer");
+        await ExpectAsync("carried merged-indirectly", Kept, Database, Script(Database, First, "longer"));
+        Assert.Equal("(39) (changed)", await ListOrdersAsync(Kept, Database));
+
+        await ExpectAsync("repeated-merge", First, Database, Script(Database, export: "longer"));
+        await _lab.Servers.Lab.StopAsync(First, Cancellation);
+        await _lab.Servers.Lab.StartAsync(First, Cancellation);
+        await ExpectAsync("own-merge", First, Database, Script(Database, export: "longer"));
+        Assert.Equal("(1) (39) (first)", await ListOrdersAsync(First, Database));
+    }
+
+    async Task MergeReleasedScriptAsync()
+    {
+        using var state = new TemporaryDirectory();
+        new ReleaseSample("57a2366").ExtractState(state);
+        var script = MergeScript
+            .FindAll(new(state.Path))
+            .First(one => one.Name.Contains("36001", StringComparison.Ordinal))
+            .FullName;
+        var database = MergeStatements.DatabaseOf(script);
+        if (database is not Held)
+            await _lab.RunAsync(Kept, Held, $"CREATE DATABASE {database}");
+        await _lab.RunAsync(Kept, database, "CREATE TABLE orders (id int PRIMARY KEY, what text)");
+        await ExpectAsync(
+            "applied",
+            Kept,
+            database,
+            _ => MergeStatements.ForMerge(script, new() { IsOtherCluster = true })
+        );
+    }
+
+    /// <summary>The merge knows a restore only by its reason in the history file.</summary>
+    async Task MergeAfterARestoreAsync()
+    {
+        var wal = Path.Combine(_lab.Servers.Lab.Instances[First - 1].DataDirectory, "pg_wal");
+        var file = Directory.GetFiles(wal, "*.history").Single();
+        var fields = (await File.ReadAllTextAsync(file, Cancellation)).Trim().Split('\t');
+        await File.WriteAllTextAsync(file, $"{fields[0]}\t{fields[1]}\tbefore transaction 740\n", Cancellation);
+        await ExpectAsync("restore", First, "continued", Script("continued", export: "longer"));
+    }
+
+    /// <param name="expected">The distinct codes of the transactions, in alphabetical order.</param>
+    async Task ExpectAsync(
+        string expected,
+        int server,
+        string database,
+        Func<MergeOptions, IEnumerable<MergeStatement>> statements
+    )
+    {
+        var codes = await _recorder.RunAsync(server, database, statements, Adding);
+        Assert.Equal(expected, string.Join(' ', codes.Values.Distinct().Order(StringComparer.Ordinal)));
+    }
+
+    Func<MergeOptions, IEnumerable<MergeStatement>> Script(string database, int side = Lost, string export = "rows") =>
+        options => MergeStatements.ForMerge(_lab.FindFile(database, $"merge.node-{side}.sql", export), options);
+
+    Task<string> ListOrdersAsync(int server, string database) =>
+        _lab.ListAsync(server, database, "SELECT mark FROM orders UNION ALL SELECT n::text FROM stock");
+
+    static string Order(string mark) => $"INSERT INTO orders (mark) VALUES ('{mark}'); UPDATE stock SET n = n - 1";
+
+    [GeneratedRegex(
+        @"^-- (fork|kept|decisions|lost [a-z-]+)\n(.*?)(?=^--|\z)",
+        RegexOptions.Multiline | RegexOptions.Singleline
+    )]
+    private static partial Regex Block();
+
+    [GeneratedRegex("`([a-z-]+)`")]
+    private static partial Regex Code();
+
+    [GeneratedRegex("'([a-z]+(?:-[a-z]+)+)'")]
+    private static partial Regex HyphenatedLiteral();
+}

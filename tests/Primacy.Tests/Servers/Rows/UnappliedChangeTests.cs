@@ -1,0 +1,110 @@
+using Primacy.Tests.DataDirectory;
+using Primacy.Tests.Evidence;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>Every kind of export names the changes that no merge applies.</summary>
+public sealed class UnappliedChangeTests
+{
+    const string Database = "postgres";
+
+    const string Schema = """
+        CREATE TYPE mood AS ENUM ('sad'); CREATE ROLE bob; CREATE ROLE carl;
+        CREATE TABLE orders (id serial PRIMARY KEY, total int, old text); CREATE TABLE former (x int);
+        CREATE TABLE dropped (id int PRIMARY KEY, note text DEFAULT ''); CREATE TABLE emptied AS SELECT 'a' AS x;
+        CREATE TABLE maintained (id int PRIMARY KEY, note text); CREATE VIEW totals AS SELECT total FROM orders;
+        CREATE FUNCTION price() RETURNS int LANGUAGE sql AS 'SELECT 1';
+        SELECT lo_from_bytea(70001, 'a'), lo_from_bytea(70002, 'b')
+        """;
+
+    static readonly (string Statement, string? Listed)[] Changes =
+    [
+        ("ALTER TABLE orders ADD paid bool", "created column paid of public.orders"),
+        ("ALTER TABLE orders DROP old", "dropped column old of public.orders"),
+        ("ALTER TABLE orders ADD CONSTRAINT one UNIQUE (total)", "created constraint one of public.orders"),
+        ("CREATE INDEX \"by\ntotal\" ON orders (total)", "created index public.by total"),
+        ("ALTER TABLE former RENAME TO later", "renamed table public.former to public.later"),
+        ("CREATE SCHEMA app", "created schema app"),
+        ("CREATE TABLE app.fresh (id int PRIMARY KEY REFERENCES orders, note text)", "created table app.fresh"),
+        ("DROP TABLE dropped", "dropped table public.dropped"),
+        ("TRUNCATE emptied", "truncated table public.emptied"),
+        ("GRANT UPDATE ON t TO PUBLIC", "altered table public.t"),
+        ("ALTER TYPE mood ADD VALUE 'fine'", "created label fine of public.mood"),
+        ("ALTER FUNCTION price STABLE", "altered function public.price"),
+        ("CREATE OR REPLACE VIEW totals AS SELECT 1 AS total", "altered rule _RETURN of public.totals"),
+        ("CREATE EXTENSION citext", "created extension citext"),
+        ("CREATE ROLE anna", "created role anna"),
+        ("ALTER ROLE bob PASSWORD 'secret'", "altered role bob"),
+        ("GRANT anna TO bob", "created membership of bob"),
+        ("DROP ROLE carl", "dropped role carl"),
+        ("SELECT lo_put(70001, 5000, 'c')", "wrote large object 70001"),
+        ("SELECT lo_unlink(70002)", "dropped large object 70002"),
+        ("SELECT lo_from_bytea(70003, 'd')", "created large object 70003"),
+        ("VACUUM (FULL, ANALYZE) maintained", null),
+        ("BEGIN; CREATE SCHEMA never; ROLLBACK", null),
+        ("CREATE TEMPORARY TABLE scratch (id serial PRIMARY KEY, note text)", null),
+    ];
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Export_OfServerAndOfRecording_ListsEachChangeOnce(int? major)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        await lab.Servers.RunAsync(Lost, Schema);
+        await lab.Servers.SplitAsync(Kept);
+        await using var session = await lab.Servers.ConnectAsync(Lost);
+        foreach (var (statement, _) in Changes)
+            await WalEvidenceLab.RunAsync(session, statement);
+        // These objects get the same OIDs as those of the other side.
+        await lab.Servers.RunAsync(Kept, "CREATE TABLE other (id serial PRIMARY KEY, note text)");
+
+        await AssertListedAsync(lab, [.. Changes.Select(change => change.Listed).OfType<string>()]);
+    }
+
+    [Fact]
+    public async Task Export_OnlyARoleWasLost_HasAScriptThatNamesIt()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await lab.Servers.SplitAsync(Kept);
+        await lab.Servers.RunAsync(Lost, "CREATE ROLE anna");
+
+        await AssertListedAsync(lab, ["created role anna"]);
+    }
+
+    [Fact]
+    public async Task Rescue_OnlyATruncationWasLostInADatabase_NamesItInListAndScript()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        await failover.Server.SqlAsync(1, "TRUNCATE information_schema.sql_parts");
+        await failover.Lab.KillAsync(1, TestContext.Current.CancellationToken);
+
+        var output = await failover.RescueAsync(1, 0, "rows");
+
+        const string Change = "truncated table information_schema.sql_parts";
+        Assert.Contains(Change, output, StringComparison.Ordinal);
+        Assert.Equal(
+            $"loser, database postgres: {Change}\n",
+            await failover.Server.ShellAsync("cat rows/not-applied.txt")
+        );
+        var merge = await failover.Server.ShellAsync($"{failover.Server.Psql(2)} -f rows/postgres/merge.loser.sql");
+        Assert.Contains(Change, merge, StringComparison.Ordinal);
+        Assert.Contains("1 held back", merge, StringComparison.Ordinal);
+    }
+
+    static async Task AssertListedAsync(MergeLab lab, string[] expected)
+    {
+        await lab.ExportAsync("live");
+        await lab.ExportRecordingAsync();
+        foreach (var export in (string[])["live", "rows"])
+        {
+            var listed = File.ReadLines(lab.FindFile(".", "not-applied.txt", export))
+                .Where(line => line.StartsWith("node-1", StringComparison.Ordinal))
+                .Select(line => line.Split(": ", 2)[1]);
+            Assert.Equal(expected.Order(StringComparer.Ordinal), listed);
+            var output = await lab.MergeAsync(Database, export: export);
+            Assert.All(expected, change => Assert.Contains(change, output, StringComparison.Ordinal));
+        }
+    }
+}
