@@ -70,6 +70,7 @@ internal static class RepairServices
     public static ServiceProvider CreateForChecks(WatchOptions options, CommandUser? user, TimeProvider time)
     {
         var services = new ServiceCollection();
+        services.AddLogging();
         services.AddSingleton(time);
         services.AddSingleton<WatchedClusters>(() => options.Clusters);
         if (user is not null)

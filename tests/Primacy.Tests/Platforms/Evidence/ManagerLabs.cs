@@ -1,5 +1,4 @@
 using Primacy.Peers;
-using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Evidence;
@@ -16,8 +15,4 @@ static class ManagerLabs
             AreMissing(kind),
             $"not installed (Debian): {string.Join(", ", PeerPrograms.MissingFor(kind))}; ./test --all installs it for root"
         );
-
-    /// <summary>Returns the members that a report calls primaries.</summary>
-    public static IEnumerable<ReportedMember> Primaries(this ManagerReport report) =>
-        report.Members.Where(member => member.Role is ServerRole.Primary);
 }

@@ -57,7 +57,7 @@ public sealed class PausedManagerTests
         await cluster.Service.WaitForReportAsync(
             report =>
                 report.IsPaused
-                && Primacy.Tests.Evidence.ManagerLabs.Primaries(report).Any(member => member.Name is "node-2"),
+                && Primacy.Tests.Evidence.ReportedPrimaries.Primaries(report).Any(member => member.Name is "node-2"),
             "Patroni, which is paused, names node-2"
         );
         await patroni.WaitUntilFollowingAsync(3, of: 2, MonitoredCluster.Cancellation);

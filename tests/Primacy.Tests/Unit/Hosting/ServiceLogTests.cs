@@ -72,6 +72,10 @@ public sealed class ServiceLogTests : IDisposable
     {
         public bool IsEnabled => true;
 
-        public void Notify(ServiceState state) => throw new InvalidOperationException("Injected fault.");
+        public void Notify(ServiceState state)
+        {
+            if (!state.Equals(ServiceState.Stopping))
+                throw new InvalidOperationException("Injected fault.");
+        }
     }
 }

@@ -15,7 +15,7 @@ enum TestPlace
     Platforms,
 }
 
-/// <summary>Finds the folder of a test or fixture. Its namespace names only its area, which spans the folders.</summary>
+/// <summary>Finds the folder of a test or fixture. Its namespace names only its area.</summary>
 static class TestPlaces
 {
     static readonly ILookup<string, SourceFile> FilesByType = (

@@ -35,7 +35,7 @@ static class TypeReferences
         where toFolder is not null && toFolder != fromFolder
         select new TypeReference(Outermost(type), fromFolder, Outermost(used), toFolder);
 
-    /// <summary>Returns which top-level types each top-level type of an assembly uses, also of other assemblies.</summary>
+    /// <summary>Returns the types that each top-level type of an assembly uses, also those of others.</summary>
     public static IEnumerable<(Type From, Type To)> All(Assembly assembly) =>
         assembly
             .GetTypes()
