@@ -23,7 +23,8 @@ public sealed class PostgresVersions : IAsyncLifetime
     public static TheoryData<int?> Newest { get; } = Repetitions.AreWanted ? Tested : [PostgresSource.MajorMax];
 
     /// <summary>The only build of the newest version has no pg_rewind.</summary>
-    public static TheoryData<int?> WithRewind { get; } = UpTo(PostgresSource.DownloadedMajor);
+    public static TheoryData<int?> WithRewind { get; } =
+        Repetitions.AreWanted ? UpTo(PostgresSource.DownloadedMajor) : [PostgresSource.DownloadedMajor];
 
     public async ValueTask InitializeAsync()
     {

@@ -14,7 +14,7 @@ public sealed class CatchUpCampaignTests
     const int AttemptsPerFailover = 4;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Standby_AfterEachFault_HasAPrefixOfThePrimarysCommits(int? major)
     {
         var seed = int.Parse(

@@ -15,7 +15,7 @@ public sealed class WalEvidenceFailureTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Compare_WalOfForkRemoved_AreApart(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);
@@ -34,7 +34,7 @@ public sealed class WalEvidenceFailureTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Compare_OldForkOnOlderTimeline_IsFound(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, instances: 3);

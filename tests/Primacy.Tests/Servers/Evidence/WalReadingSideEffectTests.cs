@@ -18,7 +18,7 @@ public sealed class WalReadingSideEffectTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Streaming_DoesNotReleaseSynchronousCommit(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, instances: 1);

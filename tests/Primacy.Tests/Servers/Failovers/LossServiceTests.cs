@@ -90,7 +90,7 @@ public sealed class LossServiceTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public Task Switchover_IsProvenByTheSuccessorsWal(int? major) => SwitchOverAsync(major, mayReadWal: true);
 
     [Fact]

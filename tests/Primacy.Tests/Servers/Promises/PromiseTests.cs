@@ -30,7 +30,8 @@ public sealed class PromiseTests
 
     public static TheoryData<int> Seeds()
     {
-        int[] range = [.. (Campaign ?? "2-4").Split('-').Select(text => int.Parse(text, CultureInfo.InvariantCulture))];
+        var seeds = Campaign ?? (Repetitions.AreWanted ? "2-4" : "2");
+        int[] range = [.. seeds.Split('-').Select(text => int.Parse(text, CultureInfo.InvariantCulture))];
         return [.. Enumerable.Range(range[0], range[^1] - range[0] + 1)];
     }
 

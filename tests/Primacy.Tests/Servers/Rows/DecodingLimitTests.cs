@@ -101,7 +101,7 @@ public sealed class DecodingLimitTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Merge_NoWalBeforeTheSegmentOfTheFork_TakesUnchangedRowsFromThePrimary(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));

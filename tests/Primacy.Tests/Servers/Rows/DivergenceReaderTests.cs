@@ -21,11 +21,11 @@ public sealed class DivergenceReaderTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public Task Read_AllKindsOfChanges_EqualsComparisonOfTables(int? major) => CheckAllKindsOfChangesAsync(major, 16);
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public Task Read_SmallSegments_EqualsComparisonOfTables(int? major) => CheckAllKindsOfChangesAsync(major, 1);
 
     [Fact]
@@ -80,7 +80,7 @@ public sealed class DivergenceReaderTests
 
     /// <summary>Both servers have the same timeline number, and byte-identical histories.</summary>
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Read_TwinPromotion_EqualsComparisonOfTables(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, instances: 3);
@@ -98,7 +98,7 @@ public sealed class DivergenceReaderTests
 
     /// <summary>After a failover the old primary returns as a standby, and still has commits that were lost.</summary>
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Read_OldPrimaryReturnedAsStandby_FindsWhatTheFailoverLost(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);

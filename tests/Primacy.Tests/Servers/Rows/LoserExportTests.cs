@@ -29,7 +29,7 @@ public sealed class LoserExportTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Export_StandbyAndOnlyTheFork_DecodesOldValues(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);

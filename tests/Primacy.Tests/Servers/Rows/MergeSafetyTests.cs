@@ -43,7 +43,7 @@ public sealed partial class MergeSafetyTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task MergeHistory_ShowsOnlyRealRunsOfItsBranchThatASuperuserRecorded(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));

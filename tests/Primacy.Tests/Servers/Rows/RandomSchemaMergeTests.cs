@@ -35,7 +35,7 @@ public sealed class RandomSchemaMergeTests
     ];
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Merges_OfLongerExports_CarryEverythingAndAreUndoneInTurn(int? major)
     {
         var random = new Random(100 * (int)SeededProperties.Seed + (major ?? 0));

@@ -20,7 +20,7 @@ public sealed class RowExportTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Export_AppliedToBothSides_MakesThemEqual(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);
@@ -86,7 +86,7 @@ public sealed class RowExportTests
 
     /// <summary>All changes are made on one side, so that the other one must be equal afterwards.</summary>
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Export_OwnTypesAndReusedKeys_IsAppliedCompletely(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);

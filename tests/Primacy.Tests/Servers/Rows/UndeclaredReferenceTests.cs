@@ -25,7 +25,7 @@ public sealed class UndeclaredReferenceTests
     ];
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Merge_RandomSchema_AttachesNoRowToAnotherParent(int? major)
     {
         var random = new Random(100 * (int)SeededProperties.Seed + (major ?? 0));
@@ -86,7 +86,7 @@ public sealed class UndeclaredReferenceTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Merge_RowWithAllPartsOfAHeldKey_IsHeldBack(int? major)
     {
         const string Schema = """

@@ -22,7 +22,7 @@ public sealed class BranchRecorderTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Recording_ServerShutsDown_IsComplete(int? major)
     {
         await using var fixture = await BranchRecorderLab.StartAsync(major);
@@ -114,7 +114,7 @@ public sealed class BranchRecorderTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Streaming_DoesNotReleaseSynchronousCommit(int? major)
     {
         await using var fixture = await BranchRecorderLab.StartAsync(major);

@@ -26,7 +26,7 @@ public sealed class FailoverRecordingTests : IDisposable
 
     /// <summary>The images of the pages are older than the fork, and the successor has removed them.</summary>
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Failover_PrimaryDiesWithUnreplicatedCommits_ExportBringsThemBack(int? major)
     {
         const string Dump = "SELECT md5(string_agg(a::text, ',' ORDER BY id)) FROM accounts AS a";

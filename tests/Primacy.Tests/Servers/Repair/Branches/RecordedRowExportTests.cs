@@ -74,7 +74,7 @@ public sealed class RecordedRowExportTests : IDisposable
     public void Dispose() => _state.Dispose();
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Split_PrimaryStopsWithoutAnExport_ItsRowsComeFromTheRecording(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1);

@@ -29,7 +29,7 @@ public sealed class SplitRecorderTests : IDisposable
     public void Dispose() => _state.Dispose();
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Split_ServersRemoveTheirWal_ReportStaysExact(int? major)
     {
         await using var servers = await SplitAsync(major);
