@@ -15,28 +15,46 @@ using Primacy.Bench.Switchovers;
 using Primacy.Bench.WallCost;
 using Primacy.Bench.WalReading;
 
-return args switch
+try
 {
-    ["split-brain", .. var rest] => await SplitBrainBench.RunAsync(BenchOptions.Parse(rest)),
-    ["probe", .. var rest] => await ProbeBench.RunAsync(ProbeOptions.Parse(rest)),
-    ["scale", .. var rest] => await ScaleBench.RunAsync(ScaleOptions.Parse(rest)),
-    ["scrape", .. var rest] => await ScrapeBench.RunAsync(ScrapeOptions.Parse(rest)),
-    ["switchovers", .. var rest] => await SwitchoverBench.RunAsync(SwitchoverOptions.Parse(rest)),
-    ["kubernetes-story", .. var rest] => await StoryBench.RunAsync(rest),
-    ["merge", "wait", .. var rest] => await WaitBench.RunAsync(rest),
-    ["merge", .. var rest] => await MergeBench.RunAsync(rest),
-    ["wal", .. var rest] => await WalBench.RunAsync(rest),
-    ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),
-    ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),
-    ["rejoin", "guard", .. var rest] => await GuardCampaign.RunAsync(rest),
-    ["rejoin", .. var rest] => await RejoinBench.RunAsync(rest),
-    ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
-    ["operations", .. var rest] => await OperationsBench.RunAsync(rest),
-    ["wall", .. var rest] => await WallBench.RunAsync(WallOptions.Parse(rest)),
-    ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
-        address,
-        int.Parse(count, CultureInfo.InvariantCulture)
-    ),
-    ["parts", .. var rest] => BenchmarkSwitcher.FromAssembly(typeof(BenchOptions).Assembly).Run(rest) is null ? 1 : 0,
-    _ => BenchOptions.Explain(),
-};
+    return args switch
+    {
+        ["split-brain", .. var rest] => await SplitBrainBench.RunAsync(
+            BenchSettings.Read(rest, SplitBrainOptions.Read)
+        ),
+        ["probe", .. var rest] => await ProbeBench.RunAsync(BenchSettings.Read(rest, ProbeOptions.Read)),
+        ["scale", .. var rest] => await ScaleBench.RunAsync(BenchSettings.Read(rest, ScaleOptions.Read)),
+        ["scrape", .. var rest] => await ScrapeBench.RunAsync(BenchSettings.Read(rest, ScrapeOptions.Read)),
+        ["switchovers", .. var rest] => await SwitchoverBench.RunAsync(
+            BenchSettings.Read(rest, SwitchoverOptions.Read)
+        ),
+        ["kubernetes-story", .. var rest] => await StoryBench.RunAsync(rest),
+        ["merge", "wait", .. var rest] => await WaitBench.RunAsync(rest),
+        ["merge", .. var rest] => await new MergeBench(
+            BenchSettings.Read(rest, settings => new MergeOptions(settings))
+        ).RunAsync(),
+        ["wal", .. var rest] => await WalBench.RunAsync(rest),
+        ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),
+        ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),
+        ["rejoin", "guard", .. var rest] => await GuardCampaign.RunAsync(rest),
+        ["rejoin", .. var rest] => await RejoinBench.RunAsync(rest),
+        ["rescue", "busy", .. var rest] => await BusyBench.RunAsync(rest),
+        ["rescue", "distant", .. var rest] => await DistantStandbyRound.RunAllAsync(rest) ? 0 : 1,
+        ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
+        ["operations", .. var rest] => await OperationsBench.RunAsync(rest),
+        ["wall", .. var rest] => await WallBench.RunAsync(BenchSettings.Read(rest, WallOptions.Read)),
+        ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
+            address,
+            int.Parse(count, CultureInfo.InvariantCulture)
+        ),
+        ["parts", .. var rest] => BenchmarkSwitcher.FromAssembly(typeof(BenchSettings).Assembly).Run(rest) is null
+            ? 1
+            : 0,
+        _ => throw new BenchUsageException("Run one of the scripts in bench/, which CONTRIBUTING.md lists."),
+    };
+}
+catch (BenchUsageException invalid)
+{
+    await Console.Error.WriteLineAsync(invalid.Message);
+    return 2;
+}

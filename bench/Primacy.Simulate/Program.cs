@@ -1,3 +1,12 @@
+using Primacy.Bench;
 using Primacy.Simulate;
 
-return SimulateOptions.Parse(args) is { } options ? SimulateBench.Run(options) : SimulateOptions.PrintUsage();
+try
+{
+    return SimulateBench.Run(BenchSettings.Read(args, SimulateOptions.Read));
+}
+catch (BenchUsageException invalid)
+{
+    await Console.Error.WriteLineAsync(invalid.Message);
+    return 2;
+}

@@ -16,21 +16,19 @@ internal static class StoryBench
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        var counts = new Dictionary<string, int>
-        {
-            ["--kills"] = 20,
-            ["--partitions"] = 10,
-            ["--returns"] = 0,
-            ["--lasting"] = 3,
-            ["--lost-fences"] = 3,
-            ["--late-routers"] = 3,
-        };
-        foreach (var pair in arguments.Chunk(2))
-        {
-            if (pair is not [var name, var count] || !counts.ContainsKey(name))
-                return BenchOptions.Explain() + 1;
-            counts[name] = int.Parse(count, CultureInfo.InvariantCulture);
-        }
+        var counts = BenchSettings.Read(
+            arguments,
+            settings =>
+                (
+                    Kills: settings.Number("--kills", 20),
+                    Partitions: settings.Number("--partitions", 10),
+                    Returns: settings.Number("--returns", 0),
+                    Lasting: settings.Number("--lasting", 3),
+                    LostFences: settings.Number("--lost-fences", 3),
+                    LateRouters: settings.Number("--late-routers", 3)
+                )
+        );
+        BenchSettings.PrintLimit("no row is lost, and no split needs a person");
         if (await KubernetesNode.FindObstacleAsync(Environment.CurrentDirectory) is { } obstacle)
         {
             await Console.Error.WriteLineAsync(obstacle);
@@ -47,26 +45,22 @@ internal static class StoryBench
             Console.WriteLine("| --- | --- | --- | --- | --- | --- |");
             var lost = await RunAsync(
                 "kill",
-                counts["--kills"],
+                counts.Kills,
                 attempt => release.KillAsync(TimeSpan.FromSeconds(StartSeconds[attempt % StartSeconds.Length]))
             );
             lost += await RunAsync(
                 "partition",
-                counts["--partitions"],
+                counts.Partitions,
                 async _ => await release.PartitionAsync(isSilent: true)
             );
-            lost += await RunAsync("return", counts["--returns"], async _ => await release.ReturnAsync());
+            lost += await RunAsync("return", counts.Returns, async _ => await release.ReturnAsync());
             lost += await RunAsync(
                 "lasting partition",
-                counts["--lasting"],
+                counts.Lasting,
                 async _ => await release.LastingPartitionAsync()
             );
-            lost += await RunAsync("lost fence", counts["--lost-fences"], async _ => await release.LoseFenceAsync());
-            lost += await RunAsync(
-                "late router",
-                counts["--late-routers"],
-                async _ => await release.DelayRouterAsync()
-            );
+            lost += await RunAsync("lost fence", counts.LostFences, async _ => await release.LoseFenceAsync());
+            lost += await RunAsync("late router", counts.LateRouters, async _ => await release.DelayRouterAsync());
             return lost == 0 ? 0 : 1;
         }
         // An unhandled exception would leave the directory of the node behind.

@@ -1,6 +1,5 @@
 using CliWrap;
 using CliWrap.Buffered;
-using Npgsql;
 using Primacy.Bench.Repairs;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
@@ -17,6 +16,7 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
 {
     const int Old = 1;
     const int New = 2;
+    const string GapAction = "repair.sequences";
 
     readonly CancellationTokenSource _stop = new();
     readonly ServerAccount _account = ServerAccount.Choose();
@@ -27,6 +27,8 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
     public string[] Cluster => ["shop", "--url", $"http://{_address}", "--token-file", $"{Settings}/admin.token"];
 
     public string State => $"{lab.Directory}/state";
+
+    string Log => $"{output}/service.log";
 
     string Settings => $"{lab.Directory}/settings";
 
@@ -54,28 +56,30 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
             await InstallHookAsync(server);
         _service = ExternalProgram
             .Command(Executable, ["watch", "-c", $"{Settings}/primacy.yaml", "--listen", _address, "--state", State])
-            .WithStandardErrorPipe(PipeTarget.ToFile($"{output}/service.log"))
+            .WithStandardErrorPipe(PipeTarget.ToDelegate(line => File.AppendAllLines(Log, [line])))
             .ExecuteAsync(_stop.Token);
         await UntilServedAsync("the service knows the primary", $"clusters/shop/primary/{lab.Instances[0].Name}", "");
     }
 
-    /// <summary>Crashes node-1, promotes node-2, and lets the application work there.</summary>
-    public async Task FailOverAsync(Func<Task> work)
+    /// <summary>
+    /// Crashes node-1 and promotes node-2. The service is suspended until <see cref="LeaveGapAsync"/>, so that the
+    /// speed of the machine does not decide how many actions draw the keys of lost rows.
+    /// </summary>
+    public async Task FailOverAsync()
     {
         await lab.KillAsync(Old);
-        // An application that is already running writes at once, but a driver needs seconds to start. So that it does
-        // not always find the gap, the service learns of the promotion only when the first key has been drawn.
         await SignalAsync("-STOP");
         await lab.PromoteAsync(New);
-        await using var session = await ShopSessions.OpenAsync(lab.Instances[New - 1]);
-        var before = await SumSequencesAsync(session);
-        var working = work();
-        await MergeRound.UntilAsync(
-            "the application draws a key",
-            async () => working.IsCompleted || await SumSequencesAsync(session) != before
-        );
+    }
+
+    /// <summary>Resumes the service, and waits until it has moved the sequences.</summary>
+    public async Task LeaveGapAsync()
+    {
         await SignalAsync("-CONT");
-        await working;
+        await MergeRound.UntilAsync(
+            $"the service logs the start and the result of its gap; see {Log}",
+            () => new(File.ReadLines(Log).Count(line => line.Contains(GapAction, StringComparison.Ordinal)) >= 2)
+        );
     }
 
     /// <summary>Rewinds node-1 as an HA manager does, and waits for the alert.</summary>
@@ -122,12 +126,6 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
             .ExecuteBufferedAsync();
     }
 
-    static async Task<string> SumSequencesAsync(NpgsqlConnection connection)
-    {
-        await using var command = new NpgsqlCommand("SELECT concat(sum(last_value)) FROM pg_sequences", connection);
-        return $"{await command.ExecuteScalarAsync()}";
-    }
-
     async Task SignalAsync(string signal) =>
         await new Command("kill").WithArguments([signal, $"{_service!.ProcessId}"]).ExecuteAsync();
 
@@ -136,7 +134,7 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
         using var http = new HttpClient { BaseAddress = new($"http://{_address}/") };
         var token = await File.ReadAllTextAsync($"{Settings}/admin.token");
         http.DefaultRequestHeaders.Authorization = new("Bearer", token.Trim());
-        await MergeRound.UntilAsync($"{expected}; see {output}/service.log", IsServedAsync);
+        await MergeRound.UntilAsync($"{expected}; see {Log}", IsServedAsync);
 
         async ValueTask<bool> IsServedAsync()
         {

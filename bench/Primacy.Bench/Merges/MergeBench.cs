@@ -1,75 +1,110 @@
-using System.Globalization;
+using System.Collections.Concurrent;
 using Primacy.Lab;
+using Primacy.Peers.Merges;
 
 namespace Primacy.Bench.Merges;
 
-/// <summary>Recovers the lost actions of real applications. It fails if one is wrong, or doubled.</summary>
-internal static class MergeBench
+/// <summary>Recovers the lost actions of real applications, and counts what became of them.</summary>
+internal sealed class MergeBench(MergeOptions options)
 {
-    const string Applications =
-        "shop,ledger,django,redmine,roundcube,tryton,mediawiki,gitea,request-tracker,mailman,mlflow,vendure,wagtail";
+    const int PreparedBackMin = 95;
 
-    /// <summary>The questions after which a failover is first judged.</summary>
-    const int FewQuestions = 3;
-
-    /// <summary>The applications that also fail the prepared arm with fewer than 95 right actions.</summary>
+    /// <summary>The applications that also fail the prepared arm if too few actions are back.</summary>
     static readonly string[] CompleteWhenPrepared = ["redmine", "django", "mediawiki"];
 
-    public static async Task<int> RunAsync(string[] arguments)
+    readonly ConcurrentQueue<MergeOutcome> _outcomes = new();
+
+    public async Task<int> RunAsync()
     {
-        var options = new Dictionary<string, string>
-        {
-            ["--application"] = Applications,
-            ["--arm"] = "failover,plain,prepared",
-            ["--seed"] = "1",
-            ["--repeated"] = "10",
-            ["--again"] = "no",
-            ["--output"] = "artifacts/merge",
-        };
-        foreach (var pair in arguments.Chunk(2))
-        {
-            if (pair is not [var name, var value] || !options.ContainsKey(name))
-                return BenchOptions.Explain();
-            options[name] = value;
-        }
-        var repeated = int.Parse(options["--repeated"], CultureInfo.InvariantCulture);
-        var isMet = true;
-        foreach (var application in options["--application"].Split(','))
-        foreach (var armName in options["--arm"].Split(','))
-        {
-            if (!Enum.TryParse<MergeArm>(armName, ignoreCase: true, out var arm))
-                throw new ArgumentException($"--arm must be failover, plain or prepared, got '{armName}'.");
-            var output = Path.GetFullPath($"{options["--output"]}/{application}-{armName}");
-            await using var lab = await LabCluster.StartAsync(
-                new LabOptions { Name = $"bench-merge-{Environment.ProcessId}", Instances = 2 }
+        BenchSettings.PrintLimit("no action is wrong, discarded or there twice");
+        if (options.Arms.Contains(MergeArm.Prepared))
+            BenchSettings.PrintLimit(
+                $"prepared, {string.Join(", ", CompleteWhenPrepared)} get {PreparedBackMin} actions back"
             );
-            var driver = await ApplicationDriver.InstallAsync(application, lab, options["--seed"]);
-            await using var round = new MergeRound(lab, driver, output, arm);
-            await (options["--again"] is "yes" ? round.RestoreAsync() : round.LoseActionsAsync(repeated));
-            Console.WriteLine($"{application}, {armName} (see {output})");
-            var verdicts = await RecoverAsync(round, arm is MergeArm.Failover ? [FewQuestions, int.MaxValue] : [0]);
-            isMet &= verdicts.All(one => one.IsHarmless);
-            if (arm is MergeArm.Prepared && CompleteWhenPrepared.Contains(application))
-                isMet &= verdicts[0].Right >= 95;
+        List<Application> applications = [];
+        foreach (var name in options.Applications)
+            applications.Add(await Application.InstallAsync(name));
+        Console.WriteLine(MergeOutcome.Heading);
+        await Parallel.ForEachAsync(
+            applications,
+            new ParallelOptions { MaxDegreeOfParallelism = options.Jobs },
+            async (application, _) => await TryAsync(application.Name, () => RunRoundsAsync(application))
+        );
+        foreach (var arm in _outcomes.OrderBy(one => one.Application, StringComparer.Ordinal).GroupBy(one => one.Arm))
+        {
+            Console.WriteLine($"\n{arm.Key}, all seeds:\n{MergeOutcome.Heading}");
+            foreach (var rounds in arm.GroupBy(one => one.Application))
+                Console.WriteLine(MergeOutcome.Format(rounds.Key, [.. rounds]));
+            Console.WriteLine(MergeOutcome.Format("all", [.. arm]));
         }
-        return isMet ? 0 : 1;
+        var planned = applications.Count * options.Arms.Length * options.Seeds.Length;
+        Console.WriteLine($"{_outcomes.Count} of {planned} rounds finished. The details are in {options.Output}.");
+        return _outcomes.Count(MeetsLimits) == planned ? 0 : 1;
     }
 
-    /// <summary>Merges and judges after each number of questions, as long as there are new answers.</summary>
-    static async Task<List<MergeVerdict>> RecoverAsync(MergeRound round, int[] limits)
+    static bool MeetsLimits(MergeOutcome outcome)
     {
-        var person = round.CreateOperator();
-        List<MergeVerdict> verdicts = [];
-        foreach (var limit in limits)
-        {
-            if (!await person.AnswerAsync(limit) && verdicts.Count > 0)
-                break;
-            await person.ApplyAsync();
-            verdicts.Add(await round.JudgeAsync($"verdict-{verdicts.Count + 1}.txt"));
-            Console.WriteLine($"  after {person.Questions} questions: {verdicts[^1].Summary}");
-        }
-        return verdicts;
+        var mustBeComplete = outcome.Arm is MergeArm.Prepared && CompleteWhenPrepared.Contains(outcome.Application);
+        return outcome.Verdict.IsHarmless
+            && (!mustBeComplete || outcome.Verdict.Count(MergeFinding.Back) >= PreparedBackMin);
     }
+
+    async Task RunRoundsAsync(Application application)
+    {
+        var start = options.MergesAgain ? null : await SetUpAsync(application);
+        foreach (var arm in options.Arms)
+        foreach (var seed in options.Seeds)
+        {
+            var one = new MergeCase(application, arm, seed);
+            await TryAsync($"{one}", () => RunRoundAsync(one, start));
+        }
+    }
+
+    /// <summary>Creates the application's objects from before the fork, which all seeds share.</summary>
+    async Task<SavedServer> SetUpAsync(Application application)
+    {
+        var directory = Directory.CreateDirectory($"{options.Output}/{application.Name}").FullName;
+        var start = new SavedServer($"{directory}/saved");
+        if (options.ReusesSetup && start.Exists)
+            return start;
+        await using var lab = await StartLabAsync(application, instances: 1);
+        await lab.CreateShopAsync(1, CancellationToken.None);
+        var driver = new ApplicationDriver(application, lab, seed: "0");
+        await driver.RunAsync(1, ApplicationDriver.Tags('B', 1, 225), $"{directory}/fork.txt");
+        await start.SaveAsync(lab, 1);
+        return start;
+    }
+
+    /// <param name="start">The application before the fork; null repeats the merge of an earlier run.</param>
+    async Task RunRoundAsync(MergeCase one, SavedServer? start)
+    {
+        await using var lab = await StartLabAsync(one.Application, instances: 2);
+        await using var round = new MergeRound(lab, one, options);
+        await (start is null ? round.RestoreAsync() : round.LoseActionsAsync(start));
+        var outcome = await round.RecoverAsync();
+        _outcomes.Enqueue(outcome);
+        Console.WriteLine(MergeOutcome.Format($"{one}", [outcome]));
+    }
+
+    static Task<LabCluster> StartLabAsync(Application application, int instances) =>
+        LabCluster.StartAsync(new() { Name = $"{application.Name}-{Environment.ProcessId}", Instances = instances });
+
+    static async Task TryAsync(string name, Func<Task> run)
+    {
+        try
+        {
+            await run();
+        }
+        catch (Exception fault)
+        {
+            Console.WriteLine($"{name} did not finish: {fault}");
+        }
+    }
+}
+
+internal sealed record MergeCase(Application Application, MergeArm Arm, int Seed)
+{
+    public override string ToString() => $"{Application.Name}/{Arm}-{Seed}";
 }
 
 internal enum MergeArm

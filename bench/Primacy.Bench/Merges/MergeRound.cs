@@ -5,37 +5,43 @@ using Primacy.Bench.Repairs;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Peers;
+using Primacy.Peers.Merges;
 
 namespace Primacy.Bench.Merges;
 
 /// <summary>One failover or split of one application, in which node-1 loses and node-2 is kept.</summary>
-/// <param name="output">The directory for listings, the export, and a copy of node-2 before the merge.</param>
-internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, string output, MergeArm arm)
-    : IAsyncDisposable
+internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions options) : IAsyncDisposable
 {
     const int Loser = 1;
     const int Kept = 2;
 
+    readonly ApplicationDriver _driver = new(round.Application, lab, $"{round.Application.Name} {round.Seed}");
+
     /// <summary>Null for a split, and for a saved round.</summary>
     FailoverRoute? _failover;
 
-    string[] LoserActions => ApplicationDriver.Tags('L', 1, arm is MergeArm.Failover ? 40 : 100);
+    string[] LoserActions => ApplicationDriver.Tags('L', 1, round.Arm is MergeArm.Failover ? 40 : 100);
 
     string Configuration => $"{lab.Directory}/primacy.yaml";
 
-    string Export => $"{output}/export";
+    /// <summary>The directory for listings, the export, and a copy of node-2 before the merge.</summary>
+    string Output => $"{options.Output}/{round}";
 
-    LabInstance KeptServer => lab.Instances[Kept - 1];
+    SavedServer Saved => new($"{Output}/saved");
 
-    string Primary => LabPsql.ConnectionOf(KeptServer, "postgres");
+    ActionLog Actions => new($"{Output}/actions.txt");
 
-    /// <param name="repeated">The number of lost actions that users do again after a failover.</param>
-    public async Task LoseActionsAsync(int repeated)
+    string Export => $"{Output}/export";
+
+    string Primary => LabPsql.ConnectionOf(lab.Instances[Kept - 1], "postgres");
+
+    public async Task LoseActionsAsync(SavedServer start)
     {
-        await RunAsync("rm", "-rf", output);
-        Directory.CreateDirectory($"{output}/saved");
-        await lab.CreateShopAsync(Loser, CancellationToken.None);
-        if (arm is not MergeArm.Failover)
+        await SavedServer.RunAsync("rm", "-rf", Output);
+        Directory.CreateDirectory(Output);
+        await start.RestoreAsync(lab, Loser);
+        await lab.RejoinAsync(Kept, Loser);
+        if (round.Arm is not MergeArm.Failover)
             await lab.RunInitAsync([CampaignService.Executable], LabCluster.RepairRole, CancellationToken.None);
         // The manual asks for this.
         foreach (var server in lab.Instances)
@@ -43,45 +49,31 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
             await lab.ExecuteAsync(server.Number, "ALTER SYSTEM SET wal_keep_size = '1GB'");
             await lab.ExecuteAsync(server.Number, "SELECT pg_reload_conf()");
         }
-        await driver.RunAsync(Loser, ApplicationDriver.Tags('B', 1, 225), $"{output}/fork.txt");
-        await (arm is MergeArm.Failover ? FailOverAsync(repeated) : SplitAsync());
-        await SaveAsync();
+        await (round.Arm is MergeArm.Failover ? FailOverAsync() : SplitAsync());
+        await Saved.SaveAsync(lab, Kept);
     }
 
     /// <summary>Starts the server that an earlier run has saved.</summary>
-    public async Task RestoreAsync()
-    {
-        await lab.StopAsync(Kept);
-        await RunAsync("cp", $"{KeptServer.DataDirectory}/postgresql.conf", $"{output}/saved/{KeptServer.Name}");
-        await RunAsync("rm", "-rf", KeptServer.DataDirectory);
-        await RunAsync("cp", ["-a", .. Directory.GetDirectories($"{output}/saved"), lab.Directory]);
-        await lab.StartAsync(Kept);
-    }
+    public Task RestoreAsync() => Saved.RestoreAsync(lab, Kept);
 
-    public MergeOperator CreateOperator() =>
-        new(
+    /// <summary>Merges, lets the application list its objects, and writes the findings to verdict.txt.</summary>
+    public async Task<MergeOutcome> RecoverAsync()
+    {
+        var person = new MergeOperator(
             _failover?.Cluster ?? ["--from", Export, "--primary", Primary],
             lab.Password,
-            output,
-            driver.ReadLines("answers.txt"),
-            arm is MergeArm.Prepared ? driver.ReadLines("decisions.txt") : []
+            Output,
+            round.Application.ReadLines("answers.txt"),
+            round.Arm is MergeArm.Prepared ? round.Application.ReadLines("decisions.txt") : []
         );
+        var (held, leftOut) = await person.MergeAsync(round.Arm is MergeArm.Failover ? options.Questions : 0);
+        await _driver.RunAsync(Kept, [], $"{Output}/merged.txt");
+        string[] recoverable = [.. Actions.FindActions(held).Except(Actions.FindActions(leftOut))];
+        var verdict = new MergeVerdict(LoserActions, Read("loser"), Read("kept"), Read("merged"), recoverable);
+        await File.WriteAllLinesAsync($"{Output}/verdict.txt", verdict.Details);
+        return new(round.Application.Name, round.Arm, verdict, person.Questions, person.Unanswered);
 
-    /// <summary>Lets the application list its objects, and writes the findings to a file of this name.</summary>
-    public async Task<MergeVerdict> JudgeAsync(string file)
-    {
-        await driver.RunAsync(Kept, [], $"{output}/merged.txt");
-        var verdict = new MergeVerdict(
-            LoserActions,
-            Read("loser"),
-            Read("kept"),
-            Read("merged"),
-            driver.ReadLines("unseen.txt")
-        );
-        await File.WriteAllLinesAsync($"{output}/{file}", [verdict.Summary, .. verdict.Details]);
-        return verdict;
-
-        string[] Read(string listing) => File.ReadAllLines($"{output}/{listing}.txt");
+        string[] Read(string listing) => File.ReadAllLines($"{Output}/{listing}.txt");
     }
 
     public async ValueTask DisposeAsync()
@@ -90,7 +82,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
             return;
         await _failover.DisposeAsync();
         if (Directory.Exists(_failover.State))
-            await RunAsync("cp", "-a", _failover.State, Export);
+            await SavedServer.RunAsync("cp", "-a", _failover.State, Export);
     }
 
     public static async Task UntilAsync(string expected, Func<ValueTask<bool>> condition)
@@ -99,34 +91,49 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
             throw new TimeoutException($"Waited five minutes until {expected}.");
     }
 
-    /// <summary>
-    /// The repeated actions are the first lost ones. They have the same seed and find the same rows, so they do the
-    /// same to the same objects.
-    /// </summary>
-    async Task FailOverAsync(int repeated)
+    async Task FailOverAsync()
     {
-        _failover = new(lab, output);
+        _failover = new(lab, Output);
         await _failover.ProtectAsync();
         await CatchUpAsync();
         await lab.DetachAsync(Kept, CancellationToken.None);
         const string IsDetached = "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
         await UntilAsync("the standby lags", async () => await lab.QueryScalarAsync<bool>(Kept, IsDetached));
-        await driver.RunAsync(Loser, LoserActions, $"{output}/loser.txt");
-        string[] later = [.. LoserActions[..repeated], .. ApplicationDriver.Tags('K', 1, 100)];
-        await _failover.FailOverAsync(() => driver.RunAsync(Kept, later, $"{output}/kept.txt"));
+        await RunLoserAsync();
+        await _failover.FailOverAsync();
+        var repeated = _driver.Choices.SelectRepeated(LoserActions, options.Repeated);
+        string[] later = [.. repeated, .. ApplicationDriver.Tags('K', 1, 100)];
+        var firstAfterGap = later[Math.Min(options.BeforeGap, later.Length - 1)];
+        await _driver.RunAsync(
+            Kept,
+            later,
+            $"{Output}/kept.txt",
+            tag => tag == firstAfterGap ? _failover.LeaveGapAsync() : Task.CompletedTask
+        );
         await _failover.RewindAsync();
+    }
+
+    async Task RunLoserAsync()
+    {
+        await using var session = await ShopSessions.OpenAsync(lab.Instances[Loser - 1]);
+        await _driver.RunAsync(
+            Loser,
+            LoserActions,
+            $"{Output}/loser.txt",
+            tag => Actions.RecordStartAsync(tag, session)
+        );
     }
 
     async Task SplitAsync()
     {
         await CatchUpAsync();
         await lab.PromoteAsync(Kept);
-        if (arm is MergeArm.Prepared)
+        if (round.Arm is MergeArm.Prepared)
             await LeaveGapAsync();
-        await driver.RunAsync(Loser, LoserActions, $"{output}/loser.txt");
-        await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 1, 100), $"{output}/kept.txt");
+        await RunLoserAsync();
+        await _driver.RunAsync(Kept, ApplicationDriver.Tags('K', 1, 100), $"{Output}/kept.txt");
         await RepairAsync();
-        await driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{output}/kept.txt");
+        await _driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{Output}/kept.txt");
     }
 
     async Task CatchUpAsync()
@@ -136,21 +143,6 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
             "the standby catches up",
             async () => await lab.QueryScalarAsync<bool>(Kept, $"SELECT pg_last_wal_replay_lsn() >= '{end}'")
         );
-    }
-
-    /// <summary>The server keeps running, because the service would take a restart for another failure.</summary>
-    async Task SaveAsync()
-    {
-        var copy = $"{output}/saved/{KeptServer.Name}";
-        var login =
-            $"host={KeptServer.Host} port={KeptServer.RealPort} user={LabCluster.SuperuserRole} "
-            + $"password={lab.Password}";
-        await RunAsync(
-            Path.Combine(lab.PostgresDirectory, "pg_basebackup"),
-            ["--dbname", login, "--pgdata", copy, "--checkpoint=fast", "--no-sync", "--no-manifest"]
-        );
-        await RunAsync("chown", "-R", $"--reference={KeptServer.DataDirectory}", copy);
-        await RunAsync("cp", "-a", driver.Files, $"{output}/saved");
     }
 
     /// <summary>Lets the service fence the loser, move the sequences and export the rows. Nothing rejoins it.</summary>
@@ -170,7 +162,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
         using var stop = new CancellationTokenSource();
         var isExported = false;
         var log = PipeTarget.Merge(
-            PipeTarget.ToFile($"{output}/service.log"),
+            PipeTarget.ToFile($"{Output}/service.log"),
             PipeTarget.ToDelegate(line => isExported |= line.Contains("step 4,", StringComparison.Ordinal))
         );
         Task service = Primacy("watch", "--config", Configuration).WithStandardErrorPipe(log).ExecuteAsync(stop.Token);
@@ -178,7 +170,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
         try
         {
             await UntilAsync(
-                $"the repair exports the rows; see {output}/service.log",
+                $"the repair exports the rows; see {Output}/service.log",
                 () =>
                 {
                     if (approval.IsCompleted)
@@ -195,13 +187,13 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
         var exports = Directory
             .GetDirectories($"{lab.Directory}/state/rows/shop")
             .Where(path => Path.GetExtension(path) is not ".partial");
-        await RunAsync("cp", "-a", exports.Order(StringComparer.Ordinal).Last(), Export);
+        await SavedServer.RunAsync("cp", "-a", exports.Order(StringComparer.Ordinal).Last(), Export);
 
         async Task ApproveAsync()
         {
             await Task.Delay(TimeSpan.FromSeconds(3), TimeProvider.System, stop.Token);
             var shown = await Primacy([.. plan, "--output", "json"]).ExecuteBufferedAsync(stop.Token);
-            await File.WriteAllTextAsync($"{output}/plan.json", shown.StandardOutput + shown.StandardError);
+            await File.WriteAllTextAsync($"{Output}/plan.json", shown.StandardOutput + shown.StandardError);
             if (shown.IsSuccess && JsonElement.Parse(shown.StandardOutput).TryGetProperty("hash", out var hash))
                 await Primacy([.. plan, "--execute", $"{hash}", "--reason", "benchmark"]).ExecuteAsync(stop.Token);
         }
@@ -226,7 +218,6 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
                 instances: [{{string.Join(", ", members)}}]
                 user: {{LabCluster.MonitorRole}}
                 managers: none
-                timeout: 20s
                 repair: { mode: propose, user: {{LabCluster.RepairRole}} }
             """
         );
@@ -236,7 +227,7 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
     /// <summary>Runs the manual's hook for promotions.</summary>
     async Task LeaveGapAsync()
     {
-        var script = $"{output}/hook.sql";
+        var script = $"{Output}/hook.sql";
         File.Copy("deploy/integrations/sequence-gap.sql", script, overwrite: true);
         var result = await LabPsql.RunAsync(
             lab,
@@ -251,7 +242,4 @@ internal sealed class MergeRound(LabCluster lab, ApplicationDriver driver, strin
     }
 
     static Command Primacy(params string[] arguments) => ExternalProgram.Command(CampaignService.Executable, arguments);
-
-    static async Task RunAsync(string program, params string[] arguments) =>
-        await new Command(program).WithArguments(arguments).ExecuteBufferedAsync();
 }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using CliWrap.Buffered;
 using Npgsql;
 using Primacy.Bench.Repairs;
@@ -45,16 +44,16 @@ internal sealed class WaitBench(LabCluster lab)
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (arguments is not ([] or ["--rows", _]))
-            return BenchOptions.Explain();
+        var sizes = BenchSettings.Read(arguments, settings => settings.Numbers("--rows", "400000,4000000"));
+        BenchSettings.PrintLimit($"a writer waits at most {GoalSeconds} s");
         var isMet = true;
-        foreach (var rows in (arguments is [_, var sizes] ? sizes : "400000,4000000").Split(','))
+        foreach (var rows in sizes)
         {
             await using var lab = await LabCluster.StartAsync(
                 new LabOptions { Name = $"bench-wait-{Environment.ProcessId}", Instances = 2 }
             );
             var bench = new WaitBench(lab);
-            await bench.LoseOrdersAsync(int.Parse(rows, CultureInfo.InvariantCulture));
+            await bench.LoseOrdersAsync(rows);
             Console.WriteLine($"{Orders} lost orders, {rows} orders and as many items; the longest wait of a writer:");
             for (var round = 0; round < Rounds; round++)
             {

@@ -15,6 +15,10 @@ internal sealed record Footprint(int MemoryMiB, int DiskMiB, int OpenFiles, int 
     /// <summary>Libraries that are loaded on demand, and requests that are under way.</summary>
     const int FileAllowance = 10;
 
+    public static string Limit =>
+        $"the service grows by at most {MemoryAllowanceMiB} MiB of memory, {DiskAllowanceMiB} MiB on disk "
+        + $"and {FileAllowance} open files";
+
     public static async Task<Footprint> MeasureAsync(Site site)
     {
         const string Sessions = """

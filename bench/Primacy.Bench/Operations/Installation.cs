@@ -5,6 +5,9 @@ namespace Primacy.Bench.Operations;
 /// <summary>Installs, upgrades and removes Primacy, with the commands of the manual.</summary>
 internal sealed class Installation(Site site)
 {
+    /// <summary>By default, release 0.4 gives up too early on a busy machine.</summary>
+    public const string FormerCatchUpTimeout = "--timeout 1m";
+
     public const string Configuration = "/etc/primacy/primacy.yaml";
 
     const string Apt = "DEBIAN_FRONTEND=noninteractive apt-get -qq -o Dpkg::Use-Pty=0";
@@ -53,8 +56,7 @@ internal sealed class Installation(Site site)
     {
         var token = await Systems.RunQuietlyAsync(Site.Watcher, "cat /etc/primacy/orders-catch-up.token");
         Systems.Write(node, "/root/orders-catch-up.token", token);
-        // By default, release 0.4 gives up too early on a busy machine.
-        var limit = IsCurrent ? "" : " --timeout 1m";
+        var limit = IsCurrent ? "" : $" {FormerCatchUpTimeout}";
         await Systems.RootAsync(
             node,
             $"primacy hooks install --yes --catch-up --token-file ~/orders-catch-up.token{limit}"

@@ -1,6 +1,3 @@
-using Primacy.Bench.Rejoins;
-using Primacy.Bench.Repairs;
-using Primacy.Bench.Rescues;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
 
@@ -11,48 +8,46 @@ internal static class OperationsBench
 {
     public static async Task<int> RunAsync(string[] arguments)
     {
-        var defaults = new Dictionary<string, string>
-        {
-            ["--manager"] = "patroni",
-            ["--seeds"] = "1",
-            ["--steps"] = "",
-            ["--jobs"] = "1",
-            ["--system"] = "",
-            ["--package"] = "",
-            ["--former"] = "",
-            ["--output"] = "artifacts/operations",
-        };
-        if (
-            RejoinBench.Parse(arguments, defaults) is not { } given
-            || RescueBench.Select(given["--manager"], [PeerKind.Patroni, PeerKind.Repmgr]) is not [var manager]
-            || ManagerCampaign.Seeds(given["--seeds"]) is not { } seeds
-            || (given["--steps"] is "" ? [] : Year.Parse(given["--steps"])) is not { } chosen
-        )
-            return BenchOptions.Explain() + 1;
-        var (package, former) = (given["--package"], given["--former"] is "" ? given["--package"] : given["--former"]);
+        var (options, seeds, names, jobs, output) = BenchSettings.Read(
+            arguments,
+            settings =>
+                (
+                    YearOptions.Read(settings),
+                    settings.Numbers("--seeds", "1"),
+                    settings.Text("--steps", ""),
+                    settings.Number("--jobs", 1, least: 1),
+                    settings.Text("--output", "artifacts/operations")
+                )
+        );
+        var chosen = names is ""
+            ? []
+            : Year.Parse(names) ?? throw new BenchUsageException($"'{names}' has an unknown step.");
+        BenchSettings.PrintLimit($"the status is right within {YearJudge.StatusSeconds} s of each step");
+        BenchSettings.PrintLimit(Footprint.Limit);
+        if (options.BeginsWithEarlierRelease)
+            BenchSettings.PrintDeviation($"{Installation.FormerCatchUpTimeout} for the earlier release's catch-up");
         if (
             !StackHosts.AreSupported
-            || !Directory.Exists(given["--system"])
-            || !File.Exists(package)
-            || !File.Exists(former)
+            || !Directory.Exists(options.System)
+            || !File.Exists(options.Package)
+            || !File.Exists(options.FormerPackage)
         )
         {
             await Console.Error.WriteLineAsync("This needs root, iproute2, nftables, the hosts' system and a .deb.");
             return 1;
         }
-        var options = new YearOptions(manager, given["--system"], package, former);
         var failures = 0;
         await Parallel.ForEachAsync(
             seeds,
-            new ParallelOptions { MaxDegreeOfParallelism = RejoinBench.Number(given["--jobs"]) },
+            new ParallelOptions { MaxDegreeOfParallelism = jobs },
             async (seed, _) =>
             {
                 var steps = chosen is [] ? Year.Draw(options, seed) : chosen;
-                if (!await RunYearAsync(options, seed, steps, given["--output"]))
+                if (!await RunYearAsync(options, seed, steps, output))
                     Interlocked.Increment(ref failures);
             }
         );
-        Console.WriteLine($"{failures} of {seeds.Count} seeds failed. The logs are in {given["--output"]}.");
+        Console.WriteLine($"{failures} of {seeds.Length} seeds failed. The logs are in {output}.");
         return failures == 0 ? 0 : 1;
     }
 
@@ -103,4 +98,11 @@ internal static class OperationsBench
 internal sealed record YearOptions(PeerKind Manager, string System, string Package, string FormerPackage)
 {
     public bool BeginsWithEarlierRelease => FormerPackage != Package;
+
+    public static YearOptions Read(BenchSettings settings)
+    {
+        var manager = settings.Choice("--manager", "patroni", [PeerKind.Patroni, PeerKind.Repmgr]);
+        var package = settings.Text("--package", "");
+        return new(manager, settings.Text("--system", ""), package, settings.Text("--former", package));
+    }
 }

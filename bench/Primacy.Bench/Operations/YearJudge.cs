@@ -6,7 +6,7 @@ namespace Primacy.Bench.Operations;
 internal sealed class YearJudge(Site site)
 {
     /// <summary>Three of the service's checks of the hooks.</summary>
-    const int StatusSeconds = 90;
+    public const int StatusSeconds = 90;
 
     readonly List<Footprint> _footprints = [];
 

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace Primacy.Bench.ProbeCost;
 
 /// <summary>Options of <c>bench/probe</c>.</summary>
@@ -21,26 +19,16 @@ internal sealed record ProbeOptions(
     /// <summary>False for the mode observe, which does not check the protection.</summary>
     public bool Protects { get; init; } = true;
 
-    public static ProbeOptions Parse(string[] arguments)
-    {
-        var options = new ProbeOptions([3, 100], 30, 300, 10, 0, null);
-        for (var i = 0; i < arguments.Length; i += 2)
+    public static ProbeOptions Read(BenchSettings settings) =>
+        new(
+            settings.Numbers("--instances", "3,100"),
+            settings.Number("--warm-up", 30),
+            settings.Number("--window", 300),
+            settings.Number("--scrapes", 10),
+            settings.Number("--sessions", 0),
+            settings.Text("--other", "") is { Length: > 0 } other ? other : null
+        )
         {
-            var value = i + 1 < arguments.Length ? arguments[i + 1] : "";
-            options = arguments[i] switch
-            {
-                "--instances" => options with { Instances = [.. value.Split(',').Select(Number)] },
-                "--warm-up" => options with { WarmUpSeconds = Number(value) },
-                "--window" => options with { WindowSeconds = Number(value) },
-                "--scrapes" => options with { Scrapes = Number(value) },
-                "--sessions" => options with { Sessions = Number(value) },
-                "--repair" when value is "protect" or "observe" => options with { Protects = value is "protect" },
-                "--other" => options with { Other = value },
-                _ => throw new ArgumentException($"'{arguments[i]} {value}' is not an option; see --help."),
-            };
-        }
-        return options;
-    }
-
-    static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
+            Protects = settings.Choice("--repair", "protect", ["protect", "observe"]) is "protect",
+        };
 }

@@ -18,32 +18,23 @@ internal static class GuardCampaign
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (
-            RejoinBench.Parse(
-                arguments,
-                new()
-                {
-                    ["--rounds"] = "50",
-                    ["--jobs"] = "4",
-                    ["--seed"] = "1",
-                }
-            )
-            is not { } options
-        )
-            return BenchOptions.Explain() + 1;
+        var (rounds, jobs, seed) = BenchSettings.Read(
+            arguments,
+            settings =>
+                (settings.Number("--rounds", 50), settings.Number("--jobs", 4, least: 1), settings.Number("--seed", 1))
+        );
+        BenchSettings.PrintLimit($"with {NameOf(Arms[^1])}, the server is a standby after every failover");
         if (StackRun.Obstacle(PeerKind.Repmgr) is { } obstacle)
         {
             await Console.Error.WriteLineAsync(obstacle);
             return 1;
         }
-        var random = new Random(RejoinBench.Number(options["--seed"]));
-        var delays = Enumerable
-            .Range(0, RejoinBench.Number(options["--rounds"]))
-            .Select(_ => random.NextDouble() * DelaySecondsMax);
+        var random = new Random(seed);
+        var delays = Enumerable.Range(0, rounds).Select(_ => random.NextDouble() * DelaySecondsMax);
         var results = new ConcurrentBag<(string? Arm, Outcome Outcome)>();
         await Parallel.ForEachAsync(
             delays.SelectMany(delay => Arms.Select(arm => (Arm: arm, Delay: delay))).ToArray(),
-            new ParallelOptions { MaxDegreeOfParallelism = RejoinBench.Number(options["--jobs"]) },
+            new ParallelOptions { MaxDegreeOfParallelism = jobs },
             async (round, cancellation) =>
             {
                 var outcome = await RunRoundAsync(round.Arm, round.Delay, cancellation);

@@ -13,6 +13,8 @@ internal sealed class RejoinBench(LabCluster lab)
     /// <summary>The rows of pgbench's accounts that take one MB, with their index.</summary>
     const int RowsPerMegabyte = 6400;
 
+    const int RatioMax = 2;
+
     const string Digest = "SELECT count(*) || ' ' || sum(hashtext(accounts::text)) FROM accounts";
 
     readonly ServerAccount _account = ServerAccount.Choose();
@@ -24,12 +26,15 @@ internal sealed class RejoinBench(LabCluster lab)
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (Parse(arguments, new() { ["--sizes"] = "150,1500", ["--rounds"] = "3" }) is not { } options)
-            return BenchOptions.Explain() + 1;
+        var (sizes, rounds) = BenchSettings.Read(
+            arguments,
+            settings => (settings.Numbers("--sizes", "150,1500"), settings.Number("--rounds", 3, least: 1))
+        );
+        BenchSettings.PrintLimit($"at most {RatioMax} times the bytes and the time of pg_rewind");
         Console.WriteLine("| database | loser | pg_rewind: MiB written | s | primacy rejoin: MiB written | s |");
         Console.WriteLine("| --- | --- | --- | --- | --- | --- |");
         var isMet = true;
-        foreach (var size in options["--sizes"].Split(',').Select(Number))
+        foreach (var size in sizes)
         {
             await using var lab = await LabCluster.StartAsync(
                 new LabOptions { Name = $"rejoin-{Environment.ProcessId}", Instances = 2 }
@@ -37,22 +42,10 @@ internal sealed class RejoinBench(LabCluster lab)
             var bench = new RejoinBench(lab);
             await bench.SplitAsync(size * RowsPerMegabyte);
             foreach (var isCrashed in (bool[])[false, true])
-                isMet &= await bench.CompareAsync(isCrashed, Number(options["--rounds"]));
+                isMet &= await bench.CompareAsync(isCrashed, rounds);
         }
-        Console.WriteLine(isMet ? "Primacy needs at most twice the bytes and the time." : "FAILED: more than twice.");
+        Console.WriteLine(isMet ? "Primacy is within the limit." : "FAILED: Primacy exceeds the limit.");
         return isMet ? 0 : 1;
-    }
-
-    /// <summary>Returns the options with the given values; null if one is unknown.</summary>
-    public static Dictionary<string, string>? Parse(string[] arguments, Dictionary<string, string> options)
-    {
-        foreach (var pair in arguments.Chunk(2))
-        {
-            if (pair is not [var name, var value] || !options.ContainsKey(name))
-                return null;
-            options[name] = value;
-        }
-        return options;
     }
 
     public static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
@@ -122,7 +115,7 @@ internal sealed class RejoinBench(LabCluster lab)
         Console.WriteLine(
             $"| {size} | {(isCrashed ? "killed" : "stopped")} | {theirs.Mebibytes:F0} | {theirs.Seconds:F2} | {ours.Mebibytes:F0} | {ours.Seconds:F2} |"
         );
-        return ours.Mebibytes <= 2 * theirs.Mebibytes && ours.Seconds <= 2 * theirs.Seconds;
+        return ours.Mebibytes <= RatioMax * theirs.Mebibytes && ours.Seconds <= RatioMax * theirs.Seconds;
 
         static (double Mebibytes, double Seconds) Median(List<(double Mebibytes, double Seconds)> all) =>
             (

@@ -13,6 +13,9 @@ internal sealed class CampaignService : IDisposable
 {
     const string Cluster = "api/v1/clusters/orders";
 
+    public const string QuickResolution = "keepFiringFor: 1s";
+    public const string NoVeto = "vetoTime: 0s";
+
     readonly ConcurrentQueue<string> _log = new();
     readonly HttpClient _http;
     readonly string _configuration;
@@ -34,12 +37,12 @@ internal sealed class CampaignService : IDisposable
                 instances: [{{string.Join(", ", instances)}}]
                 user: {{LabCluster.MonitorRole}}
                 passFile: {{lab.PasswordFile}}
-                keepFiringFor: 1s
+                {{QuickResolution}}
                 repair:
                   mode: rejoin
                   user: {{LabCluster.RepairRole}}
                   passwordFile: {{LabInit.PasswordFileOf(lab)}}
-                  vetoTime: 0s
+                  {{NoVeto}}
                   rejoinCommand: {{JsonSerializer.Serialize(rejoinCommand)}}
             """
         );

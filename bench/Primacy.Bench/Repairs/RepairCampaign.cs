@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 
 namespace Primacy.Bench.Repairs;
 
@@ -10,23 +9,18 @@ internal static class RepairCampaign
 {
     public static async Task<int> RunAsync(string[] arguments)
     {
-        var options = new Dictionary<string, int>
-        {
-            ["--runs"] = 200,
-            ["--first"] = 0,
-            ["--jobs"] = 8,
-        };
-        foreach (var pair in arguments.Chunk(2))
-        {
-            if (pair is not [var name, var value] || !options.ContainsKey(name))
-                return BenchOptions.Explain() + 1;
-            options[name] = int.Parse(value, CultureInfo.InvariantCulture);
-        }
-        var waiting = new ConcurrentQueue<int>(Enumerable.Range(options["--first"], options["--runs"]));
+        var (runs, first, jobs) = BenchSettings.Read(
+            arguments,
+            settings =>
+                (settings.Number("--runs", 200), settings.Number("--first", 0), settings.Number("--jobs", 8, least: 1))
+        );
+        BenchSettings.PrintLimit("no commit after the fence, no lost branch, and no stop of the wrong side");
+        BenchSettings.PrintDeviation($"{CampaignService.QuickResolution}, {CampaignService.NoVeto}");
+        var waiting = new ConcurrentQueue<int>(Enumerable.Range(first, runs));
         var results = new ConcurrentQueue<RoundResult>();
-        await Task.WhenAll(Enumerable.Range(0, options["--jobs"]).Select(job => WorkAsync(job, waiting, results)));
-        Print([.. results], options["--runs"]);
-        return results.Count(one => one.IsCorrect) == options["--runs"] ? 0 : 1;
+        await Task.WhenAll(Enumerable.Range(0, jobs).Select(job => WorkAsync(job, waiting, results)));
+        Print([.. results], runs);
+        return results.Count(one => one.IsCorrect) == runs ? 0 : 1;
     }
 
     static async Task WorkAsync(int job, ConcurrentQueue<int> waiting, ConcurrentQueue<RoundResult> results)

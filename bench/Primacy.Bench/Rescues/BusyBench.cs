@@ -1,4 +1,3 @@
-using Primacy.Bench.Rejoins;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
 
@@ -15,17 +14,18 @@ internal static class BusyBench
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        var defaults = new Dictionary<string, string>
-        {
-            ["--routes"] = "recording,hook",
-            ["--wal"] = "200,2000",
-            ["--orders"] = "4000000",
-            ["--tables"] = "6000",
-            ["--timeout"] = "9",
-            ["--output"] = "artifacts/rescue",
-        };
-        if (RejoinBench.Parse(arguments, defaults) is not { } options || ListCases(options) is not [_, ..] cases)
-            return BenchOptions.Explain() + 1;
+        var (cases, timeout, output) = BenchSettings.Read(
+            arguments,
+            settings =>
+                (
+                    ReadCases(settings),
+                    settings.Number("--timeout", 9, least: 1),
+                    settings.Text("--output", "artifacts/rescue")
+                )
+        );
+        BenchSettings.PrintLimit($"all {BusyShop.LostOrders} orders are back, within {MebibytesMax} MiB of memory");
+        BenchSettings.PrintLimit($"more WAL takes at most {GrowthMax} times the memory");
+        BenchSettings.PrintDeviation("the heap and the budget for saved WAL are those of the Helm chart");
         if (StackRun.Obstacle(PeerKind.Patroni) is { } obstacle)
         {
             await Console.Error.WriteLineAsync(obstacle);
@@ -35,7 +35,7 @@ internal static class BusyBench
         var (failed, earlier) = (0, new List<BusyOutcome>());
         foreach (var one in cases)
         {
-            await using var round = new BusyRound(one, RejoinBench.Number(options["--timeout"]));
+            await using var round = new BusyRound(one, timeout);
             try
             {
                 var outcome = await round.RunAsync();
@@ -49,9 +49,9 @@ internal static class BusyBench
                 Console.WriteLine($"{one} did not finish: {fault.Message}");
                 failed++;
             }
-            round.SaveLogs(Path.Combine(options["--output"], $"{one}"));
+            round.SaveLogs(Path.Combine(output, $"{one}"));
         }
-        Console.WriteLine($"{failed} of {cases.Length} runs failed. The logs are in {options["--output"]}.");
+        Console.WriteLine($"{failed} of {cases.Length} runs failed. The logs are in {output}.");
         return failed == 0 ? 0 : 1;
     }
 
@@ -69,14 +69,16 @@ internal static class BusyBench
         };
     }
 
-    static BusyCase[] ListCases(Dictionary<string, string> options)
+    static BusyCase[] ReadCases(BenchSettings settings)
     {
-        var (orders, tables) = (RejoinBench.Number(options["--orders"]), RejoinBench.Number(options["--tables"]));
-        var sizes = options["--wal"].Split(',').Select(RejoinBench.Number).Where(size => size > 0).Order().ToArray();
+        var (orders, tables) = (settings.Number("--orders", 4_000_000), settings.Number("--tables", 6000));
+        var sizes = settings.Numbers("--wal", "200,2000").Where(size => size > 0).Order().ToArray();
+        if (sizes is [] && tables == 0)
+            throw new BenchUsageException("--wal and --tables are both 0, which leaves nothing to run.");
         return
         [
-            .. RescueBench
-                .Select(options["--routes"], Enum.GetValues<BusyRoute>())
+            .. settings
+                .Choices("--routes", "recording,hook", Enum.GetValues<BusyRoute>())
                 .SelectMany(route =>
                     sizes
                         .Select(size => new BusyCase(route, orders, size, 0))

@@ -114,7 +114,7 @@ internal sealed class BusyRound : IAsyncDisposable
         Note("the shop is created");
         await _shop.CreateAsync(Old);
         await CheckpointAsync();
-        await _service.StartAsync();
+        await _service.StartWithDefaultsAsync(_hosts);
     }
 
     /// <summary>The standby, too, keeps only the WAL since this checkpoint.</summary>

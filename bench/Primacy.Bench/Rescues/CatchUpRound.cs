@@ -11,6 +11,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
     const string Old = "db1";
     const string New = "db2";
     const double LagSeconds = 2;
+    const double MissingSecondsMax = 0.1;
+    const double HookSecondsMax = 1;
+    const double DeadServiceSecondsMax = 2;
 
     const string Heading = """
         | run | missing | of the last, s | hook, s | failover, s | commit, ms | synchronous, ms | result |
@@ -53,6 +56,10 @@ internal sealed class CatchUpRound : IAsyncDisposable
     /// <summary>Runs one case at a time, because times are its result. Returns true if all meet their goals.</summary>
     public static async Task<bool> RunAllAsync(PeerKind[] managers, int timeoutSeconds, string output)
     {
+        BenchSettings.PrintLimit($"at most the last {MissingSecondsMax} s of commits is missing");
+        BenchSettings.PrintLimit(
+            $"the hook takes at most {HookSecondsMax} s, and {DeadServiceSecondsMax} s with a dead service"
+        );
         Console.WriteLine(Heading);
         var isMet = true;
         foreach (var one in Enum.GetValues<Case>())
@@ -84,9 +91,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
             await MeasureCommitAsync("*", "sync"),
             await MeasureCommitAsync("", "async")
         );
-        await _service.StartAsync();
+        await _service.StartWithDefaultsAsync(_hosts);
         if (one is not Case.WithoutHook)
-            await InstallAsync(one);
+            await InstallAsync();
         var failover = await FailOverAsync(one);
         var missing = await _clients.FindMissingAsync(New);
         var (began, ended) =
@@ -97,9 +104,9 @@ internal sealed class CatchUpRound : IAsyncDisposable
         {
             _ when !await _clients.IsBalancedAsync(New) => "the sums of pgbench differ",
             Case.WithoutHook => missing is [] ? "the fault has lost nothing" : null,
-            Case.DeadService => ended - began > 2 ? "the hook took more than 2 s" : null,
-            _ when seconds > 0.1 => "more than the last 0.1 s is missing",
-            _ => ended - began > 1 ? "the hook took more than 1 s" : null,
+            Case.DeadService => ended - began > DeadServiceSecondsMax ? "the hook took too long" : null,
+            _ when seconds > MissingSecondsMax => $"more than the last {MissingSecondsMax} s is missing",
+            _ => ended - began > HookSecondsMax ? "the hook took too long" : null,
         };
         Console.WriteLine(
             $"| {name} | {missing.Length} | {seconds:F2} | {ended - began:F2} | {failover:F1} "
@@ -133,12 +140,10 @@ internal sealed class CatchUpRound : IAsyncDisposable
     }
 
     /// <summary>Follows the manual, and then has the installed script note its times.</summary>
-    async Task InstallAsync(Case one)
+    async Task InstallAsync()
     {
         var file = _stack is PatroniStack ? "patroni.yml" : "repmgr.conf";
-        // The default of the benchmark's timeout gives the default of the hook's, which a dead service is to measure.
-        var timeout = one is Case.DeadService ? "" : $"--timeout {5 * _stack.Options.TimeoutSeconds}s";
-        await _service.InstallCatchUpAsync(New, $"--manager-config {file} {timeout}");
+        await _service.InstallCatchUpAsync(New, $"--manager-config {file}");
         var script = $"{file}.hooks/before-promotion";
         _hosts.Write(New, "timed", "#!/bin/sh\ncd; date +%s.%N >began; ./hook >>hook.log; date +%s.%N >ended\n");
         await _hosts.RunAsync(New, $"cp {script} hook && cat timed >{script}");

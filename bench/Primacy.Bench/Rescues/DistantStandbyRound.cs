@@ -15,7 +15,6 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
 {
     const string Old = "db1";
     const string New = "db2";
-    const int Repetitions = 3;
     const double LoadSeconds = 15;
 
     const string Heading = """
@@ -47,12 +46,22 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
     static string Executable => Path.GetFullPath(CampaignService.Executable);
 
     /// <summary>Returns true if no catch-up has left more commits missing than pg_receivewal lacked.</summary>
-    public static async Task<bool> RunAllAsync(string output)
+    public static async Task<bool> RunAllAsync(string[] arguments)
     {
+        var (delays, rounds, output) = BenchSettings.Read(
+            arguments,
+            settings =>
+                (
+                    settings.Numbers("--delays", "20,100"),
+                    settings.Number("--rounds", 3, least: 1),
+                    settings.Text("--output", "artifacts/rescue")
+                )
+        );
+        BenchSettings.PrintLimit("a catch-up leaves no more commits missing than pg_receivewal lacks");
         Console.WriteLine(Heading);
         var isMet = true;
-        foreach (var milliseconds in (int[])[20, 100])
-        foreach (var repetition in Enumerable.Range(1, Repetitions))
+        foreach (var milliseconds in delays)
+        foreach (var repetition in Enumerable.Range(1, rounds))
         {
             await using var round = new DistantStandbyRound();
             var name = $"Distant-{milliseconds}-{repetition}";
@@ -94,10 +103,7 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
         );
         await _hosts.DelayUntilAsync(Timeline.Now + 2);
         var before = await _clients.FindMissingAsync(New);
-        await _hosts.RunAsync(
-            New,
-            $"{Executable} hooks catch-up -D data --token-file member.token --timeout 1m >hook.log 2>&1"
-        );
+        await _hosts.RunAsync(New, $"{Executable} hooks catch-up -D data --token-file member.token >hook.log 2>&1");
         await _stack.QueryAsync(New, "SELECT pg_promote()::text");
         var (after, lacked) = ((await _clients.FindMissingAsync(New)).Length, await CountLackedByReceiverAsync());
         var failure =
@@ -114,7 +120,7 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
     {
         await _stack.StartAsync();
         await _clients.PrepareAsync(Old, megabytes: 15);
-        await _service.StartAsync();
+        await _service.StartWithDefaultsAsync(_hosts);
         await _service.AllowCatchUpAsync(New);
         var source = $"host={_hosts.Outside} port={relayPort} user=postgres";
         await _stack.QueryAsync(New, $"ALTER SYSTEM SET primary_conninfo = '{source}'");

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Primacy.Bench.Rejoins;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
 
@@ -10,23 +9,7 @@ internal static class RescueBench
 {
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (arguments is ["busy", .. var rest])
-            return await BusyBench.RunAsync(rest);
-        if (arguments is ["distant"])
-            return await DistantStandbyRound.RunAllAsync("artifacts/rescue") ? 0 : 1;
-        var defaults = new Dictionary<string, string>
-        {
-            ["--managers"] = "patroni,repmgr",
-            ["--faults"] = "crash,cut-off,far-side,demotion",
-            ["--loads"] = "idle,pgbench",
-            ["--arms"] = "alone,service,archive,hook",
-            ["--sizes"] = "15",
-            ["--jobs"] = "4",
-            ["--timeout"] = "3",
-            ["--output"] = "artifacts/rescue",
-        };
-        if (RejoinBench.Parse(arguments, defaults) is not { } options || ListCases(options) is not [_, ..] cases)
-            return BenchOptions.Explain() + 1;
+        var (cases, options) = BenchSettings.Read(arguments, settings => (ReadCases(settings), Options.Read(settings)));
         if (cases.Select(one => StackRun.Obstacle(one.Manager)).FirstOrDefault(one => one is not null) is { } obstacle)
         {
             await Console.Error.WriteLineAsync(obstacle);
@@ -35,34 +18,34 @@ internal static class RescueBench
         var arms = cases.ToLookup(one => one.Arm is RescueArm.CatchUp);
         var isMet = !arms.Contains(false) || await RunAllAsync([.. arms[false]], options);
         if (arms[true].Select(one => one.Manager).Distinct().ToArray() is [_, ..] managers)
-            isMet &= await CatchUpRound.RunAllAsync(
-                managers,
-                RejoinBench.Number(options["--timeout"]),
-                options["--output"]
-            );
+            isMet &= await CatchUpRound.RunAllAsync(managers, options.TimeoutSeconds, options.Output);
         return isMet ? 0 : 1;
     }
 
-    static async Task<bool> RunAllAsync(RescueCase[] cases, Dictionary<string, string> options)
+    static async Task<bool> RunAllAsync(RescueCase[] cases, Options options)
     {
+        BenchSettings.PrintLimit("each loss is notified, and with a hook no commit stays missing");
+        BenchSettings.PrintLimit(
+            $"a service that reaches the primary misses at most {RescueOutcome.MissingSecondsMax} s"
+        );
         Console.WriteLine(RescueOutcome.Heading);
         var failed = new ConcurrentQueue<RescueCase>();
         await Parallel.ForEachAsync(
             cases,
-            new ParallelOptions { MaxDegreeOfParallelism = RejoinBench.Number(options["--jobs"]) },
+            new ParallelOptions { MaxDegreeOfParallelism = options.Jobs },
             async (one, cancellation) =>
             {
                 if (!await RunAsync(one, options, cancellation))
                     failed.Enqueue(one);
             }
         );
-        Console.WriteLine($"{failed.Count} of {cases.Length} runs failed. The logs are in {options["--output"]}.");
+        Console.WriteLine($"{failed.Count} of {cases.Length} runs failed. The logs are in {options.Output}.");
         return failed.IsEmpty;
     }
 
-    static async Task<bool> RunAsync(RescueCase one, Dictionary<string, string> options, CancellationToken cancellation)
+    static async Task<bool> RunAsync(RescueCase one, Options options, CancellationToken cancellation)
     {
-        await using var round = new RescueRound(one, RejoinBench.Number(options["--timeout"]), cancellation);
+        await using var round = new RescueRound(one, options.TimeoutSeconds, cancellation);
         try
         {
             var outcome = await round.RunAsync();
@@ -76,26 +59,37 @@ internal static class RescueBench
         }
         finally
         {
-            round.SaveLogs(Path.Combine(options["--output"], $"{one}"));
+            round.SaveLogs(Path.Combine(options.Output, $"{one}"));
         }
     }
 
-    static RescueCase[] ListCases(Dictionary<string, string> options) =>
-        [
-            .. from manager in Select(options["--managers"], [PeerKind.Patroni, PeerKind.Repmgr])
-            from fault in Select(options["--faults"], Enum.GetValues<RescueFault>())
-            from load in Select(options["--loads"], Enum.GetValues<RescueLoad>())
-            from size in options["--sizes"].Split(',')
-            from arm in Select(options["--arms"], Enum.GetValues<RescueArm>())
-            select new RescueCase(manager, fault, load, RejoinBench.Number(size), arm),
-        ];
-
-    /// <summary>Returns the values in a list such as "crash,cut-off"; none if one of them is unknown.</summary>
-    public static T[] Select<T>(string list, T[] known)
+    static RescueCase[] ReadCases(BenchSettings settings)
     {
-        var names = list.Replace("-", "", StringComparison.Ordinal).Split(',');
-        var found = Array.FindAll(known, one => names.Contains($"{one}", StringComparer.OrdinalIgnoreCase));
-        return found.Length == names.Length ? found : [];
+        var managers = settings.Choices("--managers", "patroni,repmgr", [PeerKind.Patroni, PeerKind.Repmgr]);
+        var faults = settings.Choices("--faults", "crash,cut-off,far-side,demotion", Enum.GetValues<RescueFault>());
+        var loads = settings.Choices("--loads", "idle,pgbench", Enum.GetValues<RescueLoad>());
+        var sizes = settings.Numbers("--sizes", "15");
+        var arms = settings.Choices("--arms", "alone,service,archive,hook", Enum.GetValues<RescueArm>());
+        return
+        [
+            .. from manager in managers
+            from fault in faults
+            from load in loads
+            from size in sizes
+            from arm in arms
+            select new RescueCase(manager, fault, load, size, arm),
+        ];
+    }
+
+    /// <param name="TimeoutSeconds">The timeout of the managers.</param>
+    sealed record Options(int Jobs, int TimeoutSeconds, string Output)
+    {
+        public static Options Read(BenchSettings settings) =>
+            new(
+                settings.Number("--jobs", 4, least: 1),
+                settings.Number("--timeout", 3, least: 1),
+                settings.Text("--output", "artifacts/rescue")
+            );
     }
 }
 
@@ -154,6 +148,8 @@ internal enum RescueArm
 /// <param name="MissingSeconds">The time from the first missing commit to the last lost one.</param>
 internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, double MissingSeconds)
 {
+    public const double MissingSecondsMax = 1;
+
     public const string Heading = """
         | run | lost | missing after the merge | of the last, s | notified | failover, s | rejoin, s | result |
         | --- | --- | --- | --- | --- | --- | --- | --- |
@@ -179,7 +175,8 @@ internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, dou
             { Arm: RescueArm.StandIn or RescueArm.Both or RescueArm.Hook } when Missing > 0 => "commits are missing",
             { Arm: RescueArm.Archive, Fault: RescueFault.FarSide } when Missing > 0 && EndsInForkSegment =>
                 "commits in the segment of the fork are missing",
-            { Fault: not RescueFault.FarSide } when MissingSeconds > 1 => "more than the last second is missing",
+            { Fault: not RescueFault.FarSide } when MissingSeconds > MissingSecondsMax =>
+                $"more than the last {MissingSecondsMax} s is missing",
             _ when Lost > 0 && !IsNotified => "the loss was not notified",
             _ => null,
         };

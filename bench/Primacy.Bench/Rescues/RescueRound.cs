@@ -127,7 +127,7 @@ internal sealed partial class RescueRound : IAsyncDisposable
         await _stack.QueryAsync(Old, "CHECKPOINT");
         await WaitForReplayAsync(New, Old);
         if (_case.Arm is not RescueArm.Alone)
-            await _service.StartAsync();
+            await _service.StartWithDefaultsAsync(_hosts);
     }
 
     /// <summary>Lays out the files of a package, and the directory of links that the manual describes.</summary>

@@ -23,6 +23,9 @@ internal sealed class ScaleBench(
 
     public static async Task<int> RunAsync(ScaleOptions options)
     {
+        BenchSettings.PrintLimit("no notification about a cluster without a fault");
+        if (options.IntervalMilliseconds != ScaleOptions.DefaultIntervalMilliseconds)
+            BenchSettings.PrintDeviation($"interval: {options.IntervalMilliseconds}ms");
         var progress = new Progress<string>(step => Console.Error.WriteLine($"  {step} …"));
         await using var real = await ScrapedServers.StartAsync(new(Fleet.RealInstances, 0, 0, IsJson: false), progress);
         await using var receiver = await WebhookReceiver.StartAsync();

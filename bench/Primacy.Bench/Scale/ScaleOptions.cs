@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace Primacy.Bench.Scale;
 
 /// <summary>Options of <c>bench/scale</c>.</summary>
@@ -16,22 +14,15 @@ internal sealed record ScaleOptions(
     int PauseSeconds
 )
 {
-    public static ScaleOptions Parse(string[] arguments) =>
-        arguments
-            .Chunk(2)
-            .Aggregate(
-                new ScaleOptions([3, 300, 1000, 3000, 10_000], 500, 30, 9, 0),
-                (options, pair) =>
-                    pair switch
-                    {
-                        ["--instances", var list] => options with { Instances = [.. list.Split(',').Select(Number)] },
-                        ["--interval", var value] => options with { IntervalMilliseconds = Number(value) },
-                        ["--window", var value] => options with { WindowSeconds = Number(value) },
-                        ["--splits", var value] => options with { Splits = Number(value) },
-                        ["--pause", var value] => options with { PauseSeconds = Number(value) },
-                        _ => throw new ArgumentException($"'{string.Join(' ', pair)}' is not an option; see --help."),
-                    }
-            );
+    /// <summary>The default of Primacy.</summary>
+    public const int DefaultIntervalMilliseconds = 200;
 
-    static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
+    public static ScaleOptions Read(BenchSettings settings) =>
+        new(
+            settings.Numbers("--instances", "3,300,1000,3000,10000"),
+            settings.Number("--interval", DefaultIntervalMilliseconds),
+            settings.Number("--window", 30),
+            settings.Number("--splits", 9),
+            settings.Number("--pause", 0)
+        );
 }

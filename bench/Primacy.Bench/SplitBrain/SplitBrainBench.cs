@@ -9,7 +9,7 @@ namespace Primacy.Bench.SplitBrain;
 /// promotions.
 /// </summary>
 internal sealed class SplitBrainBench(
-    BenchOptions options,
+    SplitBrainOptions options,
     Peers peers,
     LabCluster lab,
     WebhookReceiver receiver,
@@ -17,9 +17,11 @@ internal sealed class SplitBrainBench(
 )
 {
     static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
+    static readonly TimeSpan AlertMax = TimeSpan.FromSeconds(1);
 
-    public static async Task<int> RunAsync(BenchOptions options)
+    public static async Task<int> RunAsync(SplitBrainOptions options)
     {
+        BenchSettings.PrintLimit($"each alert within {AlertMax.TotalSeconds} s, and no other notification");
         var directory = Directory.CreateTempSubdirectory("primacy-bench-").FullName;
         try
         {
@@ -54,7 +56,7 @@ internal sealed class SplitBrainBench(
             Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{unexpected} unexpected notifications"));
         foreach (var (name, count) in receiver.Arrivals.CountBy(a => a.AlertName))
             Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{count} notifications of {name}"));
-        return unexpected == 0 && rounds.TrueForAll(r => r.Primacy < TimeSpan.FromSeconds(1)) ? 0 : 1;
+        return unexpected == 0 && rounds.TrueForAll(r => r.Primacy < AlertMax) ? 0 : 1;
     }
 
     async Task<Round> RunRoundAsync(int number)

@@ -21,6 +21,7 @@ internal sealed class SwitchoverBench(
 
     public static async Task<int> RunAsync(SwitchoverOptions options)
     {
+        BenchSettings.PrintLimit("no notification");
         var notifications = 0;
         foreach (var kind in options.Kinds)
         {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Peers;
 
 namespace Primacy.Bench.Switchovers;
@@ -10,20 +9,8 @@ internal sealed record SwitchoverOptions(int Rounds, IReadOnlyList<PeerKind> Kin
 {
     static readonly PeerKind[] All = [PeerKind.Patroni, PeerKind.Repmgr, PeerKind.ByHand];
 
-    public static SwitchoverOptions Parse(string[] arguments)
-    {
-        var options = new SwitchoverOptions(50, All);
-        for (var i = 0; i + 1 < arguments.Length; i += 2)
-        {
-            options = arguments[i] switch
-            {
-                "--rounds" => options with { Rounds = int.Parse(arguments[i + 1], CultureInfo.InvariantCulture) },
-                "--manager" => options with { Kinds = [All.Single(kind => NameOf(kind) == arguments[i + 1])] },
-                _ => throw new ArgumentException($"'{arguments[i]}' is not an option; see --help."),
-            };
-        }
-        return options;
-    }
+    public static SwitchoverOptions Read(BenchSettings settings) =>
+        new(settings.Number("--rounds", 50), settings.Choices("--manager", "patroni,repmgr,by-hand", All));
 
     public static string NameOf(PeerKind kind) =>
         kind switch

@@ -64,15 +64,19 @@ internal sealed class WalBench(LabCluster lab)
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        if (arguments is not ([] or ["parser" or "report" or "merge" or "decode"]))
-            return BenchOptions.Explain();
-        if (arguments is [] or ["parser"])
+        string[] known = ["parser", "report", "merge", "decode"];
+        var parts = BenchSettings.Read(
+            arguments is [var part] ? ["--parts", part] : arguments,
+            settings => settings.Choices("--parts", "parser,report,merge", known)
+        );
+        BenchSettings.PrintLimit($"a heap of {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20} MiB");
+        if (parts.Contains("parser"))
             await RunAsync(1, bench => bench.MeasureParserAsync());
-        if (arguments is [] or ["report"])
+        if (parts.Contains("report"))
             await RunAsync(2, bench => bench.MeasureReportAsync());
-        if (arguments is [] or ["merge"])
+        if (parts.Contains("merge"))
             await RunAsync(2, bench => bench.MeasureMergeAsync());
-        if (arguments is ["decode"])
+        if (parts.Contains("decode"))
         {
             await RunAsync(2, bench => bench.MeasureDecodingAsync([]));
             await RunAsync(2, bench => bench.MeasureDecodingAsync([PlaceOrders(50_000), NarrowLoad, HugeValue]));
@@ -85,7 +89,7 @@ internal sealed class WalBench(LabCluster lab)
         await using var lab = await LabCluster.StartAsync(new LabOptions { Name = "bench-wal", Instances = instances });
         // The standby falls behind while the tables are loaded.
         await lab.KeepWalAsync();
-        Console.WriteLine($"PostgreSQL {lab.PostgresVersion}, {Environment.ProcessorCount} cores");
+        Console.WriteLine($"PostgreSQL {lab.PostgresVersion}");
         var bench = new WalBench(lab);
         foreach (var instance in lab.Instances)
             await bench.ExecuteAsync(

@@ -1,0 +1,32 @@
+using Primacy.Peers.Merges;
+
+namespace Primacy.Bench.Merges;
+
+/// <param name="Unanswered">The questions for which the operator knew no right choice.</param>
+internal sealed record MergeOutcome(
+    string Application,
+    MergeArm Arm,
+    MergeVerdict Verdict,
+    int Questions,
+    int Unanswered
+)
+{
+    public const string Heading = """
+        | application | back | held | discarded | twice | wrong | warnings | questions: median, most | unanswered |
+        | --- | --- | --- | --- | --- | --- | --- | --- | --- |
+        """;
+
+    /// <summary>Returns a row of the table, with the sums of some rounds.</summary>
+    public static string Format(string name, MergeOutcome[] rounds)
+    {
+        int[] questions = [.. rounds.Select(one => one.Questions).Order()];
+        var median = (questions[(questions.Length - 1) / 2] + questions[questions.Length / 2]) / 2.0;
+        return $"| {name} | {Sum(MergeFinding.Back)} of {rounds.Sum(one => one.Verdict.Missing)} "
+            + $"| {Sum(MergeFinding.Held)} | {Sum(MergeFinding.Discarded)} "
+            + $"| {Sum(MergeFinding.Twice)} of {rounds.Sum(one => one.Verdict.Repeated)} "
+            + $"| {Sum(MergeFinding.Wrong)} | {Sum(MergeFinding.Warning)} "
+            + $"| {median}, {questions[^1]} | {rounds.Sum(one => one.Unanswered)} |";
+
+        int Sum(MergeFinding kind) => rounds.Sum(one => one.Verdict.Count(kind));
+    }
+}
