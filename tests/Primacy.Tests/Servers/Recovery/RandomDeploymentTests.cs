@@ -1,0 +1,193 @@
+using System.Globalization;
+using System.Text.Json;
+using Primacy.Lab;
+using Primacy.Lab.Binaries;
+using Primacy.Peers;
+using Primacy.Recovery;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>
+/// Loses random DML and DDL in a failover, and compares the recovered tables with those of the old primary, which is
+/// gone. The new primary only repeats the DDL. bench/deployments selects other seeds and versions.
+/// </summary>
+public sealed class RandomDeploymentTests : IDisposable
+{
+    /// <summary>Each seed is a database. This many share their servers.</summary>
+    const int SeedsPerFailover = 10;
+
+    readonly TemporaryDirectory _files = new();
+
+    /// <summary>The moments at which the operator repeats the lost migrations.</summary>
+    enum Repetition
+    {
+        BeforeDecoding,
+        BeforeMerge,
+        BetweenMerges,
+    }
+
+    public static TheoryData<int, int, int> Failovers
+    {
+        get
+        {
+            var range = ReadNumbers("PRIMACY_DEPLOYMENT_SEEDS") ?? [1, 6];
+            TheoryData<int, int, int> failovers = [];
+            foreach (var major in ReadNumbers("PRIMACY_DEPLOYMENT_VERSIONS") ?? [PostgresSource.DownloadedMajor])
+            foreach (var seeds in Enumerable.Range(range[0], range[^1] - range[0] + 1).Chunk(SeedsPerFailover))
+                failovers.Add(major, seeds[0], seeds.Length);
+            return failovers;
+        }
+    }
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _files.Dispose();
+
+    [Theory]
+    [MemberData(nameof(Failovers))]
+    public async Task Recover_AfterALostDeployment_RestoresEachTableOrNamesIt(int major, int firstSeed, int count)
+    {
+        var deployments = Enumerable.Range(firstSeed, count).Select(seed => new RandomDeployment(seed)).ToList();
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        var expected = await FailOverAsync(lab, deployments);
+
+        var early = await DecodeAsync(lab, "early");
+        foreach (var one in deployments)
+        {
+            if (RepetitionOf(one) is Repetition.BetweenMerges)
+                await RecoverAsync(lab, one, early);
+            await lab.RunAsync(Kept, one.Database, one.LostMigrations);
+        }
+        var late = await DecodeAsync(lab, "late");
+
+        List<string> faults = [];
+        foreach (var one in deployments)
+        {
+            var export = RepetitionOf(one) is Repetition.BeforeDecoding ? late : early;
+            var result = await RecoverAsync(lab, one, export, "--definitions-applied");
+            var actual = await DumpAsync(lab, Kept, one);
+            var unnamed = actual.Keys.Where(table => actual[table] != expected[table]).ToList();
+            if (result is { Exit: 3, Held: > 0 })
+            {
+                var listing = await RecoverAsync(lab, one, export, "--definitions-applied", "--dry-run");
+                unnamed.RemoveAll(listing.NamesAsMissing);
+            }
+            await RecordAsync(major, one, result, isWrong: unnamed.Count > 0);
+            if (unnamed is [var first, ..])
+                faults.Add(Describe(one, first, expected[first].Split('\n'), actual[first].Split('\n')));
+        }
+        Assert.True(faults is [], string.Join("\n\n", faults));
+    }
+
+    static Repetition RepetitionOf(RandomDeployment deployment) => (Repetition)(deployment.Seed % 3);
+
+    static int[]? ReadNumbers(string variable) =>
+        Environment
+            .GetEnvironmentVariable(variable)
+            ?.Split('-', ',')
+            .Select(number => int.Parse(number, CultureInfo.InvariantCulture))
+            .ToArray();
+
+    /// <summary>Returns the last rows of all tables on the old primary.</summary>
+    static async Task<Dictionary<string, string>> FailOverAsync(MergeLab lab, List<RandomDeployment> deployments)
+    {
+        // The directory pg_wal takes the place of a recording, so a checkpoint must not empty it.
+        await lab.Servers.Lab.KeepWalAsync();
+        var strategy = lab.Servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";
+        foreach (var one in deployments)
+        {
+            await lab.Servers.RunAsync(Lost, $"CREATE DATABASE {one.Database} {strategy}");
+            await lab.RunAsync(Lost, one.Database, one.History);
+        }
+        await lab.Servers.SplitAsync(Kept);
+        List<KeyValuePair<string, string>> tables = [];
+        foreach (var one in deployments)
+        {
+            await lab.RunAsync(Lost, one.Database, one.Lost);
+            tables.AddRange(await DumpAsync(lab, Lost, one));
+        }
+        await lab.Servers.Lab.KillAsync(Lost, Cancellation);
+        return new(tables);
+    }
+
+    /// <summary>Returns the sorted rows of each table, by the stem of its names.</summary>
+    static async Task<Dictionary<string, string>> DumpAsync(MergeLab lab, int server, RandomDeployment deployment)
+    {
+        Dictionary<string, string> tables = [];
+        foreach (var (name, stem) in deployment.Tables)
+            tables[stem] = await lab.RunAsync(
+                server,
+                deployment.Database,
+                $"SELECT string_agg(r, E'\\n' ORDER BY r) FROM {name} AS t, CAST(to_json(t) AS text) AS r"
+            );
+        return tables;
+    }
+
+    static string Describe(RandomDeployment deployment, string table, string[] expected, string[] actual)
+    {
+        string[] lines =
+        [
+            $"Seed {deployment.Seed} ({RepetitionOf(deployment)}): {table} differs, and is not named.",
+            $"It has {actual.Length} rows of {expected.Length}.",
+            .. expected.Except(actual).Take(2).Select(row => $"missing: {row}"),
+            .. actual.Except(expected).Take(2).Select(row => $"wrong: {row}"),
+            .. deployment.LostMigrations,
+        ];
+        return string.Join('\n', lines.Select(line => string.Concat(line.Take(300))));
+    }
+
+    /// <summary>Adds a line to the file from which the benchmark computes its figures.</summary>
+    static async Task RecordAsync(int major, RandomDeployment deployment, Result result, bool isWrong)
+    {
+        if (Environment.GetEnvironmentVariable("PRIMACY_DEPLOYMENT_RESULTS") is not { } file)
+            return;
+        var counts = $"{major} {deployment.Seed} {result.Back} {result.Held} {(isWrong ? "wrong" : "right")}";
+        await File.AppendAllLinesAsync(file, [$"{counts} {string.Join(" | ", result.Reasons)}"], Cancellation);
+    }
+
+    /// <summary>Decodes as "recover --from" does, but once for all databases. Returns the export.</summary>
+    async Task<string> DecodeAsync(MergeLab lab, string name)
+    {
+        var servers = lab.Servers.Lab;
+        var wal = new WalDirectory(Path.Combine(servers.Instances[Lost - 1].DataDirectory, "pg_wal"));
+        var primary = WalEvidenceLab.Settings(servers, Kept) with { User = LabCluster.SuperuserRole };
+        Assert.Single(await wal.ExportAsync(primary, () => _files[name], TimeProvider.System, Cancellation));
+        return _files[name];
+    }
+
+    async Task<Result> RecoverAsync(MergeLab lab, RandomDeployment deployment, string export, params string[] options)
+    {
+        var servers = lab.Servers.Lab;
+        var terminal = new Terminal(new() { ["XDG_STATE_HOME"] = _files.Path, ["PGPASSWORD"] = servers.Password });
+        string[] source = ["--from", export, "--database", deployment.Database];
+        string[] target = ["--primary", $"host=127.0.0.1 port={servers.Instances[Kept - 1].RealPort}"];
+        var run = await terminal.RecoverAsync([.. source, .. target, "--yes", "--output", "json", .. options]);
+        Assert.True(run.Exit is 0 or 3, $"Seed {deployment.Seed}: {run.Error}");
+        return new(run.Exit, JsonElement.Parse(run.Out).GetProperty("copies")[0]);
+    }
+
+    sealed record Result(int Exit, JsonElement Copy)
+    {
+        public int Back => Database.GetProperty("applied").GetInt32() + Database.GetProperty("earlier").GetInt32();
+
+        public int Held => Database.GetProperty("held").GetInt32();
+
+        public IEnumerable<string> Reasons =>
+            Database.GetProperty("heldBack").EnumerateArray().Select(held => $"{held.GetProperty("reason")}");
+
+        JsonElement Database => Copy.GetProperty("databases")[0];
+
+        /// <summary>The list of changes to repeat does not count: the operator has repeated them.</summary>
+        public bool NamesAsMissing(string table) =>
+            Database
+                .GetProperty("transactions")
+                .EnumerateArray()
+                .Where(transaction => transaction.GetProperty("state").ValueEquals("held"))
+                .Append(Copy.GetProperty("gaps"))
+                .Any(part => part.GetRawText().Contains(table, StringComparison.Ordinal));
+    }
+}
