@@ -101,7 +101,9 @@ internal sealed class CopyMerge(
             return results;
         var missing = TransactionOutput.ListMissing(results);
         var skipped = Array.FindAll(missing, one => one.State is LostTransaction.Skipped);
-        var proposal = string.Join(',', (skipped is [] ? missing[..1] : skipped).Select(one => one.Id));
+        var proposal = skipped is []
+            ? $"{new RestoreSuspects(missing).Mistake?.Id}"
+            : string.Join(',', skipped.Select(one => one.Id));
         HashSet<long> ids = [.. missing.Select(one => one.Id)];
         _skips = (await dialog.AskSkippedAsync(proposal, ids)).Select(ids);
         return await PrepareAllAsync(scripts);

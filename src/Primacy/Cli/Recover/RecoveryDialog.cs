@@ -53,15 +53,18 @@ internal sealed class RecoveryDialog(CommandCall call)
         static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.OrdinalIgnoreCase);
     }
 
-    /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal.</summary>
+    /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal, if any.</summary>
     public async Task<TransactionChoice> AskSkippedAsync(string proposal, IReadOnlySet<long> ids)
     {
         while (true)
         {
-            var answer = await _prompt.AskAsync($"Which transactions stay out? [{proposal}]");
+            var answer = await _prompt.AskAsync(
+                $"Which transactions stay out?{(proposal is "" ? "" : $" [{proposal}]")}"
+            );
             if (IsQuit(answer))
                 throw Stopped();
-            var choice = TransactionChoice.Parse(answer is "" ? proposal : answer);
+            var text = answer is "" ? proposal : answer;
+            var choice = text is "" ? null : TransactionChoice.Parse(text);
             if (choice?.FindUnknown(ids) is [])
                 return choice;
             call.Screen.Line("Type IDs of the list, such as 740,745-748, or none to apply all, or q to quit.");

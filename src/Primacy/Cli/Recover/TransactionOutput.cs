@@ -4,7 +4,7 @@ using Primacy.Recovery;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Prints the lost transactions in the order of their commits.</summary>
+/// <summary>Prints lists of lost transactions.</summary>
 internal sealed class TransactionOutput(CommandCall call)
 {
     const int TransactionsShown = 50;
@@ -28,7 +28,14 @@ internal sealed class TransactionOutput(CommandCall call)
     {
         var missing = ListMissing(results);
         var stopped = results.Select(one => one.Restore).OfType<string>().First();
-        var hint = missing.Length > 1 ? ", of which the first is probably the reason" : "";
+        var suspects = new RestoreSuspects(missing);
+        var hint = suspects switch
+        {
+            _ when missing is [_] => "",
+            { Mistake: not null } => ", of which the first is probably the reason",
+            { Suspects: [] } => ", of which none stands out as the reason",
+            _ => ". DDL and the largest changes are listed first",
+        };
         _screen.Line();
         _screen.Paragraph(
             $"{primary} was restored to an earlier point ({stopped}). "
@@ -37,7 +44,11 @@ internal sealed class TransactionOutput(CommandCall call)
         var databases = results
             .SelectMany(result => result.Transactions.Select(one => (one.Id, result.Database)))
             .ToLookup(one => one.Id, one => one.Database);
-        Write(missing, one => DescribeChanges(one, results.Count > 1 ? databases[one.Id].First() : null), false);
+        Write(
+            [.. suspects.Suspects.Union(missing)],
+            one => DescribeChanges(one, results.Count > 1 ? databases[one.Id].First() : null),
+            false
+        );
     }
 
     void Write(LostTransaction[] all, Func<LostTransaction, string> describe, bool hasResults)

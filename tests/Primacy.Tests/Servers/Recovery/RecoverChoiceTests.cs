@@ -149,6 +149,24 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         Assert.Equal("0 40", await Servers.QueryAsync(Kept, Content));
     }
 
+    [Fact]
+    public async Task Restore_WithAnEarlyTarget_ListsTheMistakeAndProposesNothing()
+    {
+        await FailoverRecordingTests.DetachAsync(Servers);
+        await Servers.RunAsync(Lost, "SELECT pg_create_restore_point('early')");
+        var orders = Enumerable.Range(101, 60).ToList();
+        await Servers.RunAsync(Lost, [.. orders.Select(id => $"""INSERT INTO "Orders" VALUES ({id})""")]);
+        var mistake = await CommitAsync("DELETE FROM customers");
+        await RestoreAsync("early");
+        await Servers.Lab.StartAsync(Lost, Cancellation);
+        await _lab.ExportAsync();
+
+        var run = await _terminal.RecoverAsync(Target, "", "y", mistake, "y");
+
+        Assert.Matches($@"deleted\) {mistake} [^a-z]*public.customers -5", run.Out);
+        Assert.Equal($"5 40 {string.Join(',', orders)}", await Servers.QueryAsync(Kept, Content));
+    }
+
     /// <summary>The detached standby serves as the backup, and the WAL of the stopped primary as the archive.</summary>
     async Task RestoreAsync(string point)
     {
