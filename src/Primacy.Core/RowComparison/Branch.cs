@@ -43,6 +43,9 @@ internal sealed record CatalogRelation(uint Oid, string Schema, string Name, boo
     /// <summary>repmgr's tables describe the cluster as one side saw it, and are not the work of a client.</summary>
     public bool IsOfRepmgr { get; init; }
 
+    /// <summary>True for a materialized view.</summary>
+    public bool IsView { get; init; }
+
     /// <summary>A function of another role that a query of the table may run; null if there is none.</summary>
     public string? ForeignFunction { get; init; }
 

@@ -52,6 +52,12 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 
     public IReadOnlyDictionary<RelationFile, BranchFile> Files => _files;
 
+    /// <summary>Only filled if there is a <see cref="Log"/>.</summary>
+    public UncountedChanges Uncounted { get; } = new();
+
+    /// <summary>The first commit with changes that a snapshot lacks; null if there is none.</summary>
+    public Lsn? FirstHidden { get; private set; }
+
     /// <summary>Number of committed transactions that changed rows or definitions.</summary>
     public long Commits { get; private set; }
 
@@ -126,11 +132,13 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         switch (record.ResourceManager)
         {
             case ResourceManager.Sequence when record.Lsn >= Fork:
-                // Marks the database as changed. The value is read from the server.
-                _ = MakeRecent(WalRecordContent.Of(record).First.File);
+                AddSequence(WalRecordContent.Of(record));
                 break;
             case ResourceManager.Database when record.Lsn >= Fork:
                 HasChangedDatabases = true;
+                break;
+            case ResourceManager.LogicalMessage when Log is not null && record.TransactionId != 0:
+                Uncounted.AddMessage(record.TransactionId);
                 break;
             case ResourceManager.Storage:
                 AddStorage(record);
@@ -170,6 +178,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         var file = block.File;
         if (CatalogFiles.IsInitial(file.Number))
         {
+            if (UncountedChanges.AreOptions(file))
+                AddOption(id, operation, block, oldBlock, main);
             if (IsHousekeeping(file))
                 return;
             if (file.Number == CatalogFiles.Relations)
@@ -181,6 +191,12 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             Add(id, file, from, to);
         else
             UnreadableRecords++;
+    }
+
+    void AddOption(uint id, int operation, BlockReference block, uint oldBlock, ReadOnlySpan<byte> main)
+    {
+        if (Log is not null && HeapRecord.TryRead(operation, main, oldBlock, block.Block, out var from, out var to))
+            Uncounted.AddOption(id, block.File, from, to, To);
     }
 
     void AddMultiInsert(in WalRecord record)
@@ -222,6 +238,17 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         // Changes of the same row take less memory once they are applied.
         _committed.Flush();
         IsOverLimit |= _openRows + _committed.Size > sizeMax;
+    }
+
+    /// <summary>Also marks the database as changed.</summary>
+    void AddSequence(in WalRecordContent content)
+    {
+        var file = MakeRecent(content.First.File);
+        // A new file begins with a value that was not drawn.
+        if (SequenceRecord.Read(content.Main) is not (var value, IsCalled: true))
+            return;
+        var (low, high) = file.Logged ?? (value, value);
+        file.Logged = (Math.Min(low, value), Math.Max(high, value));
     }
 
     void AddStorage(in WalRecord record)
@@ -272,6 +299,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             return;
         }
         var transaction = end.Subtransactions.IsEmpty ? Take(end.TransactionId) : Merge(end);
+        Uncounted.AddEnd(end, isLost: end.IsCommit && record.Lsn >= Fork);
         if (!end.IsCommit)
             return;
         if (_baseline.Next is null)
@@ -287,6 +315,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         Log?.AddIds(end);
         if (_snapshots.Count == 0 || IsVisible(end, transaction))
             Commit(end, transaction, record.Lsn);
+        else
+            FirstHidden ??= record.Lsn;
     }
 
     /// <summary>
@@ -390,5 +420,5 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 
     /// <summary>ANALYZE changes planner statistics, and Primacy's fence the options of databases and roles.</summary>
     static bool IsHousekeeping(RelationFile file) =>
-        CatalogFiles.IsStatistics(file.Number) || file.Number is CatalogFiles.Databases or CatalogFiles.DefaultSettings;
+        CatalogFiles.IsStatistics(file.Number) || UncountedChanges.AreOptions(file);
 }

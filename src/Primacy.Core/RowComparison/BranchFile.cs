@@ -31,6 +31,9 @@ internal sealed class BranchFile(RelationFile id)
     /// <summary>The commit that removed the file; null while it exists.</summary>
     public Lsn? RemovedAt { get; set; }
 
+    /// <summary>The range of the values that a sequence has logged since the fork; null if there are none.</summary>
+    public (long Low, long High)? Logged { get; set; }
+
     /// <summary>Number of rows that the transaction wrote that created the file.</summary>
     public int InitialRows { get; set; }
 

@@ -36,19 +36,21 @@ internal sealed class CatalogChanges
     readonly Dictionary<uint, string> _names;
     readonly HashSet<uint> _createdOrDropped = [];
     readonly HashSet<uint> _internal = [];
-    readonly HashSet<uint> _emptiedFiles;
+    readonly Dictionary<uint, BranchFile> _newFiles;
+    readonly RebuiltIndexes _rebuilt;
 
     /// <param name="names">The names of schemas and parents on a server. Those in the WAL replace them.</param>
-    /// <param name="emptiedFiles">The numbers of the files that tables got in place of their rows.</param>
+    /// <param name="newFiles">The files that the branch has created in the database.</param>
     public CatalogChanges(
         IReadOnlyList<CatalogChange> changes,
         Dictionary<uint, string> names,
-        HashSet<uint> emptiedFiles
+        IEnumerable<BranchFile> newFiles
     )
     {
         _changes = changes;
         _names = new(names);
-        _emptiedFiles = emptiedFiles;
+        _newFiles = newFiles.DistinctBy(file => file.Id.Number).ToDictionary(file => file.Id.Number);
+        _rebuilt = new(changes);
         // Schemas come first, because they are a part of other names.
         foreach (var change in changes.OrderBy(one => one.Schema != 0))
         {
@@ -65,13 +67,12 @@ internal sealed class CatalogChanges
         }
     }
 
-    /// <summary>Returns texts such as "created column paid of public.orders", in alphabetical order.</summary>
+    /// <summary>Returns texts such as "created column paid of public.orders".</summary>
     public IEnumerable<(bool IsShared, string Text)> Describe() =>
         _changes
             .Where(change => change.Table.Name is not StoredCatalog.Dependencies && !IsImplied(change))
             .SelectMany(Describe, (change, text) => (change.Table.IsShared, Text: text))
-            .Distinct()
-            .OrderBy(line => line.Text, StringComparer.Ordinal);
+            .Distinct();
 
     /// <summary>Checks for a change that outlasts its session. Dependencies only accompany other changes.</summary>
     public bool IsLasting(CatalogChange change) =>
@@ -79,7 +80,20 @@ internal sealed class CatalogChanges
         && !IsTemporaryOrToast(change.Oid)
         && !IsTemporaryOrToast((change.Row ?? change.New)?.GetNumber(change.Catalog.ParentColumn) ?? 0);
 
-    IEnumerable<string> Describe(CatalogChange change)
+    IEnumerable<string> Describe(CatalogChange change) =>
+        change switch
+        {
+            { Table.Name: StoredCatalog.Databases, Old: { } old, New: { } row } => DatabaseOptions.DescribeDatabase(
+                old,
+                row
+            ),
+            { Table.Name: StoredCatalog.Settings, Row: not null } => DatabaseOptions.DescribeSettings(change, NameOf),
+            _ when _rebuilt.IsUnchanged(change.Oid) => [],
+            _ when _rebuilt.Contains(change.Oid) => [$"replaced index {NameOf(change.Oid)}"],
+            _ => DescribeObject(change),
+        };
+
+    IEnumerable<string> DescribeObject(CatalogChange change)
     {
         if (change.Row is not { } row)
         {
@@ -100,10 +114,22 @@ internal sealed class CatalogChanges
         else if (row.Columns.Any(column => IsDefining(change, column) && row.Differs(old, column)))
             yield return $"altered {subject}";
 
-        var isOldTable = change.Operation is RowOperation.Update && row.GetText("relkind") is "r";
-        if (isOldTable && _emptiedFiles.Contains(row.GetNumber("relfilenode")))
-            yield return $"truncated {subject}";
+        if (change.Operation is RowOperation.Update && DescribeNewFile(row) is { } verb)
+            yield return $"{verb} {subject}";
     }
+
+    /// <summary>Returns why a relation has a new file; null if it has none, or only a copy as by VACUUM FULL.</summary>
+    string? DescribeNewFile(StoredCatalogRow relation) =>
+        (relation.GetText("relkind"), _newFiles.GetValueOrDefault(relation.GetNumber("relfilenode"))) switch
+        {
+            (_, null or { HasCopiedPages: true }) => null,
+            ("r", { Content: FileContent.Emptied }) => "truncated",
+            ("r", { InitialRows: > 0 }) => "rewrote",
+            ("r", { Content: FileContent.Unknown }) => "truncated or rewrote",
+            ("m", _) => "refreshed",
+            ("S", _) => "altered",
+            _ => null,
+        };
 
     bool IsImplied(CatalogChange change)
     {
@@ -132,18 +158,24 @@ internal sealed class CatalogChanges
             || name.StartsWith("pg_toast", StringComparison.Ordinal)
         );
 
-    /// <summary>Maintenance changes the other columns of pg_class.</summary>
+    /// <summary>Maintenance changes the other columns.</summary>
     static bool IsDefining(CatalogChange change, string column) =>
-        change.Table.Name is not StoredCatalog.Relations
-        || column
-            is "relowner"
-                or "relacl"
-                or "reloptions"
-                or "reltablespace"
-                or "relpersistence"
-                or "relreplident"
-                or "relrowsecurity"
-                or "relforcerowsecurity";
+        change.Table.Name switch
+        {
+            StoredCatalog.Relations => column
+                is "relowner"
+                    or "relacl"
+                    or "reloptions"
+                    or "reltablespace"
+                    or "relam"
+                    or "relpartbound"
+                    or "relpersistence"
+                    or "relreplident"
+                    or "relrowsecurity"
+                    or "relforcerowsecurity",
+            StoredCatalog.Indexes => column is "indisreplident",
+            _ => column is not ("conindid" or "tgconstrindid"),
+        };
 
     string Subject(CatalogChange change, StoredCatalogRow row)
     {

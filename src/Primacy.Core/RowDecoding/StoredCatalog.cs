@@ -17,9 +17,12 @@ internal sealed record StoredCatalog(
 {
     public const string Relations = "pg_class";
     public const string Dependencies = "pg_depend";
+    public const string Indexes = "pg_index";
+    public const string Databases = "pg_database";
+    public const string Settings = "pg_db_role_setting";
     public const string LargeObjects = "pg_largeobject";
 
-    /// <summary>Returns null for other catalogs. Fences change pg_database and pg_db_role_setting.</summary>
+    /// <summary>Returns null for other catalogs. Their rows accompany those of a listed one.</summary>
     public static StoredCatalog? Find(string name) => ByName.GetValueOrDefault(name);
 
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
@@ -28,7 +31,12 @@ internal sealed record StoredCatalog(
         [Relations] = new("table", "relname", "relnamespace"),
         [Dependencies] = new("dependency", null),
         [LargeObjects] = new("large object", null),
+        [Indexes] = new("options", null, ParentColumn: "indexrelid"),
+        [Databases] = new("database", "datname"),
+        [Settings] = new("settings", null, ParentColumn: "setrole"),
         ["pg_am"] = new("access method", "amname"),
+        ["pg_amop"] = new("operator", null, ParentColumn: "amopfamily"),
+        ["pg_amproc"] = new("support function", null, ParentColumn: "amprocfamily"),
         ["pg_attrdef"] = new("default value", null, ParentColumn: "adrelid"),
         ["pg_attribute"] = new("column", "attname", ParentColumn: "attrelid"),
         ["pg_auth_members"] = new("membership", null, ParentColumn: "member"),
@@ -52,20 +60,27 @@ internal sealed record StoredCatalog(
         ["pg_opclass"] = new("operator class", "opcname", "opcnamespace"),
         ["pg_operator"] = new("operator", "oprname", "oprnamespace"),
         ["pg_opfamily"] = new("operator family", "opfname", "opfnamespace"),
+        ["pg_parameter_acl"] = new("privileges on parameter", null),
         ["pg_policy"] = new("policy", "polname", ParentColumn: "polrelid"),
         ["pg_proc"] = new("function", "proname", "pronamespace"),
         ["pg_publication"] = new("publication", "pubname"),
         ["pg_publication_namespace"] = new("publication", null, ParentColumn: "pnnspid"),
         ["pg_publication_rel"] = new("publication", null, ParentColumn: "prrelid"),
         ["pg_rewrite"] = new("rule", "rulename", ParentColumn: "ev_class"),
+        ["pg_seclabel"] = new("security label", null, ParentColumn: "objoid"),
         ["pg_sequence"] = new("options", null, ParentColumn: "seqrelid"),
+        ["pg_shdescription"] = new("comment", null, ParentColumn: "objoid"),
+        ["pg_shseclabel"] = new("security label", null, ParentColumn: "objoid"),
         ["pg_statistic_ext"] = new("statistics", "stxname", ParentColumn: "stxrelid"),
         ["pg_subscription"] = new("subscription", "subname"),
         ["pg_tablespace"] = new("tablespace", "spcname"),
+        ["pg_transform"] = new("transform", null, ParentColumn: "trftype"),
         ["pg_trigger"] = new("trigger", "tgname", ParentColumn: "tgrelid"),
         ["pg_ts_config"] = new("text search configuration", "cfgname", "cfgnamespace"),
         ["pg_ts_config_map"] = new("text search mapping", null, ParentColumn: "mapcfg"),
         ["pg_ts_dict"] = new("text search dictionary", "dictname", "dictnamespace"),
+        ["pg_ts_parser"] = new("text search parser", "prsname", "prsnamespace"),
+        ["pg_ts_template"] = new("text search template", "tmplname", "tmplnamespace"),
         ["pg_type"] = new("type", "typname", "typnamespace"),
         ["pg_user_mapping"] = new("user mapping", null, ParentColumn: "umuser"),
     };
@@ -96,5 +111,5 @@ internal sealed class StoredCatalogRow(Dictionary<string, byte[]> values)
 
     public bool Differs(StoredCatalogRow other, string column) => !Get(column).SequenceEqual(other.Get(column));
 
-    ReadOnlySpan<byte> Get(string? column) => values.GetValueOrDefault(column ?? "");
+    public ReadOnlySpan<byte> Get(string? column) => values.GetValueOrDefault(column ?? "");
 }

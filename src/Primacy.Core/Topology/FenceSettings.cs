@@ -14,6 +14,9 @@ internal sealed partial record FenceSettings(bool? ReadOnly, string? StandbyName
     /// <summary>The mark of a fence, in synchronous_standby_names and as application_name of a database.</summary>
     public const string Mark = "primacy_fence";
 
+    /// <summary>Marks a fence that a person has approved.</summary>
+    public const string ChoiceMark = "primacy_chosen";
+
     /// <summary>The statements that set the fence. The one that saves the former values comes first.</summary>
     public IEnumerable<string> SetStatements =>
         [Statement("synchronous_standby_names", Name), Statement("default_transaction_read_only", "on")];

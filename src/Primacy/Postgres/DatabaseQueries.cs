@@ -6,7 +6,7 @@ namespace Primacy.Postgres;
 internal static class DatabaseQueries
 {
     /// <summary>The application_name that records that a person has approved a fence.</summary>
-    public const string ChoiceMark = "primacy_chosen";
+    public const string ChoiceMark = FenceSettings.ChoiceMark;
 
     /// <summary>The condition for a row of pg_db_role_setting that marks a database as closed by Primacy.</summary>
     public const string IsClosingMark =

@@ -22,7 +22,8 @@ internal static class UnappliedReader
                 UNION ALL SELECT oid, proname, pronamespace FROM pg_proc
                 UNION ALL SELECT oid, cfgname, cfgnamespace FROM pg_ts_config
                 UNION ALL SELECT oid, nspname, 0::oid FROM pg_namespace
-                UNION ALL SELECT oid, rolname, 0::oid FROM pg_roles) AS o (oid, name, schema)
+                UNION ALL SELECT oid, datname, 0::oid FROM pg_database UNION ALL
+                SELECT oid, rolname, 0::oid FROM pg_roles) AS o (oid, name, schema)
           LEFT JOIN pg_namespace AS n ON n.oid = o.schema
          WHERE o.oid = ANY
         """;
@@ -32,48 +33,68 @@ internal static class UnappliedReader
         var byTransaction = await ReadChangesAsync(side, cancellation);
         var changes = byTransaction.SelectMany(one => one).Distinct().ToList();
         if (changes is [])
-            return new([], new(side), FindDefining(side, []));
+            return new(Name(side, DescribeOtherChanges(side)), new(side), FindDefining(side, []));
         var oids = changes.SelectMany(one =>
-            (uint[])[one.Parent, one.Schema, one.Old?.GetNumber(one.Catalog.SchemaColumn) ?? 0]
+            (uint[])
+                [
+                    one.Parent,
+                    one.Schema,
+                    one.Row?.GetNumber("setdatabase") ?? 0,
+                    one.Old?.GetNumber(one.Catalog.SchemaColumn) ?? 0,
+                ]
         );
         var names = await side
             .Session.ReadAsync($"{NamesSql} ('{{{string.Join(',', oids.Distinct())}}}'::oid[])")
             .ToDictionaryAsync(row => (uint)row.GetInt64(0), row => row.GetString(1), null, cancellation);
-        var emptied =
-            from file in side.Wal.Changes.Files.Values
-            where
-                file.Id.Database == side.Database.Oid && file is { Content: FileContent.Emptied, HasCopiedPages: false }
-            select file.Id.Number;
-        var catalog = new CatalogChanges(changes, names, [.. emptied]);
+        var created = side.Wal.Changes.Files.Values.Where(file =>
+            file.IsCreated && file.Id.Database == side.Database.Oid
+        );
+        var catalog = new CatalogChanges(changes, names, created);
         var merges = new LostMerges(side);
         await merges.ReadAsync(changes, catalog, cancellation);
         var defining = FindDefining(
             side,
-            byTransaction.Where(one => one.Any(catalog.IsLasting)).Select(one => one.Key)
+            byTransaction
+                .Where(one => one.Key != UncountedChanges.NoTransaction && one.Any(catalog.IsLasting))
+                .Select(one => one.Key)
         );
         // A merge defines only its history, and rights that it takes back.
         if (defining.All(merges.Contains))
-            return new([], merges, defining);
-        List<UnappliedChange> unapplied =
+            catalog = new([.. byTransaction[UncountedChanges.NoTransaction]], names, []);
+        return new(Name(side, catalog.Describe().Union(DescribeOtherChanges(side))), merges, defining);
+    }
+
+    static List<UnappliedChange> Name(ExportedSide side, IEnumerable<(bool IsShared, string Text)> lines) =>
         [
-            .. catalog
-                .Describe()
+            .. lines
+                .OrderBy(line => line.Text, StringComparer.Ordinal)
                 .Select(line => new UnappliedChange(
                     side.Wal.Instance,
                     line.IsShared ? null : side.Database.Name,
                     HiddenCharacters.ReplaceWithSpaces(line.Text)
                 )),
         ];
-        return new(unapplied, merges, defining);
+
+    /// <summary>Returns the changes that no catalog shows. A concurrent refresh writes to the view's old file.</summary>
+    static IEnumerable<(bool IsShared, string Text)> DescribeOtherChanges(ExportedSide side)
+    {
+        if (side.Wal.Changes.Uncounted.HasMessages)
+            yield return (true, "sent messages to logical consumers with pg_logical_emit_message");
+        foreach (var view in side.Database.Relations.Where(one => one.IsView && side.Log.Files.ContainsKey(one.File)))
+        {
+            if (!side.Wal.Changes.Files[view.File].IsCreated)
+                yield return (false, $"refreshed materialized view {view.Schema}.{view.Name}");
+        }
     }
 
-    /// <summary>Adds the writers of the catalogs that are not read, unless temporary tables have rows there.</summary>
+    /// <summary>Adds the writers of the catalogs that are not read, unless ANALYZE or temporary tables write there.</summary>
     static HashSet<int> FindDefining(ExportedSide side, IEnumerable<int> known)
     {
         var others =
             from table in side.Database.Relations
             where table.Schema == "pg_catalog" && StoredCatalog.Find(table.Name) is null
-            where table.Name is not ("pg_index" or "pg_shdepend" or "pg_partitioned_table")
+            where
+                table.Name is not ("pg_shdepend" or "pg_partitioned_table" or "pg_statistic" or "pg_statistic_ext_data")
             from transaction in side.Log.Files.GetValueOrDefault(table.File)?.Transactions ?? []
             select transaction;
         return side.Log.WithEarlierDefiners(known.Concat(others));
@@ -118,7 +139,10 @@ internal static class UnappliedReader
 
     static IEnumerable<ChangedVersions> ListVersions(ExportedSide side, CatalogRelation table)
     {
-        if (!side.Log.Files.TryGetValue(table.File, out var history))
+        var history = UncountedChanges.AreOptions(table.File)
+            ? side.Wal.Changes.Uncounted.FindHistory(table.File, side.Log.Contains)
+            : side.Log.Files.GetValueOrDefault(table.File);
+        if (history is null)
             yield break;
         foreach (var (origin, row) in history.Deleted)
             yield return new(

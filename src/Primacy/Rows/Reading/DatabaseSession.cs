@@ -62,7 +62,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                coalesce(nullif(c.relfilenode, 0), pg_relation_filenode(c.oid), 0)::int8,
                c.relkind = 'r' AND c.relpersistence = 'p' AND c.relam <> 2,
                has_table_privilege(c.oid, 'SELECT'), c.relisshared,
-               n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr')
+               n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr'), c.relkind = 'm'
           FROM pg_class AS c
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           JOIN pg_database AS d ON d.datname = current_database()
@@ -177,6 +177,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                 {
                     IsReadable = row.GetBoolean(7),
                     IsOfRepmgr = row.GetBoolean(9),
+                    IsView = row.GetBoolean(10),
                     ForeignFunction = functions.GetValueOrDefault(row.GetInt64(0)),
                 }
             );

@@ -16,6 +16,9 @@ public sealed class UnappliedChangeTests
         CREATE TABLE dropped (id int PRIMARY KEY, note text DEFAULT ''); CREATE TABLE emptied AS SELECT 'a' AS x;
         CREATE TABLE maintained (id int PRIMARY KEY, note text); CREATE VIEW totals AS SELECT total FROM orders;
         CREATE FUNCTION price() RETURNS int LANGUAGE sql AS 'SELECT 1';
+        CREATE TABLE indexed (id int PRIMARY KEY, parent int REFERENCES indexed); CREATE INDEX swapped ON indexed (id);
+        CREATE MATERIALIZED VIEW plain AS SELECT random() AS x; CREATE SEQUENCE numbers;
+        CREATE MATERIALIZED VIEW busy AS SELECT random() AS x; CREATE UNIQUE INDEX ON busy (x);
         SELECT lo_from_bytea(70001, 'a'), lo_from_bytea(70002, 'b')
         """;
 
@@ -42,6 +45,20 @@ public sealed class UnappliedChangeTests
         ("SELECT lo_put(70001, 5000, 'c')", "wrote large object 70001"),
         ("SELECT lo_unlink(70002)", "dropped large object 70002"),
         ("SELECT lo_from_bytea(70003, 'd')", "created large object 70003"),
+        ("REVOKE TEMP ON DATABASE postgres FROM PUBLIC", "altered the privileges on database postgres"),
+        ("ALTER ROLE bob SET work_mem = '1MB'", "altered the setting work_mem of role bob"),
+        ("ALTER SEQUENCE numbers RESTART 7", "altered sequence public.numbers"),
+        ("REFRESH MATERIALIZED VIEW plain", "refreshed materialized view public.plain"),
+        ("REFRESH MATERIALIZED VIEW CONCURRENTLY busy", "refreshed materialized view public.busy"),
+        ("DROP INDEX swapped; CREATE INDEX swapped ON indexed (parent)", "replaced index public.swapped"),
+        (
+            "SELECT pg_logical_emit_message(true, 'outbox', 'paid')",
+            "sent messages to logical consumers with pg_logical_emit_message"
+        ),
+        ("REINDEX TABLE CONCURRENTLY indexed", null),
+        // A fence does this.
+        ("ALTER DATABASE template1 ALLOW_CONNECTIONS false", null),
+        ("ALTER ROLE bob IN DATABASE template1 SET application_name = 'primacy_fence'", null),
         ("VACUUM (FULL, ANALYZE) maintained", null),
         ("BEGIN; CREATE SCHEMA never; ROLLBACK", null),
         ("CREATE TEMPORARY TABLE scratch (id serial PRIMARY KEY, note text)", null),
