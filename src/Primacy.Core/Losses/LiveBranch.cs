@@ -118,13 +118,20 @@ internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<
     /// <summary>The end of its count, which is a little behind the server; null if there is none.</summary>
     Lsn? CountedTo { get; init; }
 
+    /// <summary>The end of the last commit of its count; null if it is unknown.</summary>
+    Lsn? LastCommit { get; init; }
+
     public static BranchInSplit Of(string key, SplitSide side, Verdict split)
     {
-        var ends =
+        var counts =
             from pair in split.Divergences
             where pair.Older == side.Instance || pair.Newer == side.Instance
-            select (pair.Older == side.Instance ? pair.OlderWrote : pair.NewerWrote)?.To;
-        return new(key, side, split.Subjects) { CountedTo = ends.Min() };
+            select pair.Older == side.Instance ? pair.OlderWrote : pair.NewerWrote;
+        return new(key, side, split.Subjects)
+        {
+            CountedTo = counts.Min(one => one?.To),
+            LastCommit = counts.Where(one => one?.ClientCommits >= side.ClientCommits).Max(one => one?.LastCommit),
+        };
     }
 
     /// <summary>Returns the fork that was found for this primary, unless the histories show the better one.</summary>
@@ -151,6 +158,9 @@ internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<
         if (commits == 0 && !isFinal && Side.Lsn < loss.Reached)
             return loss;
         var to = isFinal ? Side.Lsn : CountedTo ?? Side.Fork;
-        return loss.WithCount(commits, isFinal && Side.Lsn >= loss.Reached, to: to);
+        var isExact = isFinal && Side.Lsn >= loss.Reached;
+        return LastCommit is { } last
+            ? loss.WithEstimate(commits, last, isExact, to)
+            : loss.WithCount(commits, isExact, to: to);
     }
 }

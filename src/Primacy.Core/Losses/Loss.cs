@@ -46,6 +46,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The transactions of clients; null if they were not counted.</summary>
     public long? Commits { get; init; }
 
+    /// <summary>Set while <see cref="Commits"/> may include transactions that have changed no row.</summary>
+    public LossEstimate? Estimate { get; init; }
+
     /// <summary>The position up to which <see cref="Commits"/> lacks none; null if unknown.</summary>
     public Lsn? CountedTo { get; init; }
 
@@ -232,6 +235,14 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     bool IsMergedDatabase(string database) =>
         Merges.Any(merge => merge.Database == database && merge.Exported >= Commits);
 }
+
+/// <summary>
+/// The count of a split errs upwards: it has each transaction that may be a client's, such as one that only drew from
+/// a sequence. A complete export that covers its WAL replaces it.
+/// </summary>
+/// <param name="LastCommit">The end of the last commit in that count.</param>
+/// <param name="Confirmed">The highest count from another source, which no export lowers.</param>
+internal sealed record LossEstimate(Lsn LastCommit, long Confirmed);
 
 /// <summary>The lowest value of synchronous_commit that the server, a database or a role has.</summary>
 internal enum CommitSetting

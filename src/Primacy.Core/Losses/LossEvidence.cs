@@ -3,7 +3,7 @@ using Primacy.Topology;
 
 namespace Primacy.Losses;
 
-/// <summary>Adds evidence to a loss, and derives its outcome. Its amount never shrinks.</summary>
+/// <summary>Adds evidence to a loss, and derives its outcome. Only an estimated amount can shrink.</summary>
 internal static class LossEvidence
 {
     /// <summary>
@@ -81,15 +81,24 @@ internal static class LossEvidence
             Failure = other.Failure ?? loss.Failure,
             UndoneDismissals = Math.Max(loss.UndoneDismissals, other.UndoneDismissals),
         };
-        return other.Commits is { } commits
-            ? combined.WithCount(
-                commits,
-                other.IsCountedToEnd && !isOutdated,
-                other.Tables,
-                other.Databases,
-                other.CountedTo
-            )
-            : combined;
+        if (other.Commits is not { } commits)
+            return combined;
+        var isExact = other.IsCountedToEnd && !isOutdated;
+        return other.Estimate is { } estimate
+            ? combined
+                .WithCount(estimate.Confirmed, isExact: false, other.Tables)
+                .WithEstimate(commits, estimate.LastCommit, isExact, other.CountedTo)
+            : combined.WithCount(commits, isExact, other.Tables, other.Databases, other.CountedTo);
+    }
+
+    /// <summary>Adds a count that errs upwards, as <see cref="LossEstimate"/> describes.</summary>
+    public static Loss WithEstimate(this Loss loss, long commits, Lsn lastCommit, bool isExact, Lsn? to)
+    {
+        var known = loss.Commits ?? 0;
+        if (loss is { Estimate: null, Databases.Count: > 0 } && loss.CountedTo >= lastCommit)
+            commits = Math.Min(commits, known);
+        var estimate = commits > known ? new(lastCommit, loss.Estimate?.Confirmed ?? known) : loss.Estimate;
+        return Raise(loss, commits, isExact, to) with { Estimate = estimate };
     }
 
     /// <param name="isExact">True if the count has reached the end of the branch.</param>
@@ -102,6 +111,24 @@ internal static class LossEvidence
         EquatableArray<LostTable> tables = default,
         EquatableArray<string> databases = default,
         Lsn? to = null
+    )
+    {
+        if (loss.Estimate is { } estimate && commits >= estimate.Confirmed)
+        {
+            if (databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Commits)
+                loss = loss with { Commits = commits };
+            loss = loss with { Estimate = commits < loss.Commits ? estimate with { Confirmed = commits } : null };
+        }
+        return Raise(loss, commits, isExact, to, tables, databases);
+    }
+
+    static Loss Raise(
+        Loss loss,
+        long commits,
+        bool isExact,
+        Lsn? to,
+        EquatableArray<LostTable> tables = default,
+        EquatableArray<string> databases = default
     )
     {
         if (commits < loss.Commits || (commits == 0 && !isExact && to is null))
@@ -205,7 +232,7 @@ internal static class LossEvidence
         if (last > counted)
             return loss with { LastCommit = Later(loss.LastCommit, last) };
         var isExact = wal.ReachesEnd && wal.To >= loss.Reached && wal.To >= counted;
-        return wal.From <= counted ? loss.WithCount(loss.Commits ?? 0, isExact, to: wal.To) : loss;
+        return wal.From <= counted ? Raise(loss, loss.Commits ?? 0, isExact, wal.To) : loss;
     }
 
     static EquatableArray<LossExport> BestOfEachHost(IEnumerable<LossExport> exports) =>

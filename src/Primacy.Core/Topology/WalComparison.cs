@@ -88,6 +88,9 @@ internal sealed record TransactionCounts(
     /// <summary>Time of the client commit that ended the longest pause, by the server's clock.</summary>
     public DateTimeOffset? ResumedAt { get; init; }
 
+    /// <summary>The end of the last client commit; null if it is unknown.</summary>
+    public Lsn? LastCommit { get; init; }
+
     /// <summary>Checks that no client has committed between two times of the server's clock.</summary>
     public bool HasPaused(DateTimeOffset from, DateTimeOffset until) =>
         !(LastCommitAt > from && FirstCommitAt < until) || (ResumedAt >= until && ResumedAt - LongestPause <= from);

@@ -28,6 +28,7 @@ internal sealed class TransactionCounter
     bool _isSaturated;
     long _commits;
     long _clientCommits;
+    Lsn? _lastCommit;
     DateTimeOffset? _firstAt;
     DateTimeOffset? _lastAt;
     (TimeSpan Length, DateTimeOffset? End) _longestPause;
@@ -60,6 +61,7 @@ internal sealed class TransactionCounter
         {
             LongestPause = _longestPause.Length,
             ResumedAt = _longestPause.End,
+            LastCommit = _lastCommit,
         };
 
     /// <summary>Starts a new count at a fork, with the transactions in progress at that point.</summary>
@@ -74,7 +76,12 @@ internal sealed class TransactionCounter
         rest._commits = _commits - beginning._commits;
         rest._clientCommits = _clientCommits - beginning._clientCommits;
         if (rest._clientCommits > 0)
-            (rest._firstAt, rest._lastAt, rest._longestPause) = (firstAt, _lastAt, _longestPause);
+            (rest._firstAt, rest._lastAt, rest._longestPause, rest._lastCommit) = (
+                firstAt,
+                _lastAt,
+                _longestPause,
+                _lastCommit
+            );
         return rest;
     }
 
@@ -140,6 +147,7 @@ internal sealed class TransactionCounter
         if (!isClientCommit)
             return;
         _clientCommits++;
+        _lastCommit = To;
         if (!end.IsValid || Time(end.At) is not { } at)
             return;
         if (at - _lastAt is { } pause && pause > _longestPause.Length)

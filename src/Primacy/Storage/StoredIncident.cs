@@ -110,7 +110,8 @@ internal sealed record StoredTransactionCounts(
     string? FirstCommitAt,
     string? LastCommitAt,
     [property: JsonIgnore(Condition = WhenWritingNull)] TimeSpan? LongestPause = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? ResumedAt = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? ResumedAt = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? LastCommit = null
 );
 
 internal sealed record StoredVerdict(

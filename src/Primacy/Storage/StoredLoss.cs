@@ -43,8 +43,11 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] ClusterPlatform Platform = default,
     [property: JsonIgnore(Condition = WhenWritingDefault)] int UndoneDismissals = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasUnsentNews = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasUnsentNews = false,
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredLossEstimate? Estimate = null
 );
+
+internal sealed record StoredLossEstimate(string LastCommit, long Confirmed);
 
 internal sealed record StoredLostTable(string Database, string Name, long Inserted, long Updated, long Deleted);
 

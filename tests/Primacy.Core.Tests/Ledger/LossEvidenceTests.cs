@@ -52,6 +52,33 @@ public sealed class LossEvidenceTests
         Assert.Equal(Unknown with { Commits = total, IsCountedToEnd = endsExact, Tables = [Orders] }, loss);
     }
 
+    [Theory]
+    [InlineData(0x5100, true, 0, true)]
+    [InlineData(0x50FF, true, 0, false)]
+    [InlineData(0x5100, false, 0, false)]
+    [InlineData(0x5100, true, 6, false)]
+    public void CountOfASplit_GivesWayOnlyToACompleteExportOfItsWal(
+        ulong end,
+        bool isComplete,
+        long rescued,
+        bool isClosed
+    )
+    {
+        var split = Observed.WithEstimate(11, lastCommit: new(0x5100), isExact: true, to: new(0x5200));
+        var export = Observed.WithCount(5, isExact: false, [Orders], isComplete ? ["shop"] : [], new(end));
+        var rescue = Observed.WithCount(rescued, isExact: false);
+        LossMerge merge = new("shop", DateTimeOffset.UnixEpoch, Carried: 5, Held: 0, Exported: 5);
+
+        Assert.All(
+            [
+                split.With(rescue).With(export),
+                export.With(split).With(rescue),
+                split.With(export).With(rescue).With(split),
+            ],
+            loss => Assert.Equal(isClosed, loss.WithMerges([merge]).FindOutcome() is not null)
+        );
+    }
+
     [Fact]
     public void ExactCount_IsALowerBoundAgain_AfterTheServerHasReturnedAsAPrimary() =>
         Assert.False(Observed.WithCount(7, isExact: true).With(Observed with { Reached = new(0x5300) }).IsExact);

@@ -53,7 +53,8 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     public BranchChanges Changes { get; private set; } = null!;
 
     /// <summary>The position up to which all WAL was read. A merge leaves the loss open for the rest.</summary>
-    public Lsn CoveredTo => Recorded?.Wal.Holes is [var first, ..] ? Lsn.Min(first.From, Changes.To) : Changes.To;
+    public Lsn CoveredTo =>
+        Recorded?.Wal.Holes is [var first, ..] ? Lsn.Min(first.From, Changes.To) : Changes.FirstHidden ?? Changes.To;
 
     /// <summary>True if the changes include WAL from before the recording.</summary>
     public bool StartsBeforeRecording => _start < Recorded?.Start;
