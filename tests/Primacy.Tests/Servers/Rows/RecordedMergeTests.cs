@@ -66,6 +66,21 @@ public sealed class RecordedMergeTests
         Assert.Equal("400", await lab.RunAsync(Kept, Database, "SELECT id FROM products WHERE stock = 39"));
     }
 
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    public async Task Merge_TablesWithoutAPrimaryKey_MakesTheSidesEqual(int? major)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));
+        var newer = major < 18 ? "" : ", twice int GENERATED ALWAYS AS (2 * n) VIRTUAL, CHECK (n < 0) NOT ENFORCED";
+        await lab.Servers.RunAsync(Lost, $"CREATE TABLE counts (n int {newer}); INSERT INTO counts VALUES (1), (2)");
+        await lab.Servers.SplitAsync(Kept);
+        await lab.Servers.RunAsync(Lost, "UPDATE counts SET n = 3 WHERE n = 1", "DELETE FROM counts WHERE n = 2");
+
+        Assert.Empty(await lab.ExportRecordingAsync());
+
+        await lab.AssertMergesAllAsync(Database);
+    }
+
     /// <summary>Each transaction also writes to the table "log", which shows those that were carried.</summary>
     [Fact]
     public async Task Merge_DefinitionsDiffer_CarriesOnlyWhatIsCertain()

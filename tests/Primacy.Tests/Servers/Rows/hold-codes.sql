@@ -49,6 +49,20 @@ DELETE FROM job
 -- lost no-partition
 INSERT INTO event DEFAULT VALUES
 
+-- An ID from before the fork, and a row that is too wide as text.
+-- fork
+CREATE TABLE price (id serial, year text, PRIMARY KEY (id, year)) PARTITION BY LIST (year);
+CREATE TABLE price_all PARTITION OF price DEFAULT;
+INSERT INTO price VALUES (setval('price_id_seq', 7000), 'first');
+DO $$ BEGIN
+    EXECUTE (SELECT format('CREATE TABLE wide (%s)', string_agg(format('c%s float8 DEFAULT -1 / 7e9', i), ', '))
+               FROM generate_series(1, 450) AS i);
+END $$;
+-- lost applied
+INSERT INTO price VALUES (7000, 'second')
+-- lost trouble
+INSERT INTO wide DEFAULT VALUES
+
 -- Constraints, and sums.
 -- fork
 CREATE TABLE team (name text PRIMARY KEY);

@@ -39,7 +39,12 @@ internal static class MergeCases
 
     /// <summary>The cases by the name of their database.</summary>
     public static Dictionary<string, MergeCase> All { get; } =
-        new(MergeDecisionCases.All.Concat(MergeInferenceCases.All).Concat(MergeRepeatCases.All))
+        new(
+            MergeDecisionCases
+                .All.Concat(MergeInferenceCases.All)
+                .Concat(MergeRepeatCases.All)
+                .Concat(MergeServerCases.All)
+        )
         {
             ["transfer_is_held_whole"] = new(
                 Accounts,

@@ -72,6 +72,21 @@ internal static class MergeRepeatCases
             {
                 Decisions = "repeated invoice.status",
             },
+            ["same_key_with_other_content_stays_held"] = new(
+                """
+                CREATE TABLE page (id serial PRIMARY KEY, path text UNIQUE, title text, at timestamptz DEFAULT now(),
+                                   token text DEFAULT md5(random()::text));
+                CREATE TABLE revision (page int REFERENCES page)
+                """,
+                $"{Publish("AA", "Welcome")} | {Publish("AB", "Team")}",
+                $"{Publish("AA", "Welcome")} | {Publish("AB", "Prices")}",
+                "SELECT title FROM page JOIN revision ON page = id",
+                "(Prices) (Welcome)",
+                "0 carried, 1 held back"
+            )
+            {
+                Decisions = "repeated page.path",
+            },
             ["job_that_both_consumed_is_held"] = new(
                 Invoices,
                 $"{Consume("a")} | {Consume("b")} | DELETE FROM job WHERE name = 'c'",
@@ -157,6 +172,9 @@ internal static class MergeRepeatCases
             $"INSERT INTO payment VALUES ('{token}'); "
             + "UPDATE account SET balance = balance + 10, version = version + 1, updated_at = now()";
     }
+
+    static string Publish(string path, string title) =>
+        $"INSERT INTO page (path, title) VALUES ('{path}', '{title}'); INSERT INTO revision VALUES (lastval())";
 
     static string Touch(string time) =>
         $"UPDATE invoice SET {time} = now(), lock_version = lock_version + 1 WHERE name = 'a'";

@@ -82,13 +82,18 @@ SELECT indrelid AS rel, indexrelid::regclass AS name, indisprimary AS is_primary
                               = (opcfamily, opcintype, opcintype, 3)) AS k
  WHERE (indisunique OR indisexclusion) AND indisready AND indrelid = ANY (ARRAY(SELECT rel::oid FROM merge_tables));
 
+-- NOT ENFORCED exists from PostgreSQL 18 on.
+CREATE FUNCTION is_enforced(k pg_constraint) RETURNS bool LANGUAGE sql AS $$
+    SELECT to_jsonb(k) ->> 'conenforced' IS DISTINCT FROM 'false'
+$$;
+
 CREATE TEMP VIEW catalog_foreign_keys AS
 SELECT oid, conname AS name, conrelid::regclass AS child, names(conrelid, conkey) AS child_columns,
        confrelid::regclass AS parent, names(confrelid, confkey) AS parent_columns, conppeqop,
        conpfeqop, ARRAY(SELECT attcollation FROM unnest(confkey) WITH ORDINALITY AS n (number, i)
                           JOIN pg_attribute ON attrelid = confrelid AND attnum = number ORDER BY i) AS collations
   FROM pg_constraint
- WHERE contype = 'f' AND conparentid = 0 AND coalesce(to_jsonb(pg_constraint) ->> 'conenforced', 'true') = 'true'
+ WHERE contype = 'f' AND conparentid = 0 AND is_enforced(pg_constraint)
    AND ARRAY[conrelid, confrelid]::regclass[] && ARRAY(SELECT unnest(ancestors) FROM merge_tables);
 
 CREATE TEMP TABLE merge_indexes (LIKE catalog_indexes);

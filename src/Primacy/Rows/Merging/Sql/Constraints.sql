@@ -22,13 +22,29 @@ BEGIN
        FROM ask_owner(t.rel, format(bounds, proper)) AS condition;
 END $$;
 
+-- Returns a query of the groups that violate a check. It sees each row as the server would: under the name of the
+-- table, with its columns in their order, and with generated values. The default of a column that the loser lacks is
+-- not known before the insert, so the server itself checks that.
+CREATE FUNCTION violations_of(t merge_tables, k pg_constraint) RETURNS text LANGUAGE sql AS $$
+    SELECT format('SELECT "#group" FROM (SELECT *, %L::oid AS tableoid FROM %s AS b OFFSET 0) AS "#b" '
+                  'WHERE NOT (SELECT %s FROM (SELECT %s) AS %I)', t.rel::oid,
+                  typed(t, CASE WHEN bool_or(number IS NULL AND has_default AND NOT is_generated
+                                             AND k.conkey && ARRAY[attnum, 0::int2]) THEN '{u}' ELSE '{i,u}' END),
+                  pg_get_expr(k.conbin, k.conrelid),
+                  string_agg(CASE WHEN is_generated
+                                  THEN format('(%s)::%s%s AS %I', pg_get_expr(adbin, adrelid), declared_type,
+                                              ' COLLATE ' || nullif(attcollation, 0)::regcollation::text, name)
+                                  ELSE quote_ident(name) END, ', ' ORDER BY attnum),
+                  (SELECT relname FROM pg_class WHERE oid = t.rel))
+      FROM columns_of(t) JOIN pg_attribute ON (attrelid, attname) = (t.rel, name)
+      LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+$$;
+
 -- Checks what depends on one row only.
 CREATE FUNCTION check_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
     SELECT check_values(c, declared_type, sets(c) || ' AND NOT "#is_held"') FROM columns_of(t) AS c WHERE is_domain;
-    SELECT hold_as_owner(t.rel, format('SELECT "#group" FROM (SELECT * FROM %s AS b OFFSET 0) AS b WHERE NOT (%s)',
-                                       typed(t, '{i,u}'), pg_get_expr(conbin, conrelid)),
-                         format('a row of %s would violate %I', t.name, conname), 'check')
-      FROM pg_constraint WHERE conrelid = t.rel AND contype = 'c';
+    SELECT hold_as_owner(t.rel, violations_of(t, k), format('a row of %s would violate %I', t.name, conname), 'check')
+      FROM pg_constraint AS k WHERE conrelid = t.rel AND contype = 'c' AND is_enforced(k);
     SELECT check_partition(t) WHERE t.rel <> t.root;
 $$;
 
@@ -41,9 +57,9 @@ DECLARE
         kept(t.rel, selected, i.condition), matches(i.operators, i.collations, i.has_equal_nulls)))::int);
 BEGIN
     IF rows <> '{}' THEN
+        PERFORM note_same_keys(t, i, rows);
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),
                      format('a key of %s belongs to another row', i.name), 'key-taken', t.root);
-        PERFORM note_same_keys(t, i, rows);
     END IF;
 END $$;
 

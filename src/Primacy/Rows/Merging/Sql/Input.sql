@@ -9,6 +9,9 @@ CREATE TEMP TABLE merge_branch (fork text, commits int8);
 CREATE TEMP TABLE merge_branch_end (lsn text);
 -- The highest transaction that was committed before the fork, if the export has seen one. Empty up to release 0.4.
 CREATE TEMP TABLE merge_fork (last_transaction int8);
+-- The range of the values that the loser has logged in the file of a sequence; 0 for a file that it has created. A row
+-- without values shows that the list is complete. Empty up to release 0.5.
+CREATE TEMP TABLE merge_draws (file oid, low int8, high int8);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).
@@ -95,6 +98,9 @@ DECLARE
     target regclass := find_target(staged, name, at_fork);
     t merge_tables;
 BEGIN
+    -- WAL has no value of a virtual column.
+    matched := ARRAY(SELECT m FROM unnest(matched) AS m
+                      WHERE m NOT IN (SELECT attname FROM pg_attribute WHERE attrelid = target AND attgenerated = 'v'));
     INSERT INTO merge_tables
     VALUES (staged, coalesce(target::text, name), target, root_of(target),
             ARRAY(SELECT target UNION SELECT relid FROM pg_partition_ancestors(target)), columns, matched)
@@ -105,4 +111,5 @@ BEGIN
                    '"#differs" bool, "#partition" oid %s)', staged,
                    (SELECT string_agg(format(', %I text', coalesce(c.name, l)), '')
                       FROM columns_of(t) AS c FULL JOIN unnest(columns) AS l ON l = c.name));
+    CALL catch_wide_rows(staged);
 END $$;

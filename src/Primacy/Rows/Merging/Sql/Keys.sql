@@ -39,6 +39,7 @@ DECLARE
           WHERE name = ANY (s.rest) AND is_required AND NOT is_opaque AND form IS NOT NULL));
     last numeric;
     taken int8[];
+    old_ids int8[];
     count int8;
 BEGIN
     SELECT value::numeric + step - sign(step::numeric) INTO last
@@ -59,12 +60,16 @@ BEGIN
         -- Even "OR false" keeps the planner from making a join of EXISTS.
         'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false')));
     count := cardinality(taken) / 2;
+    IF count > 0 AND may_be_shared(s) THEN
+        old_ids := find_old_ids(s, taken[1:count], taken[count + 1:]);
+    END IF;
     -- A row for which the sequence has no number left keeps its key, and is held back for it.
     INSERT INTO merge_keys
     SELECT s.root, s.col, old, after + n * step, g FROM merge_counters, (
            SELECT old, min(g) AS g, row_number() OVER (ORDER BY old)::numeric AS n
              FROM unnest(taken[1:count], taken[count + 1:]) AS u (old, g)
             WHERE NOT EXISTS (SELECT FROM merge_keys AS k WHERE (k.root, k.col, k.old) = (s.root, s.col, u.old))
+              AND old NOT IN (SELECT unnest(old_ids))
             GROUP BY old) AS q
      WHERE seq = s.seq AND after + n * step BETWEEN low AND high;
     GET DIAGNOSTICS count = ROW_COUNT;

@@ -177,8 +177,9 @@ CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
            format('Both servers %s, and the lost transaction also wrote other data. Was the same work done twice?',
                   CASE code WHEN 'equal-change' THEN equal_change(columns) || ' ' || names
                             WHEN 'shared-deletion' THEN 'deleted the same row of ' || names
-                            ELSE 'inserted a row with the same ' || names END),
-           (array_agg(format('transaction %s, %s', transaction, example) ORDER BY r))[1], array_agg(DISTINCT g), true,
+                            ELSE 'inserted an equal row with the same ' || names END),
+           concat(list('transaction %s', (array_agg(concat(transaction, ', ', example) ORDER BY r))[:10], '; '),
+                  CASE WHEN count(*) > 10 THEN format('; and %s more', count(*) - 10) END), array_agg(DISTINCT g), true,
            array_remove(ARRAY['Yes, leave these transactions out for good', CASE WHEN code <> 'same-key'
                               THEN 'No, each side did its own work: apply the rest of them' END], NULL),
            array_remove(ARRAY[for_this_loss('repeated ' || names), CASE WHEN code <> 'same-key'

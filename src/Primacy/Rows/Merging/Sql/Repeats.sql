@@ -4,10 +4,12 @@
 -- The signs of it, by their code:
 --   equal-change     both sides have set "columns" of a row to the same values, or have moved its status on
 --   shared-deletion  both have deleted a row; "columns" is {NULL}
---   same-key         both have inserted a row with the same unique key in "columns"
+--   same-key         both have inserted a row with the same unique key in "columns", and with the same content
 CREATE TEMP TABLE merge_repeats (
     code text, staged text, root regclass, columns name[], r int, g int, transaction int8, example text);
--- Their groups that write something else, too. Only these can double anything.
+-- The transactions with a row whose key has other content here. That is a conflict, and no answer leaves them out.
+CREATE TEMP TABLE merge_unrepeated (transaction int8);
+-- The groups with a sign that write something else, too. Only these can double anything.
 CREATE TEMP TABLE merge_effective (g int);
 
 -- "verb" is the decision. The answer to a question names its fork, and decides only the sign with exactly its columns.
@@ -57,18 +59,67 @@ BEGIN
         $query$, t.staged, describe_row('o', t.matched)) USING t.staged, t.root, (identity_of(t)).rel IS NOT NULL;
 END $$;
 
+-- Returns the columns in which a repetition has the same values. It has its own keys, secrets and times of writing.
+CREATE FUNCTION content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
+    SELECT * FROM columns_of(t) AS c
+     WHERE number > 0 AND NOT is_generated AND NOT is_version(c)
+       AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
+       AND NOT (form = 'text' AND singular(name) ~ '(^|_)(password|passwd|salt|secret|token|nonce)(_|$)') IS TRUE
+       AND NOT (type = 'uuid'::regtype AND NOT has_foreign_key(c)
+                AND (has_default OR name IN (SELECT unnest(keys) FROM merge_indexes WHERE rel = t.rel)))
+$$;
+
+-- Returns the values of inserted rows that differ from those of this server's row with the same key. A reference to a
+-- row of the same transaction does not count, nor does the time of the commit.
+CREATE FUNCTION find_other_content(t merge_tables, i merge_indexes, rows int[]) RETURNS SETOF merge_conflicts
+LANGUAGE plpgsql AS $$
+DECLARE
+    selected text := list('%s AS "#%s"', i.expressions) || ', *';
+    versions text := (SELECT string_agg(format('(%1$L, %2$s::text COLLATE "C", %3$s::text COLLATE "C")', name,
+                                               untyped(c, format('b.%I', name)),
+                                               untyped(c, format('a.%I', name))), ', ')
+                        FROM content_of(t) AS c WHERE name <> ALL (i.columns));
+BEGIN
+    IF versions IS NULL THEN
+        RETURN;
+    END IF;
+    RETURN QUERY
+    WITH found AS MATERIALIZED (
+        SELECT jsonb_populate_record(NULL::merge_conflicts, answer::jsonb) AS x FROM ask_owner(t.rel, format($query$
+            SELECT jsonb_build_object('r', b."#row", 'g', b."#group", 'transaction', s."#transaction", 'col', v.col,
+                                      'loser', left(v.loser, 60), 'kept', left(v.kept, 60))
+              FROM (SELECT %s FROM %s AS b WHERE "#row" IN (SELECT unnest(%L::int[]))) AS b JOIN %s AS a ON %s
+              JOIN %I AS s ON s."#row" = b."#row", LATERAL (VALUES %s) AS v (col, loser, kept)
+             WHERE v.loser IS DISTINCT FROM v.kept
+            $query$, selected, typed(t, '{i}'), rows, kept(t.rel, selected, i.condition),
+            matches(i.operators, i.collations, i.has_equal_nulls), t.staged, versions)) AS answer)
+    SELECT (x).* FROM found JOIN columns_of(t) AS c ON c.name = (x).col
+     WHERE CASE WHEN as_seconds((x).loser, c.type) IS NULL THEN true ELSE NOT is_stamp(x, c.type) END
+       AND ((x).r, c.name) NOT IN (SELECT l.child, unnest(child_columns) FROM merge_links AS l
+                                     JOIN merge_foreign_keys ON oid = fk WHERE child_group = parent_group);
+END $$;
+
 -- Notes the inserted rows whose key is taken. Numbers other than references are counted, and so clash by chance.
 CREATE FUNCTION note_same_keys(t merge_tables, i merge_indexes, rows int[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     columns name[] := ARRAY(SELECT DISTINCT unnest(i.columns) ORDER BY 1);
 BEGIN
-    IF i.is_unique AND NOT EXISTS (
+    IF NOT i.is_unique OR EXISTS (
         SELECT FROM columns_of(t) AS c WHERE name = ANY (i.columns) AND is_number(type) AND NOT has_foreign_key(c)
            AND NOT (is_named_as_key(name) AND name <> 'id' AND cardinality(i.keys) > 1)) THEN
-        EXECUTE format('INSERT INTO merge_repeats SELECT ''same-key'', $1, $2, $3, "#row", "#group", "#transaction", '
-                       '%s FROM %I AS b WHERE "#change" = ''i'' AND "#row" IN (SELECT unnest($4))',
-                       describe_row('b', columns), t.staged) USING t.staged, t.root, columns, rows;
+        RETURN;
     END IF;
+    CALL index_transactions();
+    WITH differing AS MATERIALIZED (SELECT * FROM find_other_content(t, i, rows)),
+    noted AS (INSERT INTO merge_unrepeated SELECT DISTINCT transaction FROM differing)
+    INSERT INTO merge_held
+    SELECT g, format('a key of %s belongs to another row, which differs in %s', i.name,
+                     list('%I', array_agg(DISTINCT col))), 'key-taken', t.root
+      FROM differing GROUP BY g ON CONFLICT DO NOTHING;
+    EXECUTE format('INSERT INTO merge_repeats SELECT ''same-key'', $1, $2, $3, "#row", "#group", "#transaction", '
+                   '%s FROM %I AS b WHERE "#change" = ''i'' AND "#row" IN (SELECT unnest($4)) '
+                   'AND "#transaction" NOT IN (TABLE merge_unrepeated)',
+                   describe_row('b', columns), t.staged) USING t.staged, t.root, columns, rows;
 END $$;
 
 CREATE FUNCTION find_effects(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
@@ -124,6 +175,7 @@ BEGIN
     END IF;
     INSERT INTO merge_skipped
     SELECT unnest(array_agg(id)) FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' GROUP BY g
-    HAVING bool_and(id IN (SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated'))
+    HAVING bool_and(id IN (SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated'
+                           EXCEPT TABLE merge_unrepeated))
         ON CONFLICT DO NOTHING;
 END $$;

@@ -132,8 +132,10 @@ BEGIN
                    t.staged, format('bool_or("#change" = ''k'' AND %s) IS TRUE', is_written_since_fork(t)));
     EXECUTE format('ANALYZE %I ("#row", "#change"), merge_places', t.staged);
     IF completed IS NOT NULL THEN
+        PERFORM set_current_table(t.rel);
         EXECUTE format('UPDATE %1$I AS b SET %2$s FROM %1$I AS k WHERE k."#row" = b."#row" AND k."#change" = ''k'' '
                        'AND b."#change" = ''u''', t.staged, completed);
+        PERFORM set_current_table(NULL);
     END IF;
 END $$;
 

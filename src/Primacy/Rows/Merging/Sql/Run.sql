@@ -8,6 +8,7 @@ BEGIN
     CALL read_available_catalog();
     CALL check_sums();
     CALL select_sequences();
+    CALL find_fork_values();
     CALL open_gates();
     CALL hold_repeated_merges();
     CALL hold_transactions();

@@ -33,7 +33,7 @@ END $$;
 CREATE FUNCTION count_present(t merge_tables, OUT written int8, OUT present int8) LANGUAGE plpgsql AS $$
 DECLARE
     fields text := (SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', '))
-                      FROM columns_of(t) WHERE number > 0);
+                      FROM columns_of(t) WHERE number > 0 AND NOT is_generated);
     rows text := typed(t, '{i,u}') || ' AS b WHERE "#group" NOT IN (SELECT g FROM merge_held)';
 BEGIN
     written := ask_owner(t.rel, 'SELECT count(*) FROM ' || rows);

@@ -51,10 +51,15 @@ BEGIN
 EXCEPTION WHEN data_exception OR syntax_error_or_access_rule_violation OR invalid_schema_name THEN
     PERFORM remove_invalid_values(c) FROM columns_of(t) AS c WHERE staged_type <> 'text';
     PERFORM copy_converted(t);
+WHEN program_limit_exceeded THEN
+    EXECUTE format('INSERT INTO merge_wide_rows SELECT %1$L, "#row", "#group", "#transaction" FROM %1$I', t.staged);
+    PERFORM hold_wide_rows(t);
+    PERFORM copy_converted(t);
 END $$;
 
 CREATE PROCEDURE convert_all_values() LANGUAGE plpgsql AS $$
 BEGIN
+    PERFORM hold_wide_rows(t) FROM merge_tables AS t WHERE staged IN (SELECT staged FROM merge_wide_rows);
     PERFORM convert_values(t) FROM merge_tables AS t;
     EXECUTE concat('ANALYZE merge_transactions', (
         SELECT string_agg(format(', %I, %I ("#row", "#change")', staged, original_of(t)), '')
