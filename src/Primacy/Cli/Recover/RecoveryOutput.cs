@@ -154,6 +154,11 @@ internal sealed class RecoveryOutput(CommandCall call)
     void WriteOpenLosses(IReadOnlyList<LossReport> losses)
     {
         _screen.Section("Open losses:", [.. losses.Where(loss => !loss.Merged).Select(loss => loss.State.Headline)]);
+        foreach (var state in losses.Where(HasBetterCopy).Select(loss => loss.State))
+        {
+            _screen.Section("Another copy may bring more back:", [$"{state.Detail}", $"{state.Next}."]);
+            _screen.Line($"    {state.Command}");
+        }
         foreach (var state in losses.Where(loss => loss.Merged).Select(loss => loss.State))
         {
             _screen.Section("A warning remains:", [state.Headline, $"{state.Next}."]);
@@ -161,6 +166,12 @@ internal sealed class RecoveryOutput(CommandCall call)
                 _screen.Line($"    {command}");
         }
     }
+
+    /// <summary>Checks whether the service advises another step than repeating this command, or giving up.</summary>
+    static bool HasBetterCopy(LossReport loss) =>
+        loss is { Merged: false, State.Command: { } command }
+        && command != $"primacy recover {loss.Cluster}"
+        && !command.StartsWith("primacy dismiss ", StringComparison.Ordinal);
 
     /// <summary>Keys are final only after the commit, since clients draw from the same sequences.</summary>
     void WriteKeys(MergeResult result)
