@@ -61,7 +61,10 @@ internal static class UnappliedReader
         // A merge defines only its history, and rights that it takes back.
         if (defining.All(merges.Contains))
             catalog = new([.. byTransaction[UncountedChanges.NoTransaction]], names, []);
-        return new(Name(side, catalog.Describe().Union(DescribeOtherChanges(side))), merges, defining);
+        var unapplied = Name(side, catalog.Describe().Union(DescribeOtherChanges(side)));
+        // The net changes do not show the purpose of a file that was replaced again.
+        var isMaintenance = unapplied is [] && !created.Any(file => file.RemovedAt is not null);
+        return new(unapplied, merges, defining) { IsMaintenance = isMaintenance };
     }
 
     static List<UnappliedChange> Name(ExportedSide side, IEnumerable<(bool IsShared, string Text)> lines) =>
@@ -179,4 +182,8 @@ internal static class UnappliedReader
 
 /// <summary>What the changes of a database's catalogs mean for its merge.</summary>
 /// <param name="Defining">The numbers of the transactions that changed other than temporary objects.</param>
-internal sealed record CatalogEffects(List<UnappliedChange> Unapplied, LostMerges Merges, HashSet<int> Defining);
+internal sealed record CatalogEffects(List<UnappliedChange> Unapplied, LostMerges Merges, HashSet<int> Defining)
+{
+    /// <summary>True if there is nothing to repeat, as after REINDEX. No transaction waits for definitions then.</summary>
+    public bool IsMaintenance { get; init; }
+}

@@ -127,7 +127,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                         from.Log.FindGroup(one.Index),
                         one.Item.Id,
                         TimePrinter.PrintTimestamp(one.Item.At),
-                        (one.Item.ChangesFiles || defining.Contains(one.Index)) && !merges.Contains(one.Index),
+                        (one.Item.ChangesFiles || defining.Contains(one.Index))
+                            && !merges.Contains(one.Index)
+                            && !catalogs.IsMaintenance,
                         one.Item.BeganBeforeFork
                     )
                 )

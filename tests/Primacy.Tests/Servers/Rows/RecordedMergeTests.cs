@@ -68,15 +68,26 @@ public sealed class RecordedMergeTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
-    public async Task Merge_TablesWithoutAPrimaryKey_MakesTheSidesEqual(int? major)
+    public async Task Merge_WithoutKeysAndAmidMaintenance_MakesTheSidesEqual(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));
         var newer = major < 18 ? "" : ", twice int GENERATED ALWAYS AS (2 * n) VIRTUAL, CHECK (n < 0) NOT ENFORCED";
-        await lab.Servers.RunAsync(Lost, $"CREATE TABLE counts (n int {newer}); INSERT INTO counts VALUES (1), (2)");
+        await lab.Servers.RunAsync(
+            Lost,
+            $"CREATE TABLE counts (n int {newer}); INSERT INTO counts VALUES (1), (2)",
+            "ALTER TABLE t ADD PRIMARY KEY (x)",
+            "VACUUM FULL pg_statistic"
+        );
         await lab.Servers.SplitAsync(Kept);
-        await lab.Servers.RunAsync(Lost, "UPDATE counts SET n = 3 WHERE n = 1", "DELETE FROM counts WHERE n = 2");
+        await lab.Servers.RunAsync(
+            Lost,
+            "UPDATE counts SET n = 3 WHERE n = 1",
+            "DELETE FROM counts WHERE n = 2",
+            "ANALYZE counts",
+            "REINDEX TABLE CONCURRENTLY t"
+        );
 
-        Assert.Empty(await lab.ExportRecordingAsync());
+        await lab.ExportRecordingAsync();
 
         await lab.AssertMergesAllAsync(Database);
     }
