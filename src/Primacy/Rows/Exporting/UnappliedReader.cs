@@ -78,7 +78,7 @@ internal static class UnappliedReader
                 )),
         ];
 
-    /// <summary>Returns the changes that no catalog shows. A concurrent refresh writes to the view's old file.</summary>
+    /// <summary>Returns the changes that no catalog shows. A concurrent refresh keeps the view's file.</summary>
     static IEnumerable<(bool IsShared, string Text)> DescribeOtherChanges(ExportedSide side)
     {
         if (side.Wal.Changes.Uncounted.HasMessages)
@@ -90,7 +90,7 @@ internal static class UnappliedReader
         }
     }
 
-    /// <summary>Adds the writers of the catalogs that are not read, unless ANALYZE or temporary tables write there.</summary>
+    /// <summary>Adds the writers of unread catalogs, unless ANALYZE or temporary tables write there.</summary>
     static HashSet<int> FindDefining(ExportedSide side, IEnumerable<int> known)
     {
         var others =
@@ -184,6 +184,6 @@ internal static class UnappliedReader
 /// <param name="Defining">The numbers of the transactions that changed other than temporary objects.</param>
 internal sealed record CatalogEffects(List<UnappliedChange> Unapplied, LostMerges Merges, HashSet<int> Defining)
 {
-    /// <summary>True if there is nothing to repeat, as after REINDEX. No transaction waits for definitions then.</summary>
+    /// <summary>True if there is nothing to repeat, as after REINDEX. No transaction has to wait then.</summary>
     public bool IsMaintenance { get; init; }
 }
