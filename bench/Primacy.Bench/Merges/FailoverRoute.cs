@@ -1,5 +1,6 @@
 using CliWrap;
 using CliWrap.Buffered;
+using Npgsql;
 using Primacy.Bench.Repairs;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
@@ -76,6 +77,10 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
     public async Task LeaveGapAsync()
     {
         await SignalAsync("-CONT");
+        await using var session = await ShopSessions.OpenAsync(lab.Instances[New - 1]);
+        await using var hasSequences = new NpgsqlCommand("SELECT EXISTS (TABLE pg_sequence)", session);
+        if (await hasSequences.ExecuteScalarAsync() is false)
+            return;
         await MergeRound.UntilAsync(
             $"the service logs the start and the result of its gap; see {Log}",
             () => new(File.ReadLines(Log).Count(line => line.Contains(GapAction, StringComparison.Ordinal)) >= 2)
