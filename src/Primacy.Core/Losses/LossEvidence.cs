@@ -115,7 +115,8 @@ internal static class LossEvidence
     {
         if (loss.Estimate is { } estimate && commits >= estimate.Confirmed)
         {
-            if (databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Commits)
+            // Without a commit there is no merge, which would advance the sequences.
+            if (commits > 0 && databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Commits)
                 loss = loss with { Commits = commits };
             loss = loss with { Estimate = commits < loss.Commits ? estimate with { Confirmed = commits } : null };
         }

@@ -5,21 +5,23 @@
 CREATE TEMP TABLE merge_fork_values (seq regclass, value numeric);
 
 -- PostgreSQL logs a sequence 32 values and its cache ahead, and a promoted standby continues after the logged value.
--- A file that no sequence has here may be that of any. This precedes the locks, which give sequences new files.
+-- A file that no sequence has here may be that of any, so the furthest counts: that leads to a question. This precedes
+-- the locks, which give sequences new files.
 CREATE PROCEDURE find_fork_values() LANGUAGE sql AS $$
     INSERT INTO merge_fork_values
-    SELECT seqrelid, CASE WHEN seqincrement > 0 THEN coalesce(min(low) - ahead, seqmax)
-                          ELSE coalesce(max(high) - ahead, seqmin) END
-      FROM pg_sequence CROSS JOIN LATERAL (SELECT (32 + seqcache::numeric) * seqincrement) AS a (ahead)
-      JOIN merge_draws ON file = pg_relation_filenode(seqrelid)
-                       OR file NOT IN (SELECT relfilenode FROM pg_class WHERE relkind = 'S')
-     WHERE seqrelid IN (SELECT seq FROM merge_serials) AND is_same_system()
-     GROUP BY seqrelid, seqincrement, seqmin, seqmax, ahead
+    SELECT seqrelid, CASE WHEN seqincrement > 0 THEN coalesce(own.low - ahead, other.low - ahead, seqmax)
+                          ELSE coalesce(own.high - ahead, other.high - ahead, seqmin) END
+      FROM pg_sequence LEFT JOIN merge_draws AS own ON file = pg_relation_filenode(seqrelid),
+           LATERAL (SELECT (32 + seqcache::numeric) * seqincrement) AS a (ahead), LATERAL (
+           SELECT max(d.low), min(d.high) FROM merge_draws AS d
+            WHERE d.file <> 0 AND d.file NOT IN (SELECT relfilenode FROM pg_class WHERE relkind = 'S')
+              AND pg_relation_filenode(seqrelid) <> seqrelid) AS other (low, high)
+     WHERE seqrelid IN (SELECT seq FROM merge_serials) AND EXISTS (TABLE merge_draws) AND is_same_system()
 $$;
 
 CREATE FUNCTION may_be_shared(s merge_serials) RETURNS bool LANGUAGE sql AS $$
     SELECT NOT EXISTS (SELECT FROM pg_index WHERE indrelid = s.root AND indisunique AND indpred IS NULL
-                          AND names(indrelid, indkey::int2[]) = ARRAY[s.col])
+                          AND indnkeyatts = 1 AND names(indrelid, ARRAY[indkey[0]]) = ARRAY[s.col])
 $$;
 
 -- Returns the IDs that a row from before the fork has, or that an earlier run has inserted. No index may begin with
@@ -44,6 +46,7 @@ DECLARE
     name text := name_of(s.root, s.col);
     doubtful int8[];
     held int[];
+    first_choice int;
 BEGIN
     SELECT array_agg(id), array_agg(DISTINCT g) INTO doubtful, held
       FROM unnest(ids, groups) AS u (id, g), merge_fork_values JOIN merge_counters USING (seq)
@@ -52,12 +55,17 @@ BEGIN
     IF doubtful IS NOT NULL THEN
         PERFORM hold(format('SELECT unnest(%L::int[])', held),
                      format('its %s may be meant to be that of another row', name), 'key-taken', s.root);
+        -- The first answer ends all renumbering, so it waits until the rows that need a new ID are merged.
+        first_choice := CASE WHEN EXISTS (SELECT unnest(ids) EXCEPT SELECT unnest(proven || doubtful))
+                             THEN 2 ELSE 1 END;
         INSERT INTO merge_doubts
         VALUES ('sequence ' || name,
                 format('A lost row has the same %s as a row of the current primary. Do they belong together?', name),
                 format('%I=%s', s.col, doubtful[1]), held, true,
-                ARRAY['Yes, and so do all such rows: keep their IDs', 'No: give the lost rows new IDs'],
-                ARRAY[format('sequence %s none', name), format('sequence %s %s', name, quote_word(s.seq::text))]);
+                (ARRAY['Yes: never renumber this column, not even after a later loss',
+                       'No: give the lost rows new IDs'])[first_choice:],
+                (ARRAY[format('sequence %s none', name),
+                       format('sequence %s %s', name, quote_word(s.seq::text))])[first_choice:]);
     END IF;
     RETURN proven || doubtful;
 END $$;

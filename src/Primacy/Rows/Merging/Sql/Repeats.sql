@@ -69,8 +69,8 @@ CREATE FUNCTION content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE 
                 AND (has_default OR name IN (SELECT unnest(keys) FROM merge_indexes WHERE rel = t.rel)))
 $$;
 
--- Returns the values of inserted rows that differ from those of this server's row with the same key. A reference to a
--- row of the same transaction does not count, nor does the time of the commit.
+-- Returns the values of inserted rows that differ from those of this server's row with the same key. The time of the
+-- commit does not count.
 CREATE FUNCTION find_other_content(t merge_tables, i merge_indexes, rows int[]) RETURNS SETOF merge_conflicts
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -94,9 +94,7 @@ BEGIN
             $query$, selected, typed(t, '{i}'), rows, kept(t.rel, selected, i.condition),
             matches(i.operators, i.collations, i.has_equal_nulls), t.staged, versions)) AS answer)
     SELECT (x).* FROM found JOIN columns_of(t) AS c ON c.name = (x).col
-     WHERE CASE WHEN as_seconds((x).loser, c.type) IS NULL THEN true ELSE NOT is_stamp(x, c.type) END
-       AND ((x).r, c.name) NOT IN (SELECT l.child, unnest(child_columns) FROM merge_links AS l
-                                     JOIN merge_foreign_keys ON oid = fk WHERE child_group = parent_group);
+     WHERE CASE WHEN as_seconds((x).loser, c.type) IS NULL THEN true ELSE NOT is_stamp(x, c.type) END;
 END $$;
 
 -- Notes the inserted rows whose key is taken. Numbers other than references are counted, and so clash by chance.
