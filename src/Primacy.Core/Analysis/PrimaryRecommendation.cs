@@ -19,6 +19,9 @@ internal abstract record PrimaryRecommendation
     /// <summary>True if clients lose nothing with any of the other primaries.</summary>
     public bool LosesNothing => Basis is RecommendationBasis.NothingLost or RecommendationBasis.IdleIncumbent;
 
+    /// <summary>The primary to keep, or the tentative choice; null if there is neither.</summary>
+    public InstanceId? Favourite => (this as Keep)?.Instance ?? (this as Undecidable)?.TentativeChoice;
+
     /// <summary>One primary is the right one according to a rule.</summary>
     public sealed record Keep(InstanceId Instance, string Reason, RecommendationBasis Basis = default)
         : PrimaryRecommendation(Reason, Basis)
@@ -68,6 +71,9 @@ internal enum RecommendationBasis
     /// </summary>
     IdleIncumbent,
 
+    /// <summary>Only it can acknowledge commits, and those of the others still wait for standbys.</summary>
+    Acknowledging,
+
     /// <summary>The others were down while it was promoted, and it has served clients since.</summary>
     Returned,
 
@@ -105,12 +111,19 @@ internal sealed class PrimarySelection(
     static readonly TimeSpan ComparisonAgeMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Applies the rules in this order: quorum of an HA manager, the only one under Patroni, no data loss, successor of
-    /// a returned primary, majority of the declared members. As long as a quorum has not been queried or the WAL has
-    /// not been compared, the weaker rules wait, because the answer could overrule them a moment later.
+    /// Applies the rules in this order: quorum of an HA manager, the only one under Patroni, the only one that can
+    /// acknowledge commits, no data loss, successor of a returned primary, majority of the declared members. As long as
+    /// a quorum has not been queried or the WAL has not been compared, the weaker rules wait, because the answer could
+    /// overrule them a moment later.
     /// </summary>
     public PrimaryRecommendation Choose() =>
-        ByQuorum() ?? AwaitQuorum() ?? UnmanagedPrimary.Overrule(ByMembers(), view, candidates);
+        ByQuorum()
+        ?? AwaitQuorum()
+        ?? UnmanagedPrimary.Overrule(
+            BlockedPrimary.Overrule(ByMembers(), view, candidates, divergences),
+            view,
+            candidates
+        );
 
     PrimaryRecommendation ByMembers() =>
         ByReturn()
@@ -321,7 +334,7 @@ internal sealed class PrimarySelection(
     /// <summary>Returns the only candidate with clients; null if the role may not count them everywhere.</summary>
     Member? OnlyOneWithClients() =>
         candidates.All(c => c.State!.Clients is not null)
-        && candidates.Where(c => c.State!.Clients > 0).ToArray() is [var used]
+        && candidates.Where(c => BlockedPrimary.CountServedClients(view, c) > 0).ToArray() is [var used]
             ? used
             : null;
 

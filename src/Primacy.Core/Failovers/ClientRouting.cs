@@ -61,6 +61,8 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         var keep = advice is { Basis: RecommendationBasis.IdleIncumbent } ? null : advice;
         if (split is { } && FindLastWritable(view, isDecided: keep is { }) is { } left)
             return new(left, IsKnown: true);
+        if (split is { } && keep is null && FindUsedBesideBlocked(view, split) is { } used)
+            return new(used, IsKnown: true);
         var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, Contenders.PairsOf(view, split));
         if (
             (keep?.Instance ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id
@@ -95,7 +97,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     {
         if (split is null)
             return view.Primaries.Count == 1;
-        if (view.PossiblyWritablePrimaries.Count > 0)
+        if (view.PossiblyWritablePrimaries.Count > 0 || LetsClientsWait(view, established, split))
             return false;
         if (view.Primaries.All(one => one.Id == established.Id || one.State!.Timeline < established.State!.Timeline))
             return true;
@@ -106,6 +108,28 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         return (isConfirmed || ManagerVotes.PendingQuorum(view, view.Primaries) is null)
             && !split.Divergences.Any(pair => pair.Older == established.Id && MayHaveReturned(view, split, pair));
     }
+
+    /// <summary>
+    /// Returns the only primary that can acknowledge commits, if it also has the most. A cancelled wait on the blocked
+    /// one ends the recommendation, but must not send clients back there.
+    /// </summary>
+    static Member? FindUsedBesideBlocked(ClusterView view, Verdict split) =>
+        view is { Primaries.Count: > 1, PossiblyWritablePrimaries.Count: 0 }
+        && split.Recommendation is { IsPending: false }
+        && BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries) is { } able
+        && split.Split?.Sides.FirstOrDefault(side => side.Instance == able.Id)?.ClientCommits is { } own
+        && split.Split.Sides.All(side =>
+            side.Instance == able.Id || (side.ClientCommits > 0 && side.ClientCommits < own)
+        )
+            ? able
+            : null;
+
+    /// <summary>Checks whether commits hang on a primary while another one could acknowledge them.</summary>
+    static bool LetsClientsWait(ClusterView view, Member primary, Verdict split) =>
+        split.Recommendation is { IsPending: false }
+        && primary.State is { Usage.WaitingForStandbys: > 0 }
+        && BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries) is { } other
+        && other.Id != primary.Id;
 
     /// <summary>After an outage of Primacy, the last undisputed primary may have been superseded long ago.</summary>
     static bool MayHaveReturned(ClusterView view, Verdict split, Divergence pair) =>

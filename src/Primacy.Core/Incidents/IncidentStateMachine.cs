@@ -117,7 +117,7 @@ internal static class IncidentStateMachine
         || (after.Recommendation is not { Basis: RecommendationBasis.Chosen } && IsAdviceDifferent(before, after));
 
     static bool IsAdviceDifferent(Verdict before, Verdict after) =>
-        RecommendedPrimary(before) != RecommendedPrimary(after)
+        before.Recommendation?.Favourite != after.Recommendation?.Favourite
         || (before.Recommendation is { IsPending: true } && after.Recommendation is { IsPending: false })
         || (
             before.Recommendation is PrimaryRecommendation.Undecidable
@@ -134,13 +134,4 @@ internal static class IncidentStateMachine
             before.Recommendation is { LosesNothing: true }
             || !before.Divergences.Select(d => d.State).SequenceEqual(after.Divergences.Select(d => d.State))
         );
-
-    /// <summary>Background activity that has not been counted yet does not change the recommendation.</summary>
-    static string? RecommendedPrimary(Verdict verdict) =>
-        verdict.Recommendation switch
-        {
-            PrimaryRecommendation.Keep keep => keep.Instance.Name,
-            PrimaryRecommendation.Undecidable { TentativeChoice: { } tentativeChoice } => tentativeChoice.Name,
-            _ => null,
-        };
 }

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
 namespace Primacy.Incidents;
@@ -64,7 +65,7 @@ internal static class StandingRecommendation
         ClusterView view
     )
     {
-        if (standing.Basis <= RecommendationBasis.Pending || now.Basis > standing.Basis)
+        if (standing.Basis <= RecommendationBasis.Pending || Outranks(standing, now, split, view))
             return now;
         var kept = (standing as PrimaryRecommendation.Keep)?.Instance;
         if (now.IsPending)
@@ -89,6 +90,25 @@ internal static class StandingRecommendation
             : standing;
     }
 
+    /// <summary>Checks for a stronger rule, or that the commits of the earlier choice only wait.</summary>
+    static bool Outranks(PrimaryRecommendation standing, PrimaryRecommendation now, Verdict split, ClusterView view) =>
+        now.Basis is RecommendationBasis.Acknowledging && now.Favourite != standing.Favourite
+            ? standing.Basis < RecommendationBasis.OnlyManaged
+            : now.Basis > standing.Basis && !RestsOnWaitingCommits(standing, now, split, view);
+
+    /// <summary>A blocked primary is not recommended again because the kept one lacks a standby for a moment.</summary>
+    static bool RestsOnWaitingCommits(
+        PrimaryRecommendation standing,
+        PrimaryRecommendation now,
+        Verdict split,
+        ClusterView view
+    ) =>
+        standing is PrimaryRecommendation.Keep { Basis: RecommendationBasis.Acknowledging, Instance: var kept }
+        && now.Basis < RecommendationBasis.OnlyManaged
+        && now.Favourite != kept
+        && BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries)?.Id != now.Favourite
+        && !IsRefuted(standing.Basis, split, kept, view);
+
     /// <summary>Checks for client transactions on another side, which the pending evidence cannot undo.</summary>
     static bool HasCountedLoss(Verdict split, InstanceId? kept) =>
         split.Divergences.Any(pair =>
@@ -106,6 +126,9 @@ internal static class StandingRecommendation
             RecommendationBasis.NothingLost or RecommendationBasis.IdleIncumbent => split.Divergences.Any(pair =>
                 (pair.Newer == kept && !PrimarySelection.IsNothingLostSoFar(pair, pair.Older))
                 || (pair.Older == kept && !PrimarySelection.IsNothingLostSoFar(pair, pair.Newer))
+            ),
+            RecommendationBasis.Acknowledging => split.Primaries.Any(other =>
+                other != kept && BlockedPrimary.HasAcknowledged(view, view[other]!, kept, split.Divergences)
             ),
             RecommendationBasis.Quorum => view.Evidence.ManagerReports.Any(report =>
                 report.CanHaveQuorum && report.IsFresh(view.At)

@@ -35,6 +35,9 @@ internal sealed class ReplicationMap
     /// <summary>Returns the member from which a standby receives WAL, if known.</summary>
     public Member? UpstreamOf(Member standby) => NodeOf(standby)?.Upstream;
 
+    /// <summary>Returns the member that a row of pg_stat_replication stands for, if known.</summary>
+    public Member? MemberOf(StandbyLink link) => _index.Of(link);
+
     /// <summary>Checks whether a reachable standby reports that it streams from this member.</summary>
     public bool HasStreamingStandby(Member member) => NodeOf(member) is { IsStreamedFrom: true };
 

@@ -189,6 +189,7 @@ internal enum HaManagers
 /// <param name="WrappedDatabase">A database whose age makes the server refuse new transaction or multixact IDs.</param>
 /// <param name="ReadOnlyDatabases">The databases of applications, if ALTER DATABASE has made all read-only.</param>
 /// <param name="ClientAddresses">Up to three addresses of clients, as a list for people; null without any.</param>
+/// <param name="CountedAt">The start of the count; null unless it is a primary with synchronous standbys.</param>
 internal sealed record ConnectionUsage(
     int Free,
     int WaitingForStandbys = 0,
@@ -196,7 +197,8 @@ internal sealed record ConnectionUsage(
     bool IsDiskFull = false,
     string? WrappedDatabase = null,
     string? ReadOnlyDatabases = null,
-    string? ClientAddresses = null
+    string? ClientAddresses = null,
+    DateTimeOffset? CountedAt = null
 );
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>

@@ -158,13 +158,8 @@ internal sealed class ProbeConnection(
         _detailsTook = time.GetElapsedTime(started);
         var isUnchanged = _position is { } earlier && position.Matches(earlier);
         var usage = _usage;
-        if (
-            scope is ProbeScope.Everything
-            || !isUnchanged
-            || usage is null
-            || IsOlder(_clientsReadAt, CountAgeMax(usage))
-        )
-            usage = await ReadUsageAsync(state.Role);
+        if (scope is ProbeScope.Everything || !isUnchanged || usage is null || IsCountDue(usage, state))
+            usage = await ReadUsageAsync(state);
         var slow = await ReadSlowFactsAsync(state);
         var missorted = await ReadMissortedAsync(state);
         (_usage, _position, _detailsReadAt) = (usage, position, time.GetTimestamp());
@@ -205,18 +200,34 @@ internal sealed class ProbeConnection(
         };
     }
 
+    bool IsCountDue(ClientUsage usage, ServerState state) =>
+        IsOlder(_clientsReadAt, CountAgeMax(usage))
+        || (_areDetailsRequested && IsSynchronous(state) && IsOlder(_clientsReadAt, WaitingAgeMax(usage)));
+
     /// <summary>Counts again soon while clients have trouble.</summary>
     static TimeSpan CountAgeMax(ClientUsage usage) =>
         usage.Connections is { Free: > 0, LongestWaitSeconds: 0 }
             ? CountAgeMin + (usage.Clients * CountAgeForEach)
             : TroubledCountAge;
 
-    async Task<ClientUsage> ReadUsageAsync(ServerRole role)
+    /// <summary>
+    /// During a split, the sessions that wait for standbys are compared with the commits, which are counted every
+    /// second.
+    /// </summary>
+    static TimeSpan WaitingAgeMax(ClientUsage usage) => TimeSpan.FromMilliseconds(300 + usage.Clients);
+
+    static bool IsSynchronous(ServerState state) =>
+        state is { Role: ServerRole.Primary, SynchronousStandbyNames: not "", FenceSettings: null };
+
+    async Task<ClientUsage> ReadUsageAsync(ServerState state)
     {
+        var sentAt = time.GetUtcNow();
         var usage = await ReadOneAsync(ProbeQuery.Clients, _clients.Read);
+        if (IsSynchronous(state))
+            usage = usage with { Connections = usage.Connections with { CountedAt = sentAt } };
         _clientsReadAt = time.GetTimestamp();
         MarkQueried();
-        return role is ServerRole.Primary && await _disk.IsFullAsync()
+        return state.Role is ServerRole.Primary && await _disk.IsFullAsync()
             ? usage with
             {
                 Connections = usage.Connections with { IsDiskFull = true },

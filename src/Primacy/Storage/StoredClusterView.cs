@@ -155,7 +155,8 @@ internal sealed record StoredConnectionUsage(
     [property: JsonPropertyName("disk_full")] bool IsDiskFull = false,
     [property: JsonPropertyName("wrapped")] string? WrappedDatabase = null,
     [property: JsonPropertyName("read_only")] string? ReadOnlyDatabases = null,
-    string? ClientAddresses = null
+    string? ClientAddresses = null,
+    DateTimeOffset? CountedAt = null
 );
 
 /// <summary>Stored form of a standby in its upstream's pg_stat_replication.</summary>

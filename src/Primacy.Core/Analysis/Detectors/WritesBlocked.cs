@@ -122,7 +122,7 @@ internal static class WritesBlocked
 internal static class WaitingCommits
 {
     /// <summary>Commits usually wait for milliseconds.</summary>
-    const double WaitSecondsMax = 5;
+    public const double WaitSecondsMax = 5;
 
     public static EvidenceItem? Describe(InstanceId primary, ServerState state, ConnectionUsage usage)
     {
