@@ -96,7 +96,8 @@ internal static class DivergedMemberTracker
                 return null;
             branchPrimary = null;
         }
-        return Of(view, primary, member, branchPrimary ?? KnownPrimary(view, primary, member) ?? member.Id, at);
+        branchPrimary ??= KnownPrimary(view, primary, member) ?? UnidentifiedSources.FindOnlyWriter(view, old);
+        return Of(view, primary, member, branchPrimary ?? member.Id, at);
     }
 
     /// <summary>

@@ -30,6 +30,8 @@ internal static class DivergedStandbyCheck
             : !IsOnSameBranch(view, head, diverged);
         if (!isDiverged)
             return null;
+        if (head is not null && MayHaveWritten(head, member, diverged))
+            return new(member, diverged, false, $"it is unknown whether that WAL came from {head.Id}");
         if (state.StartedAt == diverged.StartedAt)
             return new(member, diverged, true, "it has not been restarted since, so it still has that branch");
         if (ReplayedFence.IsOn(member) && head?.State?.ClosedDatabases is null)
@@ -57,6 +59,13 @@ internal static class DivergedStandbyCheck
         && PrimaryOf(view, member) is null
         && !view.Primaries.Any()
         && !IsCleared(view, member, diverged);
+
+    /// <summary>Checks whether a primary can be the unknown source of a standby's branch.</summary>
+    static bool MayHaveWritten(Member primary, Member standby, DivergedMember diverged) =>
+        diverged.BranchPrimary == standby.Id
+        && standby.LastKnown is { RoleChanged: false }
+        && primary.Id != diverged.OtherPrimary
+        && primary.KnownTimeline == diverged.Timeline;
 
     /// <summary>Standbys that stream in a circle have no primary.</summary>
     static Member? PrimaryOf(ClusterView view, Member member) =>

@@ -4,11 +4,22 @@ namespace Primacy.Analysis.Splits;
 
 /// <summary>
 /// Finds the primary of a standby that has streamed past a fork before any member listed it. That is usual in pods,
-/// whose host names are not those of the members. Until then the branch counts as the standby's own, which no primary
-/// has.
+/// whose host names are not those of the members. If several servers have written its timeline, the branch counts as
+/// the standby's own until then.
 /// </summary>
 internal static class UnidentifiedSources
 {
+    /// <summary>Returns the only server that is known to have written a timeline; null for none or several.</summary>
+    public static InstanceId? FindOnlyWriter(ClusterView view, TimelineId timeline)
+    {
+        var writers = view.Members.Where(one => view.WasPrimary(one) && one.KnownTimeline == timeline);
+        return
+            writers.ToArray() is [{ Id: var only }]
+            && view.DivergedMembers.All(one => one.Timeline != timeline || one.BranchPrimary == only)
+            ? only
+            : null;
+    }
+
     /// <summary>Adds its WAL receiver to a newly found member whose branch has no known primary.</summary>
     public static DivergedMember Note(ClusterView view, DivergedMember found) =>
         found.BranchPrimary == found.Instance ? found with { UnlistedReceiver = FindReceiver(view, found) } : found;
