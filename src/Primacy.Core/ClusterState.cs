@@ -35,5 +35,11 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// <summary>See <see cref="Story.SettlingSince"/>. It is not persisted: without it, alerts come sooner.</summary>
     public DateTimeOffset? SettlingSince { get; init; }
 
+    /// <summary>
+    /// True if an event has reported that the primary to keep is gone. It is not persisted, because receivers do not
+    /// get the same advice twice.
+    /// </summary>
+    public bool IsKeptGone { get; init; }
+
     public static ClusterState Initial { get; } = new(LastKnownCluster.Empty, default);
 }

@@ -129,13 +129,25 @@ internal static class ClusterStateMachine
             now,
             policy.Incidents
         );
-        var state = step.State with { Incidents = incidents, LastPolledAt = now, SettlingSince = settlingSince };
+        var state = step.State with
+        {
+            Incidents = incidents,
+            LastPolledAt = now,
+            SettlingSince = settlingSince,
+        };
         if (events.Count > 0)
         {
             state = state with { FastPollingUntil = now + policy.FastPollingDuration };
             events = [.. events.Select(one => one with { Incident = one.Incident.WithKept(step.View) })];
         }
-        return step with { State = state, Events = events, FastInterval = FastPolling.IntervalAt(state, now, policy) };
+        return CurrentAdvice.AddCorrection(
+            step with
+            {
+                State = state,
+                Events = events,
+                FastInterval = FastPolling.IntervalAt(state, now, policy),
+            }
+        );
     }
 }
 

@@ -41,6 +41,10 @@ internal sealed record Verdict
     /// <summary>Impact on each side and votes; null if there is no split.</summary>
     public SplitDetails? Split { get; init; }
 
+    /// <summary>True in the notification of a split of which a server no longer answers as a primary.</summary>
+    public bool IsInterruptedSplit =>
+        Code is VerdictCode.MultiplePrimaries && Split is null && Primaries.Count < Subjects.Count;
+
     /// <summary>Checks whether clients commit on a primary in spite of its fence.</summary>
     public bool IsLeaking(InstanceId primary) =>
         Split?.Sides.Any(side => side.Instance == primary && side.IsLeaking) is true;

@@ -100,6 +100,11 @@ internal sealed record RepairProgress(string Summary, string Next, RepairPhase P
     /// <summary>The next step after a failure that automation follows with another attempt.</summary>
     public const string AwaitRetry =
         "Check the cause. While the split lasts, Primacy tries again by itself, and notifies you if it gives up.";
+
+    /// <summary>The beginning of the next step after the announcement of an automatic repair.</summary>
+    public const string VetoAdvice = "To prevent it, use the cluster's page or run:";
+
+    public bool IsAnnouncement => Next.StartsWith(VetoAdvice, StringComparison.Ordinal);
 }
 
 /// <summary>The phases of a repair that change the state of its incident.</summary>

@@ -62,6 +62,8 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         // The verdict is from the poll before, and still shows the fence.
         if (repair is { Phase: RepairPhase.Lifted })
             return new($"The fence of {repair.Subject} is lifted.", NextAction.None, repair.Next);
+        if (verdict is { IsInterruptedSplit: true, Situation: { } servers })
+            return new(servers, NextAction.None, "Check the cluster", $"primacy status {cluster}");
         var plan = $"primacy plan {cluster}";
         if (verdict.Split?.Sides.FirstOrDefault(side => side.IsLeaking) is { Instance: var leaking })
             return DuringLeak(leaking, repair, plan);

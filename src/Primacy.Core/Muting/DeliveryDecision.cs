@@ -67,9 +67,21 @@ internal static class DeliveryDecisions
         }
         if (mute is not null && older == 0)
             return new DeliveryDecision.Hold(mute.Until, Describe(mute));
-        var replaced = mute is null ? undelivered.Take(older).TakeWhile(one => one.IsHeld).Count() : older;
+        var replaced = mute is null
+            ? undelivered.Take(older).TakeWhile(one => one.IsHeld || IsOvertaken(one.Event, undelivered)).Count()
+            : older;
         return DiscardOrSend(replaced, "it was replaced by a newer event");
     }
+
+    /// <summary>The announcement of a repair is false after its veto, its failure or a newer one.</summary>
+    static bool IsOvertaken(IncidentEvent change, EquatableArray<UndeliveredEvent> undelivered) =>
+        change.Incident.Repair is { IsAnnouncement: true } or { Phase: RepairPhase.Fencing }
+        && undelivered.Any(later =>
+            later.Event.Incident.Repair
+                is { IsAnnouncement: true }
+                    or { Phase: RepairPhase.Declined or RepairPhase.Failed }
+            && later.Event.At - change.At >= CurrentAdvice.LateAfter
+        );
 
     static DeliveryDecision DiscardOrSend(int count, string reason) =>
         count > 0 ? new DeliveryDecision.Discard(count, reason) : new DeliveryDecision.Send();

@@ -16,6 +16,10 @@ internal static class SplitNews
     public static bool AppliesTo(IncidentEvent change) =>
         change is { Kind: IncidentEventKind.Changed, Incident.IsFiringSplit: true };
 
+    /// <summary>Checks whether a change takes back advice that was sent. It then has no delay.</summary>
+    public static bool IsCorrection(Incident split, Incident told) =>
+        split.LastSeen >= told.LastSeen && CurrentAdvice.IsWithdrawn(told.Verdict, split.Verdict);
+
     /// <summary>Checks whether a change has to be sent.</summary>
     /// <param name="sent">The split in the receiver's earlier notifications, oldest first.</param>
     public static bool IsNews(Incident split, IReadOnlyList<Incident> sent)
@@ -43,11 +47,11 @@ internal static class SplitNews
     static bool IsFinalFailure(RepairProgress repair) =>
         repair is { Phase: RepairPhase.Failed, Next: not RepairProgress.AwaitRetry };
 
-    /// <summary>Checks for a further primary, a new leak, or another primary to keep.</summary>
+    /// <summary>Checks for a further primary, a new leak, or a primary that is no longer the one to keep.</summary>
     static bool HasChangedSides(Verdict known, Verdict now) =>
         now.Subjects.Except(known.Subjects).Any()
         || now.Subjects.Any(primary => now.IsLeaking(primary) && !known.IsLeaking(primary))
-        || (KeptBy(known) is { } before && KeptBy(now) is { } after && before != after);
+        || (KeptBy(known) is { } before && before != now.Recommendation?.Favourite);
 
     static bool HasChangedAdvice(Verdict known, Verdict now) =>
         now.Recommendation is not { IsPending: true }

@@ -98,7 +98,7 @@ internal static class RepairMessages
             ? new(
                 "repair.announce",
                 $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s.{sequel} {effect.Reason}{note}",
-                $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT"
+                $"{RepairProgress.VetoAdvice} primacy plan {cluster} --veto --reason TEXT"
             )
             : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster), RepairPhase.Declined);
         return options.IsShadow ? new(ShadowAction, $"In shadow mode, this was not sent: {entry.Text}") : entry;

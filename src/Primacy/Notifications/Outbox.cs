@@ -21,6 +21,7 @@ internal sealed partial class Outbox : IDisposable
     readonly InMemoryDeliveryStore _unjournaled;
     readonly ActiveMutes? _mutes;
     readonly IReplicaCoordinator? _replicas;
+    readonly SnapshotFeed? _feed;
     readonly DeliveryMetrics _metrics;
     readonly TimeProvider _time;
     readonly ILogger<Outbox> _logger;
@@ -39,12 +40,14 @@ internal sealed partial class Outbox : IDisposable
         IMeterFactory meters,
         ILogger<Outbox> logger,
         ActiveMutes? mutes = null,
-        IReplicaCoordinator? replicas = null
+        IReplicaCoordinator? replicas = null,
+        SnapshotFeed? feed = null
     )
     {
         _journaled = journaled;
         _mutes = mutes;
         _replicas = replicas;
+        _feed = feed;
         _unjournaled = new InMemoryDeliveryStore(time);
         _metrics = new DeliveryMetrics(meters, Backlogs, time);
         _time = time;
@@ -140,7 +143,7 @@ internal sealed partial class Outbox : IDisposable
         var queue = new DeliveryQueue(context, grouping.SizeMax, _logger);
         var deduplication = new DeduplicationStage(context);
         var muting = new MuteStage(context, needsResend: notifier.ResendInterval is not null);
-        var sending = new SendStage(context, notifier, grouping, deduplication, _logger);
+        var sending = new SendStage(context, notifier, grouping, deduplication, _feed, _logger);
         return new ReceiverWorker(context, queue, grouping, deduplication, muting, sending);
     }
 

@@ -47,8 +47,10 @@ internal sealed class RepairNotifier(
         var kind = incident.Phase is IncidentPhase.Resolved ? IncidentEventKind.Resolved : IncidentEventKind.Changed;
         var now = time.GetUtcNow();
         incident = incident with { Repair = WithDelayedFence(incident, progress, now) };
+        if (open is not null)
+            incident = CurrentAdvice.Of(incident, snapshot!.View);
         var change = new IncidentEvent(kind, now, incident) { IsDelayed = isDelayed };
-        if (isDelayed && progress.Phase is RepairPhase.Fenced)
+        if (isDelayed && incident.Repair is { Phase: RepairPhase.Fenced })
             _delayedFences[cluster] = change;
         send(change);
     }
@@ -58,9 +60,11 @@ internal sealed class RepairNotifier(
         _delayedFences.TryRemove(incident.Cluster, out var fence)
         && fence.Incident.Key == incident.Key
         && now - fence.At < IncidentEvent.Delay
+        && progress.Phase is not RepairPhase.Lifted
+        && CurrentAdvice.FindValidProgress(fence.Incident, incident.Verdict) is { } report
             ? progress with
             {
-                Summary = $"{progress.Summary} Before that: {fence.Incident.Repair!.Summary}",
+                Summary = $"{progress.Summary} Before that: {report.Summary}",
             }
             : progress;
 }

@@ -27,7 +27,7 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             incidentEvent.Kind is IncidentEventKind.Resolved ? ReceiversOf(connection, incidentEvent.Incident.Key) : [];
         foreach (var receiver in routing.ReceiversOf(incidentEvent, notified))
         {
-            if (SplitNews.AppliesTo(incidentEvent) && !IsNews(connection, receiver, incidentEvent.Incident))
+            if (FindDueTime(connection, receiver, incidentEvent, now) is not { } due)
                 continue;
             // Muted deliveries of this incident are evaluated again: a newer event replaces them, or the incident has
             // ended.
@@ -39,7 +39,6 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
                 """
             );
             // A delayed notification is replaced by one that has the same findings or newer ones, and delays no other.
-            var due = incidentEvent.IsDelayed ? now + IncidentEvent.Delay : now;
             var replaced = connection.Execute(
                 $"""
                 UPDATE delivery SET event = {eventId}, created_at = {now}
@@ -222,23 +221,37 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
 
     static Delivery ReadPending(SqliteDataReader row) => DeliveryRows.Delivery(row) with { HeldBy = row.Text(8) };
 
-    static bool IsNews(SqliteConnection connection, string receiver, Incident split)
+    /// <summary>Returns when a receiver gets an event; null if it has no news.</summary>
+    static DateTimeOffset? FindDueTime(
+        SqliteConnection connection,
+        string receiver,
+        IncidentEvent change,
+        DateTimeOffset now
+    )
     {
+        var due = change.IsDelayed ? now + IncidentEvent.Delay : now;
+        if (!SplitNews.AppliesTo(change))
+            return due;
+        var split = change.Incident;
         try
         {
-            var sent = connection.Query(
+            var earlier = connection.Query(
                 $"""
-                SELECT e.body FROM delivery d JOIN event e ON e.id = d.event
+                SELECT e.body, d.outcome IS NULL AND d.attempts = 0 AND d.next_attempt > max(d.created_at, {now})
+                FROM delivery d JOIN event e ON e.id = d.event
                 WHERE d.receiver = {receiver} AND d.incident = {split.Key} ORDER BY d.id DESC LIMIT {ComparedMax}
                 """,
-                row => StoredIncident.Read(row.GetString(0))
+                row => (Split: StoredIncident.Read(row.GetString(0)), IsWaiting: row.GetBoolean(1))
             );
-            return SplitNews.IsNews(split, [.. Enumerable.Reverse(sent)]);
+            var told = earlier.Where(one => !one.IsWaiting).Select(one => one.Split).FirstOrDefault();
+            if (told is not null && SplitNews.IsCorrection(split, told))
+                return now;
+            return SplitNews.IsNews(split, [.. earlier.Select(one => one.Split).Reverse()]) ? due : null;
         }
         catch (Exception fault) when (fault is JsonException or FormatException)
         {
             // A superfluous notification is better than a missing one.
-            return true;
+            return due;
         }
     }
 

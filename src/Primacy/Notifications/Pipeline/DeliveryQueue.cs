@@ -38,13 +38,14 @@ internal sealed partial class DeliveryQueue(PipelineContext context, int limit, 
     public IReadOnlyList<QueuedDelivery> Refresh(IReadOnlyList<QueuedDelivery> deliveries) =>
         [
             .. deliveries
-                .Select(one => one.Delivery.IsRepeat ? context.Repeats.Refresh(one) : RefreshHeldLoss(one))
+                .Select(one => one.Delivery.IsRepeat ? context.Repeats.Refresh(one) : RefreshLateLoss(one))
                 .OfType<QueuedDelivery>(),
         ];
 
     /// <summary>The next step of a loss changes without an event, as when its member rejoins.</summary>
-    static QueuedDelivery RefreshHeldLoss(QueuedDelivery queued) =>
-        queued.Delivery is { HeldBy: not null, Event.Incident: { Loss: not null, ResolvedAt: null } }
+    static QueuedDelivery RefreshLateLoss(QueuedDelivery queued) =>
+        queued.Delivery is { HeldBy: not null } or { Attempts: > 0 }
+        && queued.Delivery.Event.Incident is { Loss: not null, ResolvedAt: null }
             ? queued.Refresh() ?? queued
             : queued;
 

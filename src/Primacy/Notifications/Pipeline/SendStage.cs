@@ -1,5 +1,6 @@
 using System.Numerics;
 using Primacy.Incidents;
+using Primacy.Monitoring;
 
 namespace Primacy.Notifications.Pipeline;
 
@@ -12,13 +13,14 @@ internal sealed partial class SendStage(
     INotifier notifier,
     GroupStage grouping,
     DeduplicationStage deduplication,
+    SnapshotFeed? feed,
     ILogger logger
 ) : IDisposable
 {
     /// <summary>Makes one attempt to send a group, in one message if it has several incidents.</summary>
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
     {
-        var outcome = await AttemptAsync(key, [.. group.Select(one => one.Message)]);
+        var outcome = await AttemptAsync(key, [.. group.Select(Restate)]);
         QueuedDelivery[] deliveries = [.. group.Select(one => one.Queued)];
         switch (outcome)
         {
@@ -36,6 +38,19 @@ internal sealed partial class SendStage(
     }
 
     public void Dispose() => notifier.Dispose();
+
+    /// <summary>Returns the message without the advice and state that the newest poll has withdrawn.</summary>
+    Delivery Restate(ClaimedDelivery claimed)
+    {
+        var (change, message) = (claimed.Queued.Delivery.Event, claimed.Message);
+        if (feed?.Newest.GetValueOrDefault(change.Incident.Cluster) is not { } snapshot)
+            return message;
+        var current = CurrentAdvice.Restate(change, snapshot.Incidents, snapshot.View);
+        return message with
+        {
+            Event = current with { Incident = current.Incident with { Key = message.Event.Incident.Key } },
+        };
+    }
 
     async Task<DeliveryOutcome> AttemptAsync(GroupKey key, Delivery[] messages)
     {

@@ -107,6 +107,34 @@ public sealed class SecondFailureTests : IAsyncLifetime
         await RunAsync(3, "TABLE sold");
     }
 
+    [Fact]
+    public async Task PrimaryWhoseCommitsWait_IsNotKept_ItsRowsAreSaved_AndTheAdviceEndsWithItsSuccessor()
+    {
+        foreach (var number in (int[])[1, 2])
+        {
+            await Lab.ExecuteAsync(number, "ALTER SYSTEM SET synchronous_standby_names = '*'", Cancellation);
+            await Lab.ExecuteAsync(number, "SELECT pg_reload_conf()", Cancellation);
+        }
+        await Lab.FollowAsync(3, 2, Cancellation);
+        await using var service = await StartAsync();
+        await Lab.PromoteAsync(2, Cancellation);
+        var hanging = SellAsync(1, "unacknowledged");
+
+        await service.PageShowsAsync(
+            "/api/v1/clusters/orders",
+            "1 client transaction, node-2 0. Keep node-2: commits on node-1 wait"
+        );
+        Assert.True(await service.RoutesAsync("primary/node-2"));
+        await SellAsync(2, "kept");
+        Assert.False(hanging.IsCompleted);
+        await ApproveAsync(service);
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => hanging);
+        await service.ExportsAsync("public.sold.node-1.jsonl", "unacknowledged");
+
+        await Lab.KillAsync(2, Cancellation);
+        await service.NotifiedAsync("node-1 is fenced. node-2 ");
+    }
+
     Task<ConfiguredRepairService> StartAsync() =>
         ConfiguredRepairService.StartAsync(
             Lab.Instances.Select(one => one.Port),
@@ -124,6 +152,11 @@ public sealed class SecondFailureTests : IAsyncLifetime
         await SellAsync(1, "stranded");
         await SellAsync(2, "kept");
         await service.PlanShowsAsync("clients have committed on both sides", "--keep", "node-2");
+        await ApproveAsync(service);
+    }
+
+    static async Task ApproveAsync(ConfiguredRepairService service)
+    {
         var repairs = service.Services.GetRequiredService<RepairCoordinator>();
         await LabPolling.UntilAsync(async () =>
             await repairs.GetStatusAsync("orders", "node-2", Cancellation) is { Hash: { } hash }

@@ -39,6 +39,8 @@ sealed class OutboxHarness : IAsyncDisposable
 
     public FailingDeliveryStore Store { get; }
 
+    public SnapshotFeed Feed { get; } = new();
+
     public LogLines Log { get; } = new();
 
     public string Directory => _directory.Path;
@@ -75,7 +77,8 @@ sealed class OutboxHarness : IAsyncDisposable
             _time,
             _services.GetRequiredService<IMeterFactory>(),
             new Logger<Outbox>(Log),
-            replicas: _replicas
+            replicas: _replicas,
+            feed: Feed
         );
         Reload(options, clusters, webhooks);
     }

@@ -104,6 +104,18 @@ public sealed class RepairNotificationTests : IDisposable
         Assert.Equal(["No login.", "Fenced."], _sent);
     }
 
+    [Fact]
+    public void SentRecommendation_IsWithdrawn_IsCorrectedWithoutADelay()
+    {
+        var pending = new PrimaryRecommendation.Undecidable("of a count", Basis: RecommendationBasis.Pending);
+        _split = _split with { Verdict = _split.Verdict with { Summary = "withdrawn", Recommendation = pending } };
+
+        _journal.Append(new IncidentEvent(IncidentEventKind.Changed, _time.GetUtcNow(), _split) { IsDelayed = true });
+        Pass(0);
+
+        Assert.Equal(["withdrawn"], _sent);
+    }
+
     static PrimaryRecommendation.Keep Keep(string name) => new(new(name), "of a rule");
 
     void Fence()
