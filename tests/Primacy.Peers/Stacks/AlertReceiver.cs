@@ -70,6 +70,7 @@ internal sealed class AlertReceiver(Timeline timeline) : IDisposable
             )
             {
                 Description = Text("annotations", "description"),
+                Text = string.Join(' ', sentences),
             }
         );
 

@@ -45,6 +45,16 @@ internal sealed class EventScript(StackRun run, EventResult result)
             }
         );
         await run.Operator.SettleAsync();
+        if (result.Event.Kind is EventKind.FrozenHost)
+            await NoteRetakenKeyAsync();
+    }
+
+    /// <summary>A woken Patroni 3.0.2 sometimes takes the leader key back, at once or some cycles later.</summary>
+    async Task NoteRetakenKeyAsync()
+    {
+        result.HasRetakenKey = await Stack.LeaderAsync() == Primary;
+        if (result.HasRetakenKey)
+            result.LoserAt = null;
     }
 
     async Task InterruptAsync(Task operation)
@@ -200,9 +210,7 @@ internal sealed class EventScript(StackRun run, EventResult result)
         var at = Timeline.Now;
         await Hosts.SignalAsync(Primary, HostSignal.Continue);
         await SplitAsync(at, successor);
-        // A woken Patroni 3.0.2 sometimes takes the leader key back.
-        if (await Stack.LeaderAsync() == Primary)
-            result.LoserAt = null;
+        await NoteRetakenKeyAsync();
     }
 
     async Task PartitionAsync()

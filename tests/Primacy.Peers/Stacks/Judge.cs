@@ -27,6 +27,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             .. SavedByHook(),
             .. FenceHolds(),
             .. StatedLoss(),
+            .. new AdviceJudge(result, Tolerance).Violations(),
             .. result.FollowUp is { } followUp ? new StoryJudge(result, followUp).Violations() : [],
             .. alone is null ? [] : NeverWorse(alone),
         ];
@@ -83,7 +84,7 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
     {
         var seconds = 2 * Tolerance;
         if (
-            result.Choice is var (kept, at)
+            (result.Choice ?? RetakenKey) is var (kept, at)
             && result.Missing.Any(one => one.Server != kept && one.SentAt > at + seconds)
         )
             yield return $"loser: a server still accepted writes {seconds} s after the choice of {kept}";
@@ -97,6 +98,22 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             || Unattended.Any(one => one.At > result.LoserAt + seconds && one.Writable.Contains(result.Primary))
         )
             yield return $"loser: {result.Primary} still accepted writes after {seconds} s";
+    }
+
+    /// <summary>The primary and its first commit after that of a successor, if it is the leader again.</summary>
+    (string Kept, double At)? RetakenKey
+    {
+        get
+        {
+            var replacedAt = result
+                .Commits.FirstOrDefault(one => one.Server != result.Primary && one.At > result.Start)
+                ?.At;
+            // The router only returns to it when it has the key.
+            var back = result.Commits.FirstOrDefault(one =>
+                one.IsRouted && one.Server == result.Primary && one.SentAt > replacedAt
+            );
+            return result.HasRetakenKey && back is not null ? (result.Primary, back.At) : null;
+        }
     }
 
     /// <summary>

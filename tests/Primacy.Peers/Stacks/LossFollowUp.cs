@@ -128,6 +128,9 @@ internal sealed record ReceivedAlert(double At, string Name, string Incident, bo
 {
     public string Description { get; init; } = "";
 
+    /// <summary>The state, the summary and the progress of a repair.</summary>
+    public string Text { get; init; } = "";
+
     public bool AsksForChoice => Description.Contains("--keep NAME", StringComparison.Ordinal);
 
     public bool TellsOfUnknownRest =>

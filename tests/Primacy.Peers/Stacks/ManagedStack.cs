@@ -294,6 +294,8 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
             WHERE current_setting('default_transaction_read_only')::bool
                 OR current_setting('synchronous_standby_names') LIKE '%primacy_fence%'
                 OR EXISTS (SELECT FROM pg_database WHERE NOT datallowconn AND NOT datistemplate)
+            UNION ALL SELECT 'hanging' FROM pg_stat_activity
+            WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 s'
             UNION ALL SELECT application_name FROM pg_stat_replication
             WHERE state = 'streaming' AND sent_lsn - replay_lsn BETWEEN 0 AND 1048576
             """;
@@ -303,7 +305,10 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
             var facts = await QueryAsync(node, Facts, "template1")
                 .WaitAsync(TimeSpan.FromSeconds(options.TimeoutSeconds));
             var role = facts.Contains("primary") ? NodeRole.Primary : NodeRole.Standby;
-            return new(node, role, facts.Contains("fenced"), [.. Nodes.Intersect(facts)]);
+            return new(node, role, facts.Contains("fenced"), [.. Nodes.Intersect(facts)])
+            {
+                HasHangingCommits = facts.Contains("hanging"),
+            };
         }
         catch (Exception e) when (StackHosts.IsConnectionError(e))
         {
@@ -327,6 +332,9 @@ internal enum NodeRole
 
 internal sealed record ServerState(string Node, NodeRole Role, bool IsFenced, IReadOnlyList<string> Standbys)
 {
+    /// <summary>True if a commit has waited for a synchronous standby for over a second.</summary>
+    public bool HasHangingCommits { get; init; }
+
     public override string ToString() =>
         $"{Node} {Role}{(IsFenced ? " fenced" : "")}{(Standbys is [] ? "" : $" of {string.Join('+', Standbys)}")}";
 }

@@ -54,6 +54,9 @@ internal sealed record EventResult(StackEvent Event, string Primary, double Star
     /// <summary>True if the primary has stopped before the promotion, and returns as a standby.</summary>
     public bool IsOrdinaryFailover { get; set; }
 
+    /// <summary>True if the primary has become the leader again, so that its successor is the loser.</summary>
+    public bool HasRetakenKey { get; set; }
+
     public double ShutdownSeconds { get; set; }
 
     /// <summary>The primary to keep in the plan that a person has approved; null if none has.</summary>

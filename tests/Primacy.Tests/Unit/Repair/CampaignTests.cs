@@ -303,6 +303,51 @@ public sealed class CampaignTests
         AssertBreaks("notifications", Followed(Enum.Parse<EventKind>(kind), alerts));
     }
 
+    [Fact]
+    public void Judge_KeepAndFenced_MustAgreeWithTheServersAtTheirArrival()
+    {
+        var blocked = new StackSample(
+            0,
+            [
+                new("db1", NodeRole.Primary, false, []) { HasHangingCommits = true },
+                new("db2", NodeRole.Primary, false, ["db3"]),
+            ]
+        );
+        const string Lossless = "Keep db2: it is idle, so nothing would be lost.";
+
+        AssertHolds(Told("db1 is fenced. Keep db2.", Sample(0, isFenced: true)));
+        AssertBreaks("advice", Told("db1 and db3 are fenced.", Sample(0)));
+        AssertBreaks("advice", Told("Keep db2.", Sample(0, other: NodeRole.Down)));
+        AssertBreaks("advice", Told("Keep db1.", blocked));
+        AssertHolds(Told("Keep db1.", blocked) with { Commits = [Commit(2)] });
+        AssertBreaks("advice", Told(Lossless, Sample(0)) with { Commits = [Commit(2)] });
+        AssertHolds(Told(Lossless, Sample(0)) with { Commits = [Commit(8.5)] });
+        AssertHolds(Told("Keep db2.", Sample(0)) with { Samples = [Sample(1), Sample(8.5, other: NodeRole.Down)] });
+
+        static EventResult Told(string text, StackSample servers)
+        {
+            var split = Loss with { Name = "MultiplePrimaries" };
+            return Result() with
+            {
+                Alerts = [split, split with { At = 9, Text = text }],
+                Samples = [servers, servers with { At = 10 }],
+            };
+        }
+    }
+
+    [Fact]
+    public void Judge_PrimaryTakesTheLeaderKeyBack_ItsSuccessorIsTheLoser()
+    {
+        var retaken = Result(EventKind.FrozenHost) with
+        {
+            HasRetakenKey = true,
+            Commits = [Commit(1) with { Server = "db2" }, Commit(2, CommitFate.Kept), Commit(9, CommitFate.Kept)],
+        };
+
+        AssertHolds(retaken);
+        AssertBreaks("loser", retaken with { Commits = [.. retaken.Commits, Commit(9) with { Server = "db2" }] });
+    }
+
     static EventResult Followed(EventKind kind, params ReceivedAlert[] alerts) =>
         Result(kind) with
         {
