@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Analysis.Splits;
 using Primacy.Incidents;
 using Primacy.Repair;
@@ -131,6 +132,7 @@ internal static class ClusterStateMachine
         );
         var state = step.State with
         {
+            LastKnown = OutdatedPrimary.Remember(step.State.LastKnown, step.Assessment, step.View),
             Incidents = incidents,
             LastPolledAt = now,
             SettlingSince = settlingSince,

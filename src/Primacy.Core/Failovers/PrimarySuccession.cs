@@ -124,7 +124,11 @@ internal sealed record PrimarySuccession
     bool IsSuccessor(ClusterView view, Member only) =>
         view.Members.All(member => member.Newest is { })
         && !(only.State is { IsFenced: true } && IsOtherServer(only))
-        && (WasSplit || !(only.State!.Timeline < Primary?.Timeline && view[Primary.Instance] is { State: null }));
+        && (
+            WasSplit
+            || Primary is { IsOutdated: true }
+            || !(only.State!.Timeline < Primary?.Timeline && view[Primary.Instance] is { State: null })
+        );
 
     /// <summary>The first primary of a new cluster takes over from no other.</summary>
     bool IsDeleted(ClusterState state) =>

@@ -10,6 +10,9 @@ namespace Primacy.Incidents;
 /// </summary>
 internal static class ContainedSplit
 {
+    /// <summary>The time from an approval until probes show its fence.</summary>
+    static readonly TimeSpan MarkDelay = TimeSpan.FromSeconds(1);
+
     public static Assessment Apply(Assessment assessment, EquatableArray<Incident> open, ClusterView view)
     {
         if (
@@ -29,9 +32,13 @@ internal static class ContainedSplit
         var wasKept =
             incident?.Verdict.Recommendation is PrimaryRecommendation.Keep { Basis: RecommendationBasis.Chosen } last
             && last.Instance == only;
-        // The operator may have chosen a primary that has failed since.
+        // The operator may have chosen a primary that has failed since the approval.
+        var approvedAfter = chosen
+            .Select(id => view[id]!.LastKnown?.FenceChosenAfter - MarkDelay)
+            .Append(incident?.Since)
+            .Max();
         var hasOneFailed = view.Members.Any(one =>
-            one.State is null && view.WasPrimary(one) && !(one.LastKnown!.SeenAt < incident?.Since)
+            one.State is null && view.WasPrimary(one) && !(one.LastKnown!.SeenAt < approvedAfter)
         );
         if (chosen is [] || (hasOneFailed && !wasKept))
             return null;

@@ -104,11 +104,30 @@ internal sealed record BranchTracker
             }
             branches.Remove(branch);
             if (continuing is null)
-                abandoned.Add(branch.AbandonFor(view, heir));
+                abandoned.Add(branch.AbandonFor(view, heir, FindForkOfTwin(branch, view, heir)));
         }
         if (undisputed is not null && branches is [var kept])
             branches = [kept with { Split = null }];
         return (next with { Branches = [.. branches] }, [.. abandoned]);
+    }
+
+    /// <summary>
+    /// Returns the start of a branch that only looks like an ancestor of the heir; otherwise null. Two promotions at
+    /// one position have the same history, but a timeline that began after the heir's cannot be its ancestor.
+    /// </summary>
+    Lsn? FindForkOfTwin(LiveBranch branch, ClusterView view, Member heir)
+    {
+        if (
+            branch.Lineage is not { Switches: [.., var start] }
+            || view[branch.Instance]?.LastKnown is not { OtherRoleSeenAt: { } standbyUntil } promoted
+            || !branch.IsWrittenBy(promoted)
+            || standbyUntil < promoted.StartObservedAt
+            || Lineage.Of(view, heir) is not { } lineage
+        )
+            return null;
+        var looksLikeAncestor = lineage.Switches.Any(left => lineage.Before(left) == branch.Lineage);
+        var isHeirOlder = Branches.Any(one => one.Lineage == lineage && one.SeenAt < standbyUntil);
+        return looksLikeAncestor && isHeirOlder ? start.At : null;
     }
 
     static LiveBranch IdentityOf(LiveBranch branch) =>

@@ -74,10 +74,11 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     }
 
     /// <summary>Returns what another primary lacks. The server may have written more after its last answer.</summary>
-    public Loss AbandonFor(ClusterView view, Member primary)
+    /// <param name="knownFork">The fork if the histories would show a wrong one.</param>
+    public Loss AbandonFor(ClusterView view, Member primary, Lsn? knownFork = null)
     {
         var ofHistories = primary.State?.System == System ? Lineage?.FindFork(Lineage.Of(view, primary)) : null;
-        var fork = Split?.FindFork(primary.Id, ofHistories) ?? ofHistories ?? InferFork(view, primary);
+        var fork = knownFork ?? Split?.FindFork(primary.Id, ofHistories) ?? ofHistories ?? InferFork(view, primary);
         // A standby that was restarted for its promotion has not streamed, and its history may not be readable.
         var end = fork ?? (primary.LastKnown?.OtherRoleSeenAt >= SeenAt ? primary.State?.RecoveryEnd : null);
         var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id);

@@ -224,11 +224,16 @@ internal static class LastKnownClusterUpdater
             Source = previous?.Source,
             SideChangedAt = previous?.SideChangedAt,
             SameServerAs = previous?.SameServerAs,
+            FenceChosenAfter = FindFenceChosenAfter(previous, state),
             Address = state.Address ?? previous?.Address,
             ApplicationName =
                 state.Upstream?.ApplicationName ?? previous?.ApplicationName ?? NullIfEmpty(state.ClusterName),
         }.WithPreviousValues(previous);
     }
+
+    /// <summary>A fence that is there at the first answer may have any age.</summary>
+    static DateTimeOffset? FindFenceChosenAfter(LastKnownState? previous, ServerState state) =>
+        state.IsFenceChosen ? previous?.FenceChosenAfter ?? previous?.SeenAt ?? DateTimeOffset.UnixEpoch : null;
 
     static AwaitedWal? FindAwaited(AwaitedWal? previous, ServerState state, Lsn written, DateTimeOffset at) =>
         state.ReceivedLsn is null || state.WalEnd >= written ? null
@@ -243,6 +248,7 @@ internal static class LastKnownClusterUpdater
         {
             StartObservedAt = (isSameStart ? previous!.StartObservedAt : null) ?? now.SeenAt,
             PreviousPostmasterSeenAt = isSameStart ? previous!.PreviousPostmasterSeenAt : previous?.SeenAt,
+            IsOutdated = previous is { IsOutdated: true },
             OtherRoleSeenAt = previous?.Role == now.Role ? previous.OtherRoleSeenAt : previous?.SeenAt,
         };
     }

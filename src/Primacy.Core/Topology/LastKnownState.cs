@@ -106,6 +106,15 @@ internal sealed record LastKnownState
     /// </summary>
     public bool HasRejectedLogin { get; init; }
 
+    /// <summary>
+    /// True if it was found to be an outdated primary, or an operator has chosen another one. That ends when it follows
+    /// a primary or is accepted as the only one.
+    /// </summary>
+    public bool IsOutdated { get; init; }
+
+    /// <summary>Time of its last answer before a fence that a person has approved; null without such a fence.</summary>
+    public DateTimeOffset? FenceChosenAfter { get; init; }
+
     internal LastKnownState AfterFailedProbe(ProbeFailure? failure)
     {
         var hasRefused = failure is ProbeFailure.TimedOut or ProbeFailure.Unreachable or ProbeFailure.NameNotFound
@@ -133,6 +142,7 @@ internal sealed record LastKnownState
                 LsnAdvancedAt = Earlier(LsnAdvancedAt, now),
                 ReplayPendingSince = ReplayPendingSince > now ? now : ReplayPendingSince,
                 RoleSince = Earlier(RoleSince, now),
+                FenceChosenAfter = FenceChosenAfter > now ? now : FenceChosenAfter,
                 ReachableSince = ReachableSince > now ? now : ReachableSince,
                 PreviouslyReachableUntil =
                     ReachableSince > now || PreviouslyReachableUntil > now ? null : PreviouslyReachableUntil,

@@ -253,6 +253,10 @@ internal static class JournalSchema
             WHERE code = 'lost-commits' AND open_position IS NOT NULL
                 AND CASE WHEN json_valid(body) THEN json_extract(body, '$.loss.is_quiet') END;
             """,
+        """
+            ALTER TABLE remembered ADD COLUMN is_outdated INTEGER NOT NULL DEFAULT 0;
+            ALTER TABLE remembered ADD COLUMN fence_chosen_after TEXT;
+            """,
     ];
 
     public static int Newest => FirstReleased + Migrations.Length;

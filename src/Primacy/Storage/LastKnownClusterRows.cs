@@ -32,7 +32,7 @@ internal static class LastKnownClusterRows
             $"""
             SELECT instance, role, system, timeline, lsn, lsn_advanced_at, role_since, role_changed, seen_at,
                 started_at, followed, address, replicates_as, standby_timeline, answers_since, answered_until,
-                is_streaming, start_seen_at, former_seen_at, other_role_seen_at
+                is_streaming, start_seen_at, former_seen_at, other_role_seen_at, is_outdated, fence_chosen_after
             FROM remembered WHERE cluster = {cluster} ORDER BY position
             """,
             ReadState
@@ -54,13 +54,13 @@ internal static class LastKnownClusterRows
                 seen_at, started_at, followed, address, replicates_as,
                 standby_timeline, answers_since, answered_until,
                 is_streaming, start_seen_at, former_seen_at,
-                other_role_seen_at)
+                other_role_seen_at, is_outdated, fence_chosen_after)
             VALUES ({cluster}, {position}, {state.Instance}, {state.Role}, {StoredNumber.Write(state.System.Value)},
                 {state.Timeline}, {state.Lsn}, {state.LsnAdvancedAt}, {state.RoleSince}, {state.RoleChanged},
                 {state.SeenAt}, {state.StartedAt}, {state.FollowedPrimary}, {state.Address}, {state.ApplicationName},
                 {state.StandbyTimeline}, {state.ReachableSince}, {state.PreviouslyReachableUntil},
                 {state.IsStreaming}, {state.StartObservedAt}, {state.PreviousPostmasterSeenAt},
-                {state.OtherRoleSeenAt})
+                {state.OtherRoleSeenAt}, {state.IsOutdated}, {state.FenceChosenAfter})
             """
         );
 
@@ -87,6 +87,8 @@ internal static class LastKnownClusterRows
             StartObservedAt = row.TimeOrNull(17),
             PreviousPostmasterSeenAt = row.TimeOrNull(18),
             OtherRoleSeenAt = row.TimeOrNull(19),
+            IsOutdated = row.GetInt64(20) != 0,
+            FenceChosenAfter = row.TimeOrNull(21),
         };
 
     static ServerRole ParseRole(string text) =>

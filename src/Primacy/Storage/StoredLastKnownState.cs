@@ -46,6 +46,11 @@ internal sealed record StoredLastKnownState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasRejectedLogin { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsOutdated { get; init; }
+
+    public DateTimeOffset? FenceChosenAfter { get; init; }
+
     public DateTimeOffset? StartedAt { get; init; }
 
     [JsonPropertyName("start_seen_at")]

@@ -20,6 +20,7 @@ public sealed class OutdatedPrimaryTests
     [InlineData("a", $"{History} | b refused | a primary tl=3 lsn=0/B000 started=1s; lineage a tl=3 from=1@0/5000")]
     [InlineData("c", "b refused | c primary tl=2 lsn=0/5100 recovered=0/5000 streamed")]
     [InlineData("c", "c authentication | c standby tl=1 lsn=0/5000 | b refused; c authentication")]
+    [InlineData("c", "b primary tl=3 lsn=0/9100 started=1s | b refused | c primary tl=2 lsn=0/5100 streamed")]
     [InlineData("c", "b refused; c authentication")]
     [InlineData("c", "b refused; c primary tl=1 lsn=0/100 system=9 started=1s")]
     public void Primary_LacksTheWorkOfTheLastOne_IsCriticalAndTheBetterCopyIsNamed(string outdated, string polls)
@@ -56,6 +57,18 @@ public sealed class OutdatedPrimaryTests
             + "| b primary tl=2 lsn=0/9000 recovered=0/5000 streamed | b refused";
 
         Assert.IsType<Detection.Absent>(Run(polls, Drill).Assessment.Of(VerdictCode.OutdatedPrimary));
+    }
+
+    [Theory]
+    [InlineData("c primary tl=2 lsn=0/5100 recovered=0/5000 streamed; lineage c tl=2 from=1@0/4F00")]
+    [InlineData("c primary tl=3 lsn=0/5100 recovered=0/5000 streamed; lineage c tl=3 from=1@0/5000")]
+    public void BetterCopy_IsStartedAsAdvised_IsNotOutdatedInItsTurn(string promotion)
+    {
+        var step = Run(
+            $"{History} | b refused | {promotion} | c refused | b primary tl=2 lsn=0/9100 started=1s; {History}"
+        );
+
+        Assert.IsType<Detection.Absent>(step.Assessment.Of(VerdictCode.OutdatedPrimary));
     }
 
     /// <summary>Returns the step at which the last poll has been repeated for six seconds.</summary>

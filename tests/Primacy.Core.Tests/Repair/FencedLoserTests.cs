@@ -40,6 +40,20 @@ public sealed class FencedLoserTests
         Assert.IsType<PrimaryRecommendation.Undecidable>(Decided(failed, failed.Incidents).Recommendation);
     }
 
+    [Theory]
+    [InlineData(10, true)]
+    [InlineData(-10, false)]
+    public void OperatorsChoice_Holds_IfAnotherPrimaryHadFailedBeforeIt(int secondsAfterFailure, bool holds)
+    {
+        var (loser, known) = (Chosen.Members[0], Primary("c", 5, 0x5200).LastKnown!);
+        var approvedAt = known.SeenAt.AddSeconds(secondsAfterFailure);
+        var cluster = Chosen
+            .With(Silent("c", ProbeFailure.Refused) with { LastKnown = known })
+            .With(loser with { LastKnown = loser.LastKnown! with { FenceChosenAfter = approvedAt } });
+
+        Assert.Equal(holds, Decided(cluster, cluster.Incidents).Recommendation is PrimaryRecommendation.Keep);
+    }
+
     [Fact]
     public void Approval_DoesNotDecide_APrimaryThatReturnsLater()
     {

@@ -44,9 +44,13 @@ sealed class EventScheduler(int seed)
         return all.Length == 0 ? null : all[Random.Next(all.Length)];
     }
 
-    public void Run(long untilMilliseconds)
+    public void Run(long untilMilliseconds, Func<bool>? isOver = null)
     {
-        while (_due.TryDequeue(out var action, out var key) && key >> OrderBits <= untilMilliseconds)
+        while (
+            isOver?.Invoke() is not true
+            && _due.TryDequeue(out var action, out var key)
+            && key >> OrderBits <= untilMilliseconds
+        )
         {
             NowMilliseconds = key >> OrderBits;
             action();

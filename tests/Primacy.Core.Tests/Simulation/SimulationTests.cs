@@ -35,6 +35,9 @@ public sealed class SimulationTests
     public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);
 
     [Fact]
+    public void Following_the_advice_ends_all_alerts_and_hides_no_loss() => Run("advice", Seed, Count / 8);
+
+    [Fact]
     public void Protection_reaches_every_phase_and_effect()
     {
         var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).ToArray();
@@ -78,6 +81,8 @@ public sealed class SimulationTests
     /// bug also has a scenario of its own.
     /// </summary>
     [Theory]
+    [InlineData("advice", 23)]
+    [InlineData("advice", 113)]
     [InlineData("protect", 103)]
     [InlineData("protect", 123)]
     [InlineData("protect", 328)]

@@ -10,7 +10,8 @@ internal static class BetterCopy
         view
             .Members.Except(suspects)
             .Where(member => member.LastKnown is { } known && known.System == view.System)
-            .OrderBy(member => view.DivergedMembers.Any(diverged => diverged.Instance == member.Id))
+            .OrderBy(member => member.LastKnown!.IsOutdated)
+            .ThenBy(member => view.DivergedMembers.Any(diverged => diverged.Instance == member.Id))
             .ThenByDescending(member => member.KnownTimeline?.Value ?? 0)
             .ThenByDescending(member => member.State?.WalEnd ?? member.LastKnown!.Lsn)
             .ThenByDescending(view.WasPrimary)

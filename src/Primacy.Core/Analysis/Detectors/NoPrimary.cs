@@ -124,7 +124,7 @@ internal static class MostAdvanced
     static string DescribeFormer(ClusterView view, Member best)
     {
         var former = view
-            .Members.Where(m => m.State is null && view.WasPrimary(m))
+            .Members.Where(m => m.State is null && view.WasPrimary(m) && !m.LastKnown!.IsOutdated)
             .OrderByDescending(m => m.LastKnown!.Lsn)
             .FirstOrDefault();
         if (former is null)

@@ -73,6 +73,53 @@ internal static class OutdatedPrimary
         };
     }
 
+    /// <summary>
+    /// Notes which members were found outdated. Such a server has led last, and would otherwise supersede the better
+    /// copy as soon as the operator starts that.
+    /// </summary>
+    public static LastKnownCluster Remember(LastKnownCluster lastKnown, Assessment assessment, ClusterView view)
+    {
+        var detection = assessment.Of(VerdictCode.OutdatedPrimary);
+        LastKnownState[]? changed = null;
+        for (var i = 0; i < lastKnown.Instances.Count; i++)
+        {
+            var known = lastKnown.Instances[i];
+            var isFound = detection is Detection.Present found && found.Verdict.Primaries.Contains(known.Instance);
+            var isOutdated = isFound || IsGivenUp(view, known) || (known.IsOutdated && !IsAccepted(view, known));
+            if (isOutdated != known.IsOutdated)
+                (changed ??= [.. lastKnown.Instances])[i] = known with { IsOutdated = isOutdated };
+        }
+        return changed is null ? lastKnown : lastKnown with { Instances = [.. changed] };
+    }
+
+    /// <summary>An approved fence decides against its server, and against the primaries before that one.</summary>
+    static bool IsGivenUp(ClusterView view, LastKnownState known)
+    {
+        if (known.Role is not ServerRole.Primary || view.Primaries.Count < 2)
+            return false;
+        foreach (var primary in view.Primaries)
+        {
+            if (primary.LastKnown is not { FenceChosenAfter: { } approval } loser)
+                continue;
+            var isEarlier = known.ReachableSince is null && known.SeenAt < approval && known.Timeline < loser.Timeline;
+            if (isEarlier || known.Instance == loser.Instance)
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Checks whether a server that is no longer found outdated is the only primary, or follows it.</summary>
+    static bool IsAccepted(ClusterView view, LastKnownState known) =>
+        view.Primaries.Where(one => !one.State!.IsFenceChosen).ToArray() is [{ State.IsFenced: false } only]
+        && (
+            only.Id == known.Instance
+            || (known.IsStreaming && known.FollowedPrimary == only.Id && known.Timeline == only.KnownTimeline)
+        );
+
+    /// <summary>Returns <see cref="LedUntil"/>, but null for a server that was found outdated.</summary>
+    static DateTimeOffset? LedRightlyUntil(Member member) =>
+        member.LastKnown is { IsOutdated: true } ? null : LedUntil(member);
+
     /// <summary>Returns when a member last answered as a primary; null if it never did.</summary>
     internal static DateTimeOffset? LedUntil(Member member) =>
         member.LastKnown is { Role: ServerRole.Primary } known ? known.SeenAt : member.LastKnown?.OtherRoleSeenAt;
@@ -83,15 +130,14 @@ internal static class OutdatedPrimary
     /// </summary>
     static bool HasSuperseded(ClusterView view, Member member, Member primary)
     {
-        if (member.Id == primary.Id || LedUntil(member) is not { } ledUntil)
+        if (member.Id == primary.Id || LedRightlyUntil(member) is not { } ledUntil)
             return false;
         if (member.LastKnown is not { } known || primary.LastKnown is not { } own || known.System != own.System)
             return false;
         var hasReturned = own.ReachableSince > ledUntil || own.StartObservedAt > ledUntil;
         var lacksTimeline =
-            known.Timeline > primary.KnownTimeline
-                ? hasReturned
-                    && (known.Role is ServerRole.Primary || view.HistoryOf(member)?.Timeline > primary.KnownTimeline)
+            hasReturned && known.Timeline > primary.KnownTimeline
+                ? known.Role is ServerRole.Primary || view.HistoryOf(member)?.Timeline > primary.KnownTimeline
                 : (hasReturned || own.RoleSince > ledUntil) && HasBypassed(view, primary, member);
         return lacksTimeline
             && !ReplicationStatus.OfAll(view).Any(one => one.Member.Id == member.Id && one.Status.IsFollowing)
@@ -103,13 +149,15 @@ internal static class OutdatedPrimary
 
     /// <summary>
     /// Checks whether a server was promoted without having followed the last primary. It then takes the same timeline
-    /// number, or a higher one if it finds the history file in an archive. Both histories are equal if the promotions
-    /// were at the same position.
+    /// number, a lower one if it has missed several promotions, or a higher one if it finds the history file in an
+    /// archive. Both histories are equal if the promotions were at the same position.
     /// </summary>
     static bool HasBypassed(ClusterView view, Member primary, Member former)
     {
-        if (view.Members.Any(other => other.Id != primary.Id && LedUntil(other) > LedUntil(former)))
+        if (view.Members.Any(other => other.Id != primary.Id && LedRightlyUntil(other) > LedUntil(former)))
             return false;
+        if (former.KnownTimeline > primary.KnownTimeline)
+            return former.LastKnown is { Role: ServerRole.Primary } last && HasLedAlone(view, last, primary);
         if (
             view.HistoryOf(primary) is { } ownHistory
             && view.HistoryOf(former) is { } formerHistory
@@ -123,6 +171,13 @@ internal static class OutdatedPrimary
         var beganBehind = (primary.State?.RecoveryEnd ?? own.Lsn) < known.Lsn;
         return own.StandbyTimeline != known.Timeline && (wasPromoted || beganBehind);
     }
+
+    /// <summary>If both sides of a split have failed together, the primary may continue the other side.</summary>
+    static bool HasLedAlone(ClusterView view, LastKnownState former, Member primary) =>
+        !view
+            .Members.Where(other => other.Id != primary.Id && other.Id != former.Instance)
+            .Select(LedRightlyUntil)
+            .Any(until => until >= former.RoleSince && former.SeenAt - until < OutlastedAfter);
 
     /// <summary>Checks that the other one has outlasted the primary in a split, or never led beside it.</summary>
     static bool WasAway(LastKnownState primary, LastKnownState other, DateTimeOffset ledUntil)

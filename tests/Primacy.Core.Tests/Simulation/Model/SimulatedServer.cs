@@ -123,6 +123,9 @@ sealed class SimulatedServer
     /// <summary>Start of the oldest WAL that it still has.</summary>
     public ulong WalFrom { get; set; }
 
+    /// <summary>Time at which its data directory was copied, by its own clock; 0 if it never was.</summary>
+    public long CopiedAtMilliseconds { get; private set; }
+
     /// <summary>Data of a former branch that it still contains although it follows another one.</summary>
     public LeftoverBranch? Leftover { get; private set; }
 
@@ -240,6 +243,7 @@ sealed class SimulatedServer
         (Branch, Lsn, System, WalFrom) = (source.Branch, source.Lsn, source.System, source.Lsn);
         (Mode, IsPrimaryOnDisk, Upstream, Leftover) = (ServerMode.Down, false, source, source.Leftover);
         (IsFrozen, IsLinkCut, RepliesLostSince) = (false, false, null);
+        CopiedAtMilliseconds = ClockMilliseconds;
         _historiesWritten.Clear();
         _historiesWritten[Branch.Timeline] = ClockMilliseconds;
     }

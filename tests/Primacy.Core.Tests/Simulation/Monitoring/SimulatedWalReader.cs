@@ -29,8 +29,17 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
             HistoryWrittenAt = server.HistoryWrittenAtMilliseconds is { } written
                 ? ObservationBuilder.ServerTime(written)
                 : null,
+            WalFiles = cluster.ListsWalFiles ? WalFilesOf(server) : null,
             MissingPrivileges = cluster.HasReplicationRight ? [] : [Replication],
         };
+
+    /// <summary>A base backup begins with a new segment, after all earlier WAL.</summary>
+    static WalDirectoryState WalFilesOf(SimulatedServer server) =>
+        new(
+            ObservationBuilder.ServerTime(server.ClockMilliseconds),
+            ObservationBuilder.ServerTime(server.CopiedAtMilliseconds),
+            new(server.WalFrom + 1)
+        );
 
     public WalComparison Compare(SimulatedServer one, SimulatedServer other, DateTimeOffset at)
     {

@@ -198,6 +198,8 @@ static class JournalGenerators
                 StartObservedAt = changed ? times.Item3 : null,
                 PreviousPostmasterSeenAt = changed ? null : times.Item1,
                 OtherRoleSeenAt = changed ? times.Item2 : null,
+                IsOutdated = changed,
+                FenceChosenAfter = changed ? null : times.Item3,
             }
     );
 

@@ -1,0 +1,191 @@
+using Primacy.Failovers;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Simulation.Checks;
+using Primacy.Simulation.Model;
+using Primacy.Simulation.Monitoring;
+using Primacy.Topology;
+
+namespace Primacy.Simulation.Advice;
+
+/// <summary>
+/// Some faults in a row, and then an operator who does what each alert says. They must reach a cluster without alerts
+/// in a bounded number of steps, and an alert must have named every acknowledged commit that it lacks.
+/// </summary>
+sealed class AdviceHistory : IWatchObserver, ISimulationResult
+{
+    const int StepMilliseconds = 10_000;
+    const int LengthMillisecondsMax = 1_200_000;
+
+    readonly EventScheduler _scheduler;
+    readonly SimulatedCluster _cluster;
+    readonly SimulatedWatcher _watcher;
+    readonly AdvisedOperator _operator;
+    readonly List<(WalBranch Branch, ulong End)> _commits = [];
+    readonly List<string> _trace = [];
+    PrimarySuccession _succession = PrimarySuccession.None;
+    BranchTracker _branches = BranchTracker.None;
+    ClusterStep? _step;
+    EquatableArray<Incident> _losses;
+    bool _isSettled;
+
+    AdviceHistory(int seed)
+    {
+        _scheduler = new(seed);
+        _cluster = new(_scheduler, _scheduler.Random.Next(2, 5))
+        {
+            HasReplicationRight = true,
+            ListsWalFiles = true,
+            Activity = 0.02,
+        };
+        foreach (var server in _cluster.Servers)
+            (server.Sessions, server.Delay) = (0, null);
+        var clock = new WatcherClock(_scheduler);
+        _watcher = new(
+            _scheduler,
+            _cluster,
+            clock,
+            new(_scheduler, _cluster, clock, []),
+            this,
+            new(Lost: 0, Late: 0.05)
+        );
+        _operator = new(_scheduler, _cluster, Trace);
+    }
+
+    public int Fired { get; private set; }
+
+    public int Splits { get; private set; }
+
+    public bool HasActed => false;
+
+    public static AdviceHistory Run(int seed)
+    {
+        var history = new AdviceHistory(seed);
+        try
+        {
+            history.Run();
+            return history;
+        }
+        catch (InvariantViolationException failure)
+        {
+            throw new InvariantViolationException($"{failure.Message}.\n{string.Join('\n', history._trace)}");
+        }
+    }
+
+    public void Restarted() => _succession = PrimarySuccession.From(_step!.State);
+
+    public void Check(ClusterStep step, WatcherInput seen)
+    {
+        _succession = _succession.After(step).Next;
+        (_branches, var abandoned) = _branches.After(
+            _step?.State.LastKnown ?? LastKnownCluster.Empty,
+            step,
+            _succession.Undisputed
+        );
+        _step = step;
+        _losses = abandoned
+            .Aggregate(Ledger, (ledger, loss) => ledger.Add(loss))
+            .Observe(step.View, _branches)
+            .Fire(_branches)
+            .Incidents;
+        Fired += step.Events.Count(one => one.Kind is IncidentEventKind.Fired);
+        Splits += step.Events.Count(one => one is { Kind: IncidentEventKind.Fired, Incident.IsFiringSplit: true });
+    }
+
+    LossLedger Ledger => new("orders", _losses, _step!.View.At);
+
+    void Run()
+    {
+        _scheduler.Every(1000, Commit);
+        _scheduler.After(StepMilliseconds, () => Disturb(_scheduler.Random.Next(1, 5)));
+        _scheduler.Run(LengthMillisecondsMax, () => _isSettled);
+        Invariant.Require(_isSettled, $"The alerts do not end: {_step!.Assessment.Headline.Summary}");
+        var primary = _cluster.Primaries.Single();
+        Invariant.Require(
+            _cluster.Servers.All(one => one == primary || one.CanStream),
+            $"No alert is left, but a member does not replicate"
+        );
+        foreach (var (branch, end) in _commits)
+        {
+            var isKept = WalBranch.CommonEnd(branch, end, primary.Branch, primary.Lsn) == end;
+            Invariant.Require(
+                isKept || _operator.WasToldOf(branch, end),
+                $"No alert has named the commit at {new Lsn(end)} on timeline {branch.Timeline}"
+            );
+        }
+    }
+
+    void Commit()
+    {
+        foreach (var primary in _cluster.Primaries)
+        {
+            if (primary.HasClients && primary.TryCommit())
+                _commits.Add((primary.Branch, primary.Lsn));
+        }
+    }
+
+    void Disturb(int faultsLeft)
+    {
+        if (faultsLeft == 0)
+        {
+            FollowAdvice();
+            return;
+        }
+        _scheduler.Any<Action>([FailOver, FailOver, Promote, StartOther, Crash])!();
+        _scheduler.After(2 * StepMilliseconds, () => Disturb(faultsLeft - 1));
+    }
+
+    void FailOver()
+    {
+        Crash();
+        _scheduler.After(StepMilliseconds, Promote);
+    }
+
+    /// <summary>The servers start in the wrong order.</summary>
+    void StartOther()
+    {
+        var other = _cluster.Any(_cluster.Servers.Where(one => one.Mode is ServerMode.Down));
+        if (other is null)
+            return;
+        if (_scheduler.Chance(0.7))
+            Crash();
+        _scheduler.After(StepMilliseconds, () => _operator.Start(other));
+    }
+
+    void Crash()
+    {
+        if (_cluster.Any(_cluster.Primaries) is { } primary)
+            _operator.Stop(primary);
+    }
+
+    /// <summary>Promotes any standby. Each other one may miss that.</summary>
+    void Promote()
+    {
+        if (_cluster.Any(_cluster.Standbys) is not { } promoted)
+            return;
+        _operator.MakePrimary(promoted);
+        foreach (var standby in _cluster.Standbys.Where(_ => _scheduler.Chance(0.4)))
+        {
+            Trace($"{standby.Name} is pointed to {promoted.Name}");
+            _cluster.Connect(standby, promoted);
+        }
+    }
+
+    void FollowAdvice()
+    {
+        foreach (var (incident, loss) in Ledger.Entries.Where(one => one.Incident.Phase is IncidentPhase.Firing))
+        {
+            _operator.Accept(loss);
+            _losses = Ledger.Dismiss(incident.Key, "Dismissed.").Incidents;
+        }
+        _isSettled = _step!.State.Incidents is [] && _losses.All(one => one.Phase is IncidentPhase.Resolved);
+        if (_operator.TryFollow(_step) && _scheduler.Chance(0.2))
+        {
+            Trace("Primacy is restarted");
+            _watcher.Restart();
+        }
+        _scheduler.After(2 * StepMilliseconds, FollowAdvice);
+    }
+
+    void Trace(string text) => _trace.Add($"{_scheduler.NowMilliseconds, 8} {text}");
+}
