@@ -40,6 +40,9 @@ internal sealed class BranchSurvey(Lsn fork, int sizeMax)
     /// <summary>The newest transaction that wrote before the fork; null if the WAL shows none.</summary>
     public uint? NewestBeforeFork { get; private set; }
 
+    /// <summary>The same, or else the transaction before the first lost commit.</summary>
+    public uint? PresumedNewest => NewestBeforeFork ?? FirstCommits.Min(id => (uint?)id) - 1;
+
     /// <summary>The pages that the commits have changed, each with the end of its last change.</summary>
     public Dictionary<(RelationFile File, uint Block), Lsn> Pages { get; } = [];
 

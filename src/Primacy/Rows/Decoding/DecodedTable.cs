@@ -138,14 +138,13 @@ internal sealed class DecodedTable(
     (string?[]? Row, List<RowColumn> Unknown) Decode(List<ReadOnlyMemory<byte>> stored, RowPosition? former)
     {
         var (row, unknown) = (new string?[table.Rows.Columns.Count], new List<RowColumn>());
-        // Only the catalog of the same side has the value of a column that was added after the row was written.
-        var hasDefaults = stored.Count > 0 && table.Own.Side.Wal.Recorded is null;
+        var hasKnownLayout = stored.Count > 0 && stored.Count <= table.Rows.StoredMax;
         foreach (var (index, column) in table.Rows.Columns.Index())
         {
-            if (column.Stored >= stored.Count && hasDefaults)
-                row[index] = table.Rows.Storage[column.Stored].Missing;
-            else if (column.Stored >= stored.Count)
+            if (!hasKnownLayout)
                 unknown.Add(column);
+            else if (column.Stored >= stored.Count)
+                row[index] = table.Rows.Storage[column.Stored].Missing;
             else if (!stored[column.Stored].IsEmpty)
             {
                 row[index] = values.Print(

@@ -34,8 +34,8 @@ internal sealed class RecordedDatabase(
         CancellationToken cancellation
     )
     {
-        var tables = await OpenTablesAsync(relations);
-        if ((survey.NewestBeforeFork ?? survey.FirstCommits.Min(id => (uint?)id) - 1) is { } newest)
+        var tables = await OpenTablesAsync(relations, new(side.Session, survey.PresumedNewest));
+        if (survey.PresumedNewest is { } newest)
             script.Successors = await SwappedTables.ReadAsync(
                 side.Session,
                 tables.Select(table => table.Changes.Relation!.Oid),
@@ -80,7 +80,7 @@ internal sealed class RecordedDatabase(
             ? rows
             : null;
 
-    async Task<List<ExportedTable>> OpenTablesAsync(IReadOnlyList<CatalogRelation> relations)
+    async Task<List<ExportedTable>> OpenTablesAsync(IReadOnlyList<CatalogRelation> relations, ForkCatalog fork)
     {
         var replaced = FindReplaced(relations);
         var hasColumns = !replaced.Any(relation => relation is { Schema: "pg_catalog", Name: "pg_attribute" });
@@ -104,6 +104,9 @@ internal sealed class RecordedDatabase(
                         TableChanges.Of(relation, TableChangeKind.Kept, rows),
                         await RowSource.OpenAsync(side.Session, relation, mayLock: false)
                     )
+                    {
+                        CertainColumns = await fork.CountColumnsAsync(relation.Oid),
+                    }
                 );
         }
         return tables;

@@ -54,7 +54,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
         }
     }
 
-    /// <summary>Written rows come first, because they show the number of columns.</summary>
+    /// <summary>Written rows come first, because they can prove further columns.</summary>
     static IEnumerable<Row> ListRows(ExportedTable table) =>
         table.Changes.Rows is { } rows
             ? rows
@@ -62,15 +62,18 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
                 .Concat(rows.DeletedRows.Select(origin => new Row(table, null, origin)))
             : [];
 
-    /// <summary>A written row has all columns of its side. The kept primary may have added further ones.</summary>
+    /// <summary>
+    /// Leaves out the columns that the kept primary has added. A row proves the columns that it stores, but not the
+    /// absence of others: INSERT ... SELECT * copies an old row without the columns that are newer than it.
+    /// </summary>
     ForkTable Narrow(ExportedTable table, IEnumerable<Row> batch)
     {
         var stored = batch
             .Where(row => row.Table.File == table.File)
             .Max(row => _values.SplitPresent(table, row.At).Count);
         var rows =
-            stored > 0 && table.Side.Wal.Recorded is not null
-                ? table.Rows!.Narrow(table.Changes.Relation!, stored)
+            stored > 0
+                ? table.Rows!.Narrow(table.Changes.Relation!, Math.Max(stored, table.CertainColumns))
                 : table.Rows!;
         return new(table with { Rows = rows }, rows, _values);
     }

@@ -31,6 +31,9 @@ internal sealed record ExportedTable(ExportedSide Side, TableChanges Changes, Ro
 
     public FileHistory? History { get; } = Side.Log.Files.GetValueOrDefault(Changes.Relation?.File ?? default);
 
+    /// <summary>The number of stored columns that this side certainly had. Another may have added the rest.</summary>
+    public int CertainColumns { get; init; } = int.MaxValue;
+
     public bool HasChangedRows => Rows is { } && Changes.Inserted + Changes.Updated + Changes.Deleted > 0;
 
     /// <summary>The rows of the fork that several transactions have updated, in a table that can have sums.</summary>

@@ -80,6 +80,9 @@ internal sealed class RowSource
     /// <summary>The columns as rows store them, including dropped ones.</summary>
     public IReadOnlyList<ColumnStorage> Storage { get; }
 
+    /// <summary>A row that stores more columns than this has values that <see cref="Columns"/> lacks.</summary>
+    public int StoredMax { get; private init; } = int.MaxValue;
+
     public bool HasPrimaryKey => Columns.Any(column => column.IsKey);
 
     /// <summary>PostgreSQL rejects ON CONFLICT for a table with a rule or a deferrable key.</summary>
@@ -135,7 +138,10 @@ internal sealed class RowSource
 
     /// <summary>Returns the table as it was when its rows had a number of stored columns.</summary>
     public RowSource Narrow(CatalogRelation table, int stored) =>
-        new(_session, table, [.. Columns.Where(column => column.Stored < stored)], Storage, hasLargeValues: false);
+        new(_session, table, [.. Columns.Where(column => column.Stored < stored)], Storage, hasLargeValues: false)
+        {
+            StoredMax = stored,
+        };
 
     /// <summary>Returns the index of a column; -1 if there is none.</summary>
     public int IndexOf(string column) =>
