@@ -185,6 +185,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             if (file.Number == CatalogFiles.Relations)
                 AddCatalogEntry(id, isNew: operation == HeapRecord.Insert);
         }
+        else if (Log?.InitialNumberOf(file) == CatalogFiles.Relations)
+            AddCatalogEntry(id, isNew: operation == HeapRecord.Insert);
         if (operation == HeapRecord.Delete && HeapRecord.IsMove(main))
             Log?.AddMove(To);
         if (file.Number != 0 && HeapRecord.TryRead(operation, main, oldBlock, block.Block, out var from, out var to))
@@ -279,7 +281,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     void AddCatalogEntry(uint id, bool isNew)
     {
         if (_open.Find(id)?.Created is [.., { Content: FileContent.Unknown } file])
-            file.Content = isNew ? FileContent.NewRelation : FileContent.Emptied;
+            (file.Content, file.EnteredAt) = (isNew ? FileContent.NewRelation : FileContent.Emptied, To);
     }
 
     void AddCopiedPage(in WalRecord record)

@@ -18,6 +18,12 @@ internal sealed class BranchFile(RelationFile id)
 
     public FileContent Content { get; set; }
 
+    /// <summary>The end of the record of pg_class that has shown its <see cref="Content"/>.</summary>
+    public Lsn EnteredAt { get; set; }
+
+    /// <summary>True if the transaction that created the file has also truncated it.</summary>
+    public bool WasEmptiedInPlace { get; set; }
+
     /// <summary>
     /// True if whole pages were copied into the file after its creation, without records of single rows.
     /// </summary>

@@ -94,6 +94,21 @@ internal sealed class RowChanges
     /// <summary>The positions at the fork of the deleted rows.</summary>
     public IEnumerable<RowPosition> DeletedRows => _deleted;
 
+    public static RowChanges Of(IEnumerable<ChangedRow> present, IEnumerable<RowPosition> deleted)
+    {
+        var changes = new RowChanges();
+        foreach (var (at, origin) in present)
+        {
+            changes._blocks.GetOrAdd(at.Block).Add(at.Offset, origin ?? Inserted);
+            if (origin is null)
+                changes.InsertedCount++;
+            else
+                changes.UpdatedCount++;
+        }
+        changes._deleted.AddRange(deleted);
+        return changes;
+    }
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Insert(RowPosition at)
     {

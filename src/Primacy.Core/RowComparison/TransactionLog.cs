@@ -36,6 +36,12 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>True if there were too many transactions. Nothing is known about rows then.</summary>
     public bool IsFull { get; private set; }
 
+    /// <summary>The OIDs of the catalogs that had already left their initial files at the fork, if known.</summary>
+    public Dictionary<RelationFile, uint> RewrittenCatalogs { get; init; } = [];
+
+    /// <summary>Returns the number by which <see cref="CatalogFiles"/> recognises a file.</summary>
+    public uint InitialNumberOf(RelationFile file) => RewrittenCatalogs.GetValueOrDefault(file, file.Number);
+
     /// <summary>Notes that the record which ends here deletes a row to insert it into another partition.</summary>
     public void AddMove(Lsn recordEnd) => _moves.Add(recordEnd);
 
@@ -67,21 +73,42 @@ internal sealed class TransactionLog(int countMax)
         );
         _groups.Add();
         _subgroups.Add();
+        AddRows(transaction, number);
+    }
+
+    void AddRows(OpenTransaction transaction, int number)
+    {
         foreach (ref readonly var change in transaction.Rows)
         {
+            if (change.To == RowChange.Truncated && change.From != RowChange.Omitted)
+            {
+                // VACUUM only cuts off empty blocks.
+                if (transaction.Created?.Contains(change.File) is true)
+                    EmptyInPlace(change.File);
+                continue;
+            }
             if (!_files.TryGetValue(change.File.Id, out var file))
-                _files[change.File.Id] = file = new FileHistory();
+                _files[change.File.Id] = file = BeginFile(change.File, transaction, number);
             if (file.Transactions is not [.., var last] || last != number)
                 file.Transactions.Add(number);
-            if (change.To != RowChange.Truncated)
-                Add(file, change, number);
-            else if (change.From == RowChange.Omitted)
+            if (change.To == default && file.Revisions is not null)
+                NoteRewrite(transaction, file.Find(change.From), change.RecordEnd);
+            if (change.To == RowChange.Truncated)
                 file.Incomplete.Add(number);
+            else
+                Add(file, change, number);
         }
     }
 
     /// <summary>Returns the number of the first transaction of a transaction's group.</summary>
     public int FindGroup(int number) => _groups.Find(number);
+
+    /// <summary>Puts two transactions into one group, because they have changed a row in different files.</summary>
+    public void Join(int one, int other)
+    {
+        _groups.Join(one, other);
+        _subgroups.Join(one, other);
+    }
 
     /// <summary>Adds the transactions whose rows of catalogs some others have updated.</summary>
     public HashSet<int> WithEarlierDefiners(IEnumerable<int> numbers)
@@ -110,9 +137,31 @@ internal sealed class TransactionLog(int countMax)
         return groups;
     }
 
+    /// <summary>TRUNCATE keeps a file that its own transaction has created.</summary>
+    void EmptyInPlace(BranchFile file)
+    {
+        file.WasEmptiedInPlace = true;
+        _files.GetValueOrDefault(file.Id)?.Clear();
+    }
+
+    /// <summary>A rewrite fills the file of a new relation, and deletes the row of that relation in pg_class.</summary>
+    void NoteRewrite(OpenTransaction transaction, RowHistory? deleted, Lsn at)
+    {
+        var filled = transaction.Created?.FindLast(file => file.EnteredAt == deleted?.First);
+        if (filled is { Content: FileContent.NewRelation } && _files.TryGetValue(filled.Id, out var rows))
+            rows.CopiedUntil = at;
+    }
+
+    FileHistory BeginFile(BranchFile file, OpenTransaction transaction, int number) =>
+        new()
+        {
+            Creator = transaction.Created?.Contains(file) is true ? number : null,
+            Revisions = InitialNumberOf(file.Id) is CatalogFiles.Relations or CatalogFiles.Columns ? new() : null,
+        };
+
     void Join(FileHistory file, RowHistory former, RowPosition at, int number)
     {
-        if (former.Transaction == number)
+        if (former.Transaction == number || former.Last < file.CopiedUntil)
             return;
         _groups.Join(former.Transaction, number);
         if (former.Origin == default || _replacedVersions == ReplacedVersionsMax)
@@ -132,10 +181,11 @@ internal sealed class TransactionLog(int countMax)
         if (change.From != default && file.Remove(change.From) is { } former)
         {
             // Catalog rows would join all transactions that use temporary tables.
-            if (!CatalogFiles.IsInitial(change.File.Id.Number))
+            if (!CatalogFiles.IsInitial(InitialNumberOf(change.File.Id)))
                 Join(file, former, change.From, number);
             else if (change.To != default && former.Transaction != number)
                 _redefinitions.Add((former.Transaction, number));
+            file.AddReplacement(former, change, number);
             row = row with { Origin = former.Origin, First = former.First };
         }
         if (change.To != default)
@@ -145,6 +195,8 @@ internal sealed class TransactionLog(int countMax)
             var isMoved = _moves.Remove(change.RecordEnd);
             if (row.Origin != default)
                 file.Deleted[row.Origin] = row with { IsMoved = isMoved };
+            else if (file.ReplacedInitialRows.ContainsKey(row.First))
+                file.DeletedInitialRows.Add(row with { IsMoved = isMoved });
         }
     }
 }
@@ -174,42 +226,3 @@ internal readonly record struct RowHistory(int Transaction, RowPosition Origin, 
 /// <summary>A version of a row that one transaction has written, and another one has replaced or deleted.</summary>
 /// <param name="Written">The end of the record that wrote it.</param>
 internal readonly record struct ReplacedVersion(int Writer, int Successor, RowPosition At, Lsn Written);
-
-/// <summary>The changed rows of a file, and the transactions that changed them.</summary>
-internal sealed class FileHistory
-{
-    readonly Dictionary<RowPosition, RowHistory> _present = [];
-
-    /// <summary>Rows in a place that ON CONFLICT had used before, for a transaction that committed later.</summary>
-    readonly Dictionary<RowPosition, RowHistory> _covered = [];
-
-    public List<int> Transactions { get; } = [];
-
-    /// <summary>Those of them that a <see cref="ChangeFilter"/> has omitted, or that changed an omitted row.</summary>
-    public List<int> Incomplete { get; } = [];
-
-    /// <summary>The deleted rows of the fork, by their position there.</summary>
-    public Dictionary<RowPosition, RowHistory> Deleted { get; } = [];
-
-    /// <summary>The intermediate versions of rows of the fork, oldest first, by their position there.</summary>
-    public Dictionary<RowPosition, List<ReplacedVersion>> Replaced { get; } = [];
-
-    public IEnumerable<KeyValuePair<RowPosition, RowHistory>> Present => _present;
-
-    public RowHistory? Find(RowPosition at) => _present.TryGetValue(at, out var row) ? row : null;
-
-    public void Add(RowPosition at, RowHistory row)
-    {
-        if (!_present.TryAdd(at, row))
-            (_covered[at], _present[at]) = (_present[at], row);
-    }
-
-    public RowHistory? Remove(RowPosition at)
-    {
-        if (!_present.Remove(at, out var row))
-            return null;
-        if (_covered.Remove(at, out var covered))
-            _present[at] = covered;
-        return row;
-    }
-}

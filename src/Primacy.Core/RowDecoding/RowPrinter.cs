@@ -6,7 +6,7 @@ using static System.Buffers.Binary.BinaryPrimitives;
 namespace Primacy.RowDecoding;
 
 /// <summary>Turns stored rows into names and values, by the catalog of another server of the cluster.</summary>
-/// <param name="tables">The relations that were there at the fork.</param>
+/// <param name="tables">The relations whose layouts are known.</param>
 internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> tables)
 {
     const uint PgAttribute = 1249;
@@ -75,7 +75,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         }
         if (!table.IsReadable)
             return Skip(table, $"{name}, which Primacy's role may not read");
-        if (_withNewColumns.Contains((table.Database, table.Oid)))
+        if (LacksColumns(table, change))
             return Skip(table, $"{name}, which got a column since the fork");
         if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
         {
@@ -84,6 +84,12 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         }
         return new(table, Print(table, change.Old), Print(table, change.New));
     }
+
+    /// <summary>The columns from the WAL end where the script does, as at a hole.</summary>
+    bool LacksColumns(StoredTable table, StoredChange change) =>
+        table.HasLostColumns
+            ? change.New is { } row && StoredRow.CountColumns(row) > table.Columns.Count
+            : _withNewColumns.Contains((table.Database, table.Oid));
 
     static uint? ReadFirstOid(byte[]? row) =>
         row is null ? null : ReadUInt32LittleEndian(row.AsSpan(RowDecoder.FindData(row)));
@@ -186,6 +192,12 @@ internal sealed record StoredTable(string Database, uint Oid, string Name, Store
 {
     /// <summary>True if Primacy's role may read the rows.</summary>
     public bool IsReadable { get; init; }
+
+    /// <summary>True if the columns are those of the decoded side, and not those of another server.</summary>
+    public bool HasLostColumns { get; init; }
+
+    /// <summary>The end of the record that gave it the file. A rewrite has only copied the rows before that.</summary>
+    public Topology.Lsn OwnedFrom { get; init; }
 
     public List<StoredColumn> Columns { get; } = [];
 }

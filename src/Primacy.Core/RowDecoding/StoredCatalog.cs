@@ -111,5 +111,28 @@ internal sealed class StoredCatalogRow(Dictionary<string, byte[]> values)
 
     public bool Differs(StoredCatalogRow other, string column) => !Get(column).SequenceEqual(other.Get(column));
 
+    public int GetSmallNumber(string column) =>
+        BinaryPrimitives.TryReadInt16LittleEndian(Get(column), out var number) ? number : 0;
+
+    /// <summary>Returns the roles that may read the relation of a row of pg_class. See utils/acl.h.</summary>
+    public List<uint> ListReaders()
+    {
+        const int CountAt = 12;
+        const int PrivilegesAt = 8;
+        const byte Select = 2;
+        if (Get("relacl").IsEmpty)
+            return [GetNumber("relowner")];
+        var array = StoredValue.Unpack(Get("relacl")).ToArray();
+        if (array.Length <= StoredValue.FirstElementAt)
+            return [];
+        var items = array[StoredValue.FirstElementAt..];
+        return
+        [
+            .. from item in items.Chunk(items.Length / BitConverter.ToInt32(array, CountAt))
+            where (item[PrivilegesAt] & Select) != 0
+            select BitConverter.ToUInt32(item),
+        ];
+    }
+
     public ReadOnlySpan<byte> Get(string? column) => values.GetValueOrDefault(column ?? "");
 }

@@ -27,12 +27,26 @@ internal sealed record StoredType(string Output, int Length, int Alignment)
                 or "float4out"
                 or "float8out"
                 or "numeric_out";
+
+    bool IsText => Output is "textout" or "varcharout";
+
+    /// <param name="alignment">The letter that the catalogs have for it.</param>
+    public static StoredType Of(string output, int length, string alignment) =>
+        new(output, length, 1 << "csid".IndexOf(alignment, StringComparison.Ordinal));
+
+    /// <summary>Checks that a value has the same text in both types.</summary>
+    public bool PrintsLike(StoredType other) =>
+        Output == other.Output || (IsInteger && other.IsInteger) || (IsText && other.IsText);
 }
 
 /// <summary>Finds values in rows and arrays. See varatt.h of PostgreSQL.</summary>
 internal static class StoredValue
 {
     public const int HeaderBytes = 4;
+
+    /// <summary>The offset in the content of an array with one dimension and no nulls.</summary>
+    public const int FirstElementAt = 20;
+
     const int PointerBytes = 18;
     const uint SizeBits = 0x3FFFFFFF;
 

@@ -12,6 +12,7 @@ internal sealed class ValuePrinter(TypeCatalog types, int bytesMax)
     const int DepthMax = 32;
 
     readonly ExtensionPrinter _extensions = new(types.Encoding, 2 * bytesMax);
+    readonly Dictionary<uint, string?> _definedLabels = [];
     readonly HashSet<uint> _alteredRelations = [];
     readonly HashSet<uint> _compositeRelations = [.. types.Composites.Values.Select(type => type.Relation)];
 
@@ -19,6 +20,18 @@ internal sealed class ValuePrinter(TypeCatalog types, int bytesMax)
 
     /// <summary>Forgets a label whose OID another server may have given to another label.</summary>
     public void ForgetLabel(uint oid) => types.Labels.Remove(oid);
+
+    /// <summary>Sets a label as the decoded side has it; null if it must not be printed.</summary>
+    public void DefineLabel(uint oid, string? label) => _definedLabels[oid] = label;
+
+    public void DefineElement(uint oid, StoredType type) => types.Elements[oid] = type;
+
+    /// <summary>Forgets a range or composite type whose OID another server has given to another type.</summary>
+    public void ForgetType(uint oid)
+    {
+        types.Bounds.Remove(oid);
+        types.Composites.Remove(oid);
+    }
 
     /// <summary>Forgets a composite type that has other fields on another server.</summary>
     public void ForgetFields(uint relation)
@@ -45,6 +58,24 @@ internal sealed class ValuePrinter(TypeCatalog types, int bytesMax)
         }
     }
 
+    /// <summary>Prints the only element of an array such as attmissingval; null if that fails.</summary>
+    public string? PrintOnlyElement(StoredType type, ReadOnlySpan<byte> array)
+    {
+        try
+        {
+            var offset = 0;
+            var elements = StoredValue.Unpack(array)[StoredValue.FirstElementAt..];
+            return PrintInline(type, StoredValue.Take(elements, ref offset, type), 0);
+        }
+        catch (Exception fault) when (MalformedData.HasCaused(fault))
+        {
+            return null;
+        }
+    }
+
+    string? PrintLabel(uint oid) =>
+        _definedLabels.TryGetValue(oid, out var label) ? label : types.Labels.GetValueOrDefault(oid);
+
     ValueText Begin(string start) => new ValueText(2 * bytesMax).Add(start);
 
     string? PrintInline(StoredType type, ReadOnlySpan<byte> value, int depth)
@@ -63,7 +94,7 @@ internal sealed class ValuePrinter(TypeCatalog types, int bytesMax)
             "nameout" => types.Encoding.Decode(value.TrimEnd((byte)0)),
             "charout" => PrintChar(value[0]),
             "cash_out" => PrintMoney(ReadInt64LittleEndian(value)),
-            "enum_out" => types.Labels.GetValueOrDefault(ReadUInt32LittleEndian(value)),
+            "enum_out" => PrintLabel(ReadUInt32LittleEndian(value)),
             "jsonb_out" => new JsonbPrinter(types.Encoding, Begin("")).Print(value),
             "tsvectorout" => PrintLexemes(value),
             "array_out" => PrintArray(value, depth),

@@ -6,6 +6,9 @@ internal static class CatalogFiles
     /// <summary>pg_class.</summary>
     public const uint Relations = 1259;
 
+    /// <summary>pg_attribute.</summary>
+    public const uint Columns = 1249;
+
     /// <summary>pg_authid.</summary>
     public const uint Roles = 1260;
 

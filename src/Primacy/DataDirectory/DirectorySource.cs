@@ -176,7 +176,6 @@ internal sealed record DirectorySource(
         var reader = new DivergenceReader(Time, QueryTimeout)
         {
             FindRecording = (instance, info) => new(instance == Loser ? archived : [], info.SegmentBytes),
-            DecodesTables = true,
         };
         var read = await reader.ExportAsync((Loser, own), (Primary, Kept), files, cancellation);
         // The user may not be allowed to read the primary's WAL.

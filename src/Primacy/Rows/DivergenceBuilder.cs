@@ -33,9 +33,6 @@ internal sealed class DivergenceBuilder(
 
     public required FoundFork Fork { get; init; }
 
-    /// <inheritdoc cref="DatabaseExport.DecodesTables"/>
-    public required bool DecodesTables { get; init; }
-
     /// <summary>
     /// The primary that may supply values of the fork to a single side; null if there is none. What it cannot supply is
     /// not a gap.
@@ -140,7 +137,6 @@ internal sealed class DivergenceBuilder(
             {
                 IsCompared = IsCompared,
                 Unapplied = _unapplied,
-                DecodesTables = DecodesTables,
             };
         var conflicts =
             export is not null && readable is [var first, var second]

@@ -31,9 +31,6 @@ internal sealed class DivergenceReader(
     /// <summary>The columns that merge scripts merge by their difference, as TABLE.COLUMN.</summary>
     public IReadOnlyList<string> Added { get; init; } = [];
 
-    /// <inheritdoc cref="Sides.DatabaseExport.DecodesTables"/>
-    public bool DecodesTables { get; init; }
-
     /// <summary>Compares each pair of servers. Errors of the servers are part of the result.</summary>
     /// <param name="directory">Gets the changed rows; null to count them only.</param>
     /// <param name="cancellation">Ends reading with an exception.</param>
@@ -168,7 +165,6 @@ internal sealed class DivergenceReader(
         {
             Added = Added,
             Fork = fork,
-            DecodesTables = DecodesTables,
             Kept = kept is null
                 ? null
                 : (

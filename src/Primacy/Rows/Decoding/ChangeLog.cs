@@ -8,7 +8,7 @@ using Primacy.Wal;
 namespace Primacy.Rows.Decoding;
 
 /// <summary>Writes the committed changes of recorded WAL as JSON, in their order, to a file for each table.</summary>
-/// <param name="tables">The changed relations that were there at the fork.</param>
+/// <param name="tables">The changed relations whose layouts are known.</param>
 internal sealed class ChangeLog(
     string side,
     BranchSurvey survey,
@@ -20,7 +20,7 @@ internal sealed class ChangeLog(
     const int BytesPerLine = 100;
     const int BytesPerValue = 8;
 
-    readonly Dictionary<StoredTable, ExportFile> _files = [];
+    readonly Dictionary<(string Database, string Table), ExportFile> _files = [];
     bool _isFull;
 
     public RowPrinter Printer { get; } = new(tables);
@@ -43,7 +43,17 @@ internal sealed class ChangeLog(
         );
         try
         {
-            read((in WalRecord record) => decoder.Decode(record, survey).ForEach(Add));
+            read(
+                (in WalRecord record) =>
+                {
+                    foreach (var change in decoder.Decode(record, survey))
+                    {
+                        var isCopy = record.End <= tables.GetValueOrDefault(change.File)?.OwnedFrom;
+                        if (!isCopy)
+                            Add(change);
+                    }
+                }
+            );
         }
         finally
         {
@@ -103,8 +113,12 @@ internal sealed class ChangeLog(
             _isFull = true;
             return;
         }
-        if (!_files.TryGetValue(table, out var file))
-            file = _files[table] = new(directory.Enter(table.Database), $"{table.Name}.{side}", "jsonl");
+        if (!_files.TryGetValue((table.Database, table.Name), out var file))
+            file = _files[(table.Database, table.Name)] = new(
+                directory.Enter(table.Database),
+                $"{table.Name}.{side}",
+                "jsonl"
+            );
         file.WriteLine(json => WriteChange(json, change, printed));
     }
 }

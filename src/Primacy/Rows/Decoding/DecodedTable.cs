@@ -22,6 +22,7 @@ internal sealed class DecodedTable(
     const int BytesPerLine = 32;
 
     readonly MergeTable _merge = new(script, table.Own, table.Increments);
+    readonly ChangeDecoder _decoder = new(table, values, kept);
     readonly CatalogRelation _relation = table.Own.Changes.Relation!;
     int _undecoded;
     int _tooLarge;
@@ -57,14 +58,10 @@ internal sealed class DecodedTable(
     /// <param name="origin">Null for an inserted row.</param>
     public void Write(RowPosition? at, RowPosition? origin)
     {
-        var history = origin is { } former ? table.Own.FindHistory(former) : table.Own.History?.Find(at!.Value);
-        var stored = values.SplitPresent(table.Own, at);
-        var (row, unknown) = at is null ? (null, []) : Decode(stored, origin);
-        var old = FindOld(origin, row);
-        var isComplete = unknown is [] && (origin is null || old?.IsComplete(table.Rows) is true);
+        var (history, old, row, unknown, isComplete) = _decoder.Decode(at, origin);
         var fits = space.TryTake(history?.Transaction ?? -1, Measure(row) + Measure(old?.Values));
         if (!fits || !isComplete)
-            Hold(history, isTooLarge: !fits || IsTooLarge(stored));
+            Hold(history, isTooLarge: !fits || IsTooLarge(values.SplitPresent(table.Own, at)));
         _lacksKeys |= origin is null && unknown.Exists(column => column.IsKey);
         if (fits || TryShorten(row, old))
             Write(history, old, row, isNew: origin is null);
@@ -85,9 +82,6 @@ internal sealed class DecodedTable(
                 + row.Sum(value =>
                     3L + System.Text.Encoding.UTF8.GetByteCount(value ?? "") + value.AsSpan().Count('\\')
                 );
-
-    ForkRow? FindOld(RowPosition? origin, string?[]? row) =>
-        origin is { } at ? table.Decode(at, row) ?? kept?.Find(table.Own, at, table.Rows.Columns.Count) : null;
 
     void Write(RowHistory? history, ForkRow? old, string?[]? row, bool isNew)
     {
@@ -132,37 +126,5 @@ internal sealed class DecodedTable(
             script.Hold(known, reason);
         else
             script.Hold(File, reason);
-    }
-
-    /// <summary>Returns a present row with null for unknown values, and those of them that the script needs.</summary>
-    (string?[]? Row, List<RowColumn> Unknown) Decode(List<ReadOnlyMemory<byte>> stored, RowPosition? former)
-    {
-        var (row, unknown) = (new string?[table.Rows.Columns.Count], new List<RowColumn>());
-        var hasKnownLayout = stored.Count > 0 && stored.Count <= table.Rows.StoredMax;
-        foreach (var (index, column) in table.Rows.Columns.Index())
-        {
-            if (!hasKnownLayout)
-                unknown.Add(column);
-            else if (column.Stored >= stored.Count)
-                row[index] = table.Rows.Storage[column.Stored].Missing;
-            else if (!stored[column.Stored].IsEmpty)
-            {
-                row[index] = values.Print(
-                    table.Own.Side,
-                    table.Rows.Storage[column.Stored].Type,
-                    stored[column.Stored].Span
-                );
-                if (row[index] is null && IsNeeded(column))
-                    unknown.Add(column);
-            }
-        }
-        return (row, unknown);
-
-        // An update needs the values that it has changed, and those that identify the row.
-        bool IsNeeded(RowColumn column) =>
-            former is not { } origin
-            || column.IsKey
-            || !table.Rows.HasPrimaryKey
-            || !values.IsUnchanged(table.Own, origin, column);
     }
 }

@@ -28,7 +28,7 @@ internal sealed class KeptRows(uint newest, ForkValues values)
         List<(ExportedTable, RowPosition)> supplied = [];
         foreach (var origins in rows.GroupBy(row => row.Table, row => row.Origin))
         {
-            if (origins.Key is not { Rows: { } source, Changes.Relation.ForeignFunction: null } table)
+            if (origins.Key is not { Rows: { IsOnServer: true } source, Changes.Relation.ForeignFunction: null } table)
                 continue;
             await DatabaseSession.TryReadTableAsync(
                 table.Side.Session,

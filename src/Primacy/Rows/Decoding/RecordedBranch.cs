@@ -87,17 +87,19 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         IsEmpty = proven is not null && Gaps.Count == 0 && survey.Commits.Count == 0;
         if (IsEmpty)
             return result;
-        if (survey.Created.Count > 0)
+        var tables = await ReadTablesAsync(primary.Settings, survey, fork == proven, cancellation);
+        var branch = await ReadBranchAsync(kept, proven, survey, tables, cancellation);
+        var catalogs = branch is null ? [] : await ReadCatalogsAsync(branch, survey, tables, cancellation);
+        var followed = catalogs.Where(one => one.Changed is not null).Select(one => one.Database.Oid).ToHashSet();
+        if (survey.Created.Count(file => !followed.Contains(file.Database)) is > 0 and var unexplained)
             Gaps.Add(
                 new(
                     GapKind.RewrittenTable,
                     Side,
                     $"{recorded.Instance} has created, truncated or rewritten tables or indexes.",
-                    survey.Created.Count
+                    unexplained
                 )
             );
-        var tables = await ReadTablesAsync(primary.Settings, survey, fork == proven, cancellation);
-        var branch = await ReadBranchAsync(kept, proven, survey, cancellation);
         var log = new ChangeLog(recorded.Instance.Name, survey, tables, directory, new(Limits.JsonBytes));
         log.Write(handle => Read(handle, cancellation));
         Gaps.AddRange(log.Printer.Gaps);
@@ -111,31 +113,18 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         {
             directory.WriteList("not-in-json", log.Notes);
             result = result with { Sides = [DivergenceBuilder.Describe(branch)] };
-            foreach (var (oid, name) in await ListDatabasesAsync(branch, tables, cancellation))
+            foreach (var catalog in catalogs)
             {
-                await using var session = await DatabaseSession.OpenAsync(
-                    primary.Settings,
-                    oid,
-                    name,
-                    Timeout,
-                    time,
-                    null,
+                await using var session = await OpenAsync(
+                    branch,
+                    catalog.Database.Oid,
+                    catalog.Database.Name,
                     cancellation
                 );
-                var all = WithFilesOfFork(await _databases.ReadRelationsAsync(session), tables);
-                // Both sides give the same numbers to different new files.
-                var old = all with
-                {
-                    Relations = [.. all.Relations.Where(one => !survey.Created.Contains(one.File))],
-                };
-                var side = new ExportedSide(branch, session, old);
+                var side = new ExportedSide(branch, session, catalog.Database);
                 using var script = new MergeScript(directory.Enter(session.Name), side, []);
-                var database = new RecordedDatabase(side, script, log, decoder, Gaps);
-                // The printer of a changed table has seen the new labels of enums.
-                var values =
-                    tables.Values.FirstOrDefault(table => table.Database == name)?.Values
-                    ?? await TypeReader.ReadAsync(session.ReadAsync, cancellation);
-                await database.ExportAsync(all.Relations, values, survey, cancellation);
+                var database = new RecordedDatabase(side, catalog, script, log, decoder, Gaps);
+                await database.ExportAsync(survey, cancellation);
                 result = result with
                 {
                     Tables = [.. result.Tables, .. database.CountRows()],
@@ -198,6 +187,34 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             : tables;
     }
 
+    Task<DatabaseSession> OpenAsync(BranchReader branch, uint oid, string name, CancellationToken cancellation) =>
+        DatabaseSession.OpenAsync(branch.Settings, oid, name, Timeout, time, null, cancellation);
+
+    /// <summary>Returns the definitions of the changed databases.</summary>
+    /// <param name="tables">Gets the layouts that the WAL has changed or added.</param>
+    async Task<List<RecordedCatalog>> ReadCatalogsAsync(
+        BranchReader branch,
+        BranchSurvey survey,
+        Dictionary<RelationFile, StoredTable> tables,
+        CancellationToken cancellation
+    )
+    {
+        List<RecordedCatalog> catalogs = [];
+        foreach (var (oid, name) in (await ListDatabasesAsync(branch, tables, cancellation)).ToList())
+        {
+            await using var session = await OpenAsync(branch, oid, name, cancellation);
+            var kept = WithFilesOfFork(await _databases.ReadRelationsAsync(session), tables);
+            var values =
+                tables.Values.FirstOrDefault(table => table.Database == name)?.Values
+                ?? await TypeReader.ReadAsync(session.ReadAsync, cancellation);
+            var catalog = await RecordedCatalog.ReadAsync(new(branch, session, kept), survey, values, cancellation);
+            catalogs.Add(catalog);
+            foreach (var (file, layout) in catalog.Changed?.ListLayouts(name, values) ?? [])
+                tables[file] = layout;
+        }
+        return catalogs;
+    }
+
     /// <summary>The primary may have rewritten a changed table. No row of it is then queried by its position.</summary>
     static CatalogDatabase WithFilesOfFork(CatalogDatabase database, Dictionary<RelationFile, StoredTable> tables)
     {
@@ -249,6 +266,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         ComparedServer kept,
         Lsn? proven,
         BranchSurvey survey,
+        Dictionary<RelationFile, StoredTable> tables,
         CancellationToken cancellation
     )
     {
@@ -276,6 +294,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         {
             Recorded = recorded with { Info = recorded.Info with { FlushedLsn = survey.End } },
             FirstAfterFork = fork == proven ? await FindFirstAfterForkAsync(kept.Settings, survey, cancellation) : null,
+            RewrittenCatalogs = tables
+                .Where(one => CatalogFiles.IsInitial(one.Value.Oid) && one.Key.Number != one.Value.Oid)
+                .ToDictionary(one => one.Key, one => one.Value.Oid),
             CreateFilter = () => new(id => survey.Commits.GetValueOrDefault(id).Transaction, survey.Omitted),
         };
         // The survey has not counted the rows that a transaction wrote before the recording.

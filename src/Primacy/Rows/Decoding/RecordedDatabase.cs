@@ -6,15 +6,13 @@ using Primacy.Rows.Reading;
 
 namespace Primacy.Rows.Decoding;
 
-/// <summary>
-/// Writes the merge script of a database from recorded WAL. Names and columns are those of the kept primary, so only
-/// tables are merged that have the file of the fork on both sides, and whose columns the recorded side has not changed.
-/// </summary>
-/// <param name="side">The recorded WAL, with a session on the kept primary and those of its files that are old.</param>
+/// <summary>Writes the merge script of a database from recorded WAL.</summary>
+/// <param name="side">The recorded WAL and its relations, with a session on the kept primary.</param>
 /// <param name="log">Has seen all changes of the catalogs.</param>
 /// <param name="gaps">Gets what the script lacks.</param>
 internal sealed class RecordedDatabase(
     ExportedSide side,
+    RecordedCatalog catalog,
     MergeScript script,
     ChangeLog log,
     TableDecoder decoder,
@@ -22,27 +20,26 @@ internal sealed class RecordedDatabase(
 )
 {
     readonly BranchChanges _changes = side.Wal.Changes;
+    readonly BranchCatalog _changed = catalog.Changed ?? new();
+    readonly RedefinedTables _redefined = new(side, script, decoder, gaps);
 
     /// <summary>The changes that the script does not apply.</summary>
     public IReadOnlyList<UnappliedChange> Unapplied { get; private set; } = [];
 
-    /// <param name="relations">All relations of the kept primary.</param>
-    public async Task ExportAsync(
-        IReadOnlyList<CatalogRelation> relations,
-        ValuePrinter printer,
-        BranchSurvey survey,
-        CancellationToken cancellation
-    )
+    public async Task ExportAsync(BranchSurvey survey, CancellationToken cancellation)
     {
-        var tables = await OpenTablesAsync(relations, new(side.Session, survey.PresumedNewest));
+        script.Migrations.Catalog = _changed;
+        decoder.Use(side, catalog.Values);
+        var tables = await OpenTablesAsync(new(side, survey.PresumedNewest));
         if (survey.PresumedNewest is { } newest)
             script.Successors = await SwappedTables.ReadAsync(
                 side.Session,
-                tables.Select(table => table.Changes.Relation!.Oid),
+                tables.Select(table => table.Changes.Relation!.Oid).Union(_changed.Tables.Keys),
                 newest
             );
         await HoldOmittedAsync();
-        await decoder.WriteAsync(side, script, tables, printer, cancellation);
+        await _redefined.WriteAsync(_changed.Redefined, cancellation);
+        await decoder.WriteAsync(side, script, tables, cancellation);
         var sequences =
             from sequence in await side.Session.ReadSequencesAsync()
             join logged in survey.Sequences
@@ -52,7 +49,12 @@ internal sealed class RecordedDatabase(
             {
                 Value = logged.Value,
             };
-        var hasDefinitions = relations.Any(relation =>
+        var redefined =
+            from sequence in _changed.Sequences
+            join logged in survey.Sequences on sequence.File equals logged.Key
+            select new SequenceState(sequence.Schema, sequence.Name, IsReadable: true, logged.Value, logged.Key.Number);
+        sequences = redefined.UnionBy(sequences, sequence => (sequence.Schema, sequence.Name));
+        var hasDefinitions = side.Database.Relations.Any(relation =>
             relation is { Schema: "pg_catalog", IsTable: false, IsShared: false } && FindRows(relation) is { }
         );
         var catalogs = await UnappliedReader.ReadAsync(side, cancellation);
@@ -62,9 +64,12 @@ internal sealed class RecordedDatabase(
 
     /// <summary>Returns the changed tables, including those whose rows are held back.</summary>
     public IEnumerable<DivergedTable> CountRows() =>
-        from relation in side.Database.Relations
-        let rows = FindRows(relation)
-        where relation.IsTable && rows is not null
+        from changes in side
+            .Database.Relations.Where(IsPlainTable)
+            .Select(table => TableChanges.Of(table, TableChangeKind.Kept, FindRows(table)))
+            .Concat(_changed.Redefined.Select(_redefined.Count))
+        let relation = changes.Relation!
+        where changes.Inserted + changes.Updated + changes.Deleted > 0
         orderby (relation.Schema, relation.Name)
         select new DivergedTable
         {
@@ -72,7 +77,7 @@ internal sealed class RecordedDatabase(
             Schema = relation.Schema,
             Name = relation.Name,
             Conflicts = null,
-            Sides = [DivergenceBuilder.Describe(side.Wal, TableChanges.Of(relation, TableChangeKind.Kept, rows))],
+            Sides = [DivergenceBuilder.Describe(side.Wal, changes)],
         };
 
     RowChanges? FindRows(CatalogRelation relation) =>
@@ -80,22 +85,31 @@ internal sealed class RecordedDatabase(
             ? rows
             : null;
 
-    async Task<List<ExportedTable>> OpenTablesAsync(IReadOnlyList<CatalogRelation> relations, ForkCatalog fork)
+    /// <summary>Checks for a table whose rows the definitions of the kept primary describe.</summary>
+    bool IsPlainTable(CatalogRelation relation) =>
+        relation.IsTable && _changed.Tables.GetValueOrDefault(relation.Oid) is not { IsRedefined: true };
+
+    bool MayHaveOtherColumns(CatalogRelation table) =>
+        catalog.Changed is null
+        && (
+            catalog.Replaced.Any(relation => relation is { Schema: "pg_catalog", Name: "pg_attribute" })
+            || log.Printer.IsAltered(side.Database.Name, table.Oid)
+        );
+
+    async Task<List<ExportedTable>> OpenTablesAsync(ForkCatalog fork)
     {
-        var replaced = FindReplaced(relations);
-        var hasColumns = !replaced.Any(relation => relation is { Schema: "pg_catalog", Name: "pg_attribute" });
+        foreach (var relation in catalog.Replaced.Where(relation => relation is { IsTable: true, IsOfRepmgr: false }))
+            Hold(relation, "may have been dropped, truncated or rewritten");
         var tables = new List<ExportedTable>();
-        foreach (var relation in relations.Where(relation => relation is { IsTable: true, IsOfRepmgr: false }))
+        foreach (var relation in side.Database.Relations.Where(IsPlainTable).Except(catalog.Replaced))
         {
-            if (replaced.Contains(relation))
-                Hold(relation, "may have been dropped, truncated or rewritten");
-            else if (FindRows(relation) is not { } rows)
+            if (relation.IsOfRepmgr || FindRows(relation) is not { } rows)
                 continue;
-            else if (!MayRead(relation))
+            if (!MayRead(relation))
                 Hold(relation, "Primacy's role may not read");
             else if (relation.Schema == "pg_catalog")
                 Hold(relation, "has large objects");
-            else if (!hasColumns || log.Printer.IsAltered(side.Database.Name, relation.Oid))
+            else if (MayHaveOtherColumns(relation))
                 Hold(relation, "may have had other columns");
             else
                 tables.Add(
@@ -105,46 +119,16 @@ internal sealed class RecordedDatabase(
                         await RowSource.OpenAsync(side.Session, relation, mayLock: false)
                     )
                     {
-                        CertainColumns = await fork.CountColumnsAsync(relation.Oid),
+                        CertainColumns =
+                            _changed.Tables.GetValueOrDefault(relation.Oid)?.CertainColumns
+                            ?? await fork.CountColumnsAsync(relation.Oid),
                     }
                 );
         }
         return tables;
     }
 
-    /// <summary>
-    /// Returns the relations whose rows may be in another file on the recorded side. A changed file that the kept
-    /// primary lacks may belong to any relation that does not have its first file there.
-    /// </summary>
-    HashSet<CatalogRelation> FindReplaced(IReadOnlyList<CatalogRelation> relations)
-    {
-        var hasUnknownFiles = _changes
-            .Files.Values.Where(file =>
-                file is { IsCreated: false, Rows.IsEmpty: false } && file.Id.Database == side.Database.Oid
-            )
-            .ExceptBy(relations.Select(relation => relation.File), file => file.Id)
-            .Any();
-        return
-        [
-            .. side.Database.Relations.Where(relation => _changes.RemovalOf(relation.File) is { }),
-            .. relations.Where(relation =>
-                hasUnknownFiles && relation.File.Number != relation.Oid && FindRows(relation) is null
-            ),
-        ];
-    }
-
-    void Hold(CatalogRelation table, string reason)
-    {
-        gaps.Add(
-            new(
-                GapKind.UnreadTable,
-                side.SubjectOf($"{table.Schema}.{table.Name}"),
-                $"The script of database {side.Database.Name} lacks {table.Schema}.{table.Name}, which {reason}."
-            )
-        );
-        script.Hold(table.File, $"changed {table.Schema}.{table.Name}, which {reason}");
-        script.HoldReferences(table);
-    }
+    void Hold(CatalogRelation table, string reason) => gaps.Add(script.HoldTable(table, [table.File], reason));
 
     /// <summary>Holds back the omitted transactions, and those that changed their rows or refer to them.</summary>
     async Task HoldOmittedAsync()
@@ -155,7 +139,9 @@ internal sealed class RecordedDatabase(
                 continue;
             foreach (var transaction in transactions)
                 script.Hold(transaction, "changed more rows than the decoder had room for, or one of these rows");
-            if (!relation.IsTable)
+            if (relation.IsTable && !IsPlainTable(relation))
+                script.HoldReferences(relation);
+            if (!IsPlainTable(relation))
                 continue;
             var rows = await RowSource.OpenAsync(side.Session, relation, mayLock: false);
             var keys =

@@ -22,15 +22,34 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
     /// <summary>True if rows were held back for lack of memory or space.</summary>
     public bool LacksRoom { get; private set; }
 
+    /// <summary>The memory for the rows of one batch.</summary>
+    public long BytesMax => limits.BatchBytes;
+
+    /// <summary>Sets the types of the database whose tables follow.</summary>
+    public void Use(ExportedSide side, ValuePrinter printer) => _values.Use(side, printer);
+
+    /// <summary>Returns the changes of a file whose columns are certain, for <see cref="RewrittenRows"/>.</summary>
+    public async IAsyncEnumerable<DecodedChange> ReadAsync(
+        ExportedTable table,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellation
+    )
+    {
+        var decoder = new ChangeDecoder(new(table, table.Rows!, _values), _values, null)
+        {
+            Undecoded = RewrittenRows.Undecoded,
+        };
+        await foreach (var batch in ReadBatchesAsync(table.Side, ListRows(table), null, cancellation))
+        foreach (var row in batch)
+            yield return decoder.Decode(row.At, row.Origin);
+    }
+
     public async Task WriteAsync(
         ExportedSide side,
         MergeScript script,
         IEnumerable<ExportedTable> tables,
-        ValuePrinter printer,
         CancellationToken cancellation
     )
     {
-        _values.Use(side, printer);
         var kept = NewestBeforeFork is { } newest ? new KeptRows(newest, _values) : null;
         DecodedTable? open = null;
         try

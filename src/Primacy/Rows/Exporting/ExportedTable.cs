@@ -29,7 +29,7 @@ internal sealed record ExportedTable(ExportedSide Side, TableChanges Changes, Ro
 {
     public RelationFile File { get; } = Changes.Relation?.File ?? default;
 
-    public FileHistory? History { get; } = Side.Log.Files.GetValueOrDefault(Changes.Relation?.File ?? default);
+    public FileHistory? History { get; init; } = Side.Log.Files.GetValueOrDefault(Changes.Relation?.File ?? default);
 
     /// <summary>The number of stored columns that this side certainly had. Another may have added the rest.</summary>
     public int CertainColumns { get; init; } = int.MaxValue;

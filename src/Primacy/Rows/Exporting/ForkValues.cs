@@ -100,7 +100,7 @@ internal sealed class ForkValues
         await ReadChunksAsync(
             side,
             [.. rows.SelectMany(row => FindReplacedValues(row.Table, row.Origin))],
-            file => ListDeleted(side, file),
+            file => ListDeleted(side, file).Concat(ListReplacedCopies(side, file)),
             cancellation
         );
 
@@ -131,7 +131,12 @@ internal sealed class ForkValues
             cancellation
         );
         var values = rows.SelectMany(row => FindPointers(row.Table, SplitPresent(row.Table, row.At).Index()));
-        await ReadChunksAsync(side, [.. values], file => ListPresent(side, file), cancellation);
+        await ReadChunksAsync(
+            side,
+            [.. values],
+            file => ListPresent(side, file).Concat(ListReplacedCopies(side, file)),
+            cancellation
+        );
     }
 
     /// <summary>Returns the stored values of a present row; none if it was not found.</summary>
@@ -243,6 +248,14 @@ internal sealed class ForkValues
             row.Value.First
         ));
 
+    /// <summary>The chunks that a rewrite has copied to a new file, and that were deleted there.</summary>
+    static IEnumerable<RowVersion> ListReplacedCopies(ExportedSide side, RelationFile file) =>
+        (side.Log.Files.GetValueOrDefault(file)?.ReplacedInitialRows ?? []).Select(row => new RowVersion(
+            file,
+            row.Value,
+            row.Key
+        ));
+
     static IEnumerable<RowVersion> ListPresent(ExportedSide side, RelationFile file) =>
         (side.Log.Files.GetValueOrDefault(file)?.Present ?? []).Select(row => new RowVersion(
             file,
@@ -258,8 +271,9 @@ internal sealed class ForkValues
         CancellationToken cancellation
     )
     {
+        var oids = values.Select(value => value.Table).ToHashSet();
         var tables = side
-            .Database.Relations.IntersectBy(values.Select(value => value.Table), relation => relation.Oid)
+            .Database.Relations.Where(relation => oids.Contains(relation.Oid))
             .ToDictionary(relation => relation.File, relation => relation.Oid);
         return ReplayAsync(side, [.. tables.Keys.SelectMany(listChunks)], Add, cancellation);
 

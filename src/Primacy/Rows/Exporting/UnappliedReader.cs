@@ -90,6 +90,22 @@ internal static class UnappliedReader
         }
     }
 
+    /// <summary>Returns the layouts of catalogs, by their files.</summary>
+    public static async Task<Dictionary<Wal.RelationFile, List<StoredColumn>>> ReadColumnsAsync(
+        ExportedSide side,
+        IEnumerable<CatalogRelation> catalogs,
+        CancellationToken cancellation
+    )
+    {
+        var columns = new Dictionary<Wal.RelationFile, List<StoredColumn>>();
+        foreach (var table in catalogs.Distinct())
+            columns[table.File] = await side
+                .Session.ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum")
+                .Select(row => new StoredColumn(row.GetString(0), new("", row.GetInt32(1), row.GetInt32(2)), false))
+                .ToListAsync(cancellation);
+        return columns;
+    }
+
     /// <summary>Adds the writers of unread catalogs, unless ANALYZE or temporary tables write there.</summary>
     static HashSet<int> FindDefining(ExportedSide side, IEnumerable<int> known)
     {
@@ -111,12 +127,7 @@ internal static class UnappliedReader
             )
             .SelectMany(table => ListVersions(side, table))
             .ToList();
-        var columns = new Dictionary<Wal.RelationFile, List<StoredColumn>>();
-        foreach (var table in changed.Select(row => row.Table).Distinct())
-            columns[table.File] = await side
-                .Session.ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum")
-                .Select(row => new StoredColumn(row.GetString(0), new("", row.GetInt32(1), row.GetInt32(2)), false))
-                .ToListAsync(cancellation);
+        var columns = await ReadColumnsAsync(side, changed.Select(row => row.Table), cancellation);
         var found = new Dictionary<RowVersion, StoredCatalogRow?>();
         var largeObjects = new Dictionary<uint, StoredCatalogRow>();
         var wanted = changed.Select(row => row.Old).Concat(changed.Select(row => row.New)).OfType<RowVersion>();

@@ -30,17 +30,20 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     readonly ExportFile _file = new(directory, $"merge.{from.Name}", "sql");
 
-    /// <summary>The reason for each group that cannot be carried, whatever the other side writes later.</summary>
+    /// <summary>Why a transaction cannot be carried, whatever the other side writes. It holds back its group.</summary>
     readonly Dictionary<int, string> _held = [];
     readonly List<(string Name, KeyRange? Keys)> _incomplete = [];
     readonly Dictionary<(RelationFile, RowPosition), SharedRow> _shared = [];
-    int _tables;
-    int _rows;
     bool _isStarted;
     bool _isFinished;
 
     /// <summary>The table that may have replaced a changed one, by its OID. The merge asks about it.</summary>
     public Dictionary<uint, string> Successors { get; set; } = [];
+
+    public MigrationFacts Migrations { get; } = new(from.Log);
+
+    /// <summary>The number of changes so far.</summary>
+    public int RowCount { get; private set; }
 
     /// <summary>Returns the scripts below a directory. The files of a schema "merge" have similar names.</summary>
     public static IEnumerable<FileInfo> FindAll(DirectoryInfo directory) =>
@@ -50,16 +53,13 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 File.ReadLines(file.FullName).FirstOrDefault("").StartsWith($"-- {Title}", StringComparison.Ordinal)
             );
 
-    /// <summary>Returns the name of a new table for changes.</summary>
-    public string NameTable() => $"merge_rows_{++_tables}";
-
     /// <summary>Returns the first fields of a new change.</summary>
     public NumberedChange NumberRow(RowHistory row) =>
-        new(++_rows, from.Log.FindGroup(row.Transaction), from.Log.Transactions[row.Transaction].Id);
+        new(++RowCount, from.Log.FindGroup(row.Transaction), from.Log.Transactions[row.Transaction].Id);
 
     public void Hold(RowHistory row, string reason) => Hold(row.Transaction, reason);
 
-    public void Hold(int transaction, string reason) => _held.TryAdd(from.Log.FindGroup(transaction), reason);
+    public void Hold(int transaction, string reason) => _held.TryAdd(transaction, reason);
 
     /// <summary>Holds back all transactions that changed a file.</summary>
     public void Hold(RelationFile file, string reason)
@@ -70,8 +70,28 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the script.</summary>
     /// <param name="keys">The keys that those rows may have; null for any.</param>
-    public void HoldReferences(CatalogRelation table, KeyRange? keys = null) =>
-        _incomplete.Add((SqlText.QuoteName(table), keys));
+    public void HoldReferences(CatalogRelation table, KeyRange? keys = null)
+    {
+        // The kept primary has either name, depending on whether it has repeated a migration.
+        var history = Migrations.Catalog.Tables.GetValueOrDefault(table.Oid);
+        CatalogRelation?[] names = [table, history?.Relation, history?.RenamedFrom];
+        foreach (var name in names.OfType<CatalogRelation>().Select(one => SqlText.QuoteName(one)).Distinct())
+            _incomplete.Add((name, keys));
+    }
+
+    /// <summary>Holds back all that has changed a table or refers to it, and returns the gap.</summary>
+    public Gap HoldTable(CatalogRelation table, IEnumerable<RelationFile> files, string reason)
+    {
+        var name = $"{table.Schema}.{table.Name}";
+        foreach (var file in files)
+            Hold(file, $"changed {name}, which {reason}");
+        HoldReferences(table);
+        return new(
+            GapKind.UnreadTable,
+            from.SubjectOf(name),
+            $"The script of database {from.Database.Name} lacks {name}, which {reason}."
+        );
+    }
 
     /// <summary>Adds a row that need not tie its transactions together, if its columns are decided as sums.</summary>
     public void Share(RelationFile file, RowPosition origin, SharedRow row) => _shared[(file, origin)] = row;
@@ -106,8 +126,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         foreach (var (number, transaction) in from.Log.Transactions.Index())
         {
             if (transaction.HasUnknownStart && transaction.Database == database.Oid)
-                _held[from.Log.FindGroup(number)] =
-                    $"transaction {transaction.Id} may have changed further rows before the oldest WAL";
+                _held[number] = $"transaction {transaction.Id} may have changed further rows before the oldest WAL";
         }
         // Every script lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
@@ -136,6 +155,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         );
         CopyLostMerges(merges);
         CopyIncrements(database);
+        CopyMigrations();
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
         Copy("merge_draws", ListDraws(database).Prepend(Line(0, null, null)));
@@ -145,7 +165,12 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))
         );
         Copy("merge_unapplied (change)", unapplied.Select(change => Line(change.Text)));
-        Copy("merge_held (g, reason)", _held.Select(held => Line(held.Key, held.Value)));
+        Copy(
+            "merge_held (g, reason)",
+            _held
+                .OrderByDescending(held => from.Log.Transactions[held.Key].HasUnknownStart)
+                .GroupBy(held => from.Log.FindGroup(held.Key), (group, held) => Line(group, held.First().Value))
+        );
         Copy(
             "merge_sequences (name, value)",
             sequences
@@ -196,6 +221,16 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         from
             .Wal.Changes.Files.Values.Where(file => file.Id.Database == database.Oid && file.Logged is not null)
             .Select(file => Line(file.IsCreated ? 0 : file.Id.Number, file.Logged?.Low, file.Logged?.High));
+
+    void CopyMigrations()
+    {
+        if (!Migrations.Catalog.Redefined.Any())
+            return;
+        Copy("merge_redefined", Migrations.ListColumns().Select(Line));
+        Copy("merge_namesakes", Migrations.ListNamesakes().Select(Line));
+        Copy("merge_waiting", Migrations.ListWaiting().Select(Line));
+        Copy("merge_generations", Migrations.ListGenerations().Select(Line));
+    }
 
     void CopyLostMerges(LostMerges merges)
     {

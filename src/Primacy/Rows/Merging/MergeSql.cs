@@ -27,6 +27,7 @@ internal static class MergeSql
         "WideRows",
         "Definitions",
         "Rows",
+        "Migrations",
         "Counters",
         "Conflicts",
         "Serials",

@@ -13,7 +13,8 @@ internal sealed class MergeTable : IDisposable
 
     readonly MergeScript _script;
     readonly ExportedTable _from;
-    readonly IncrementReader _increments;
+    readonly IncrementReader? _increments;
+    readonly int _firstRow;
     readonly string _name;
     readonly string _staged;
 
@@ -22,22 +23,16 @@ internal sealed class MergeTable : IDisposable
     readonly int[] _matched;
     readonly StringBuilder _line = new();
 
-    public MergeTable(MergeScript script, ExportedTable from, IncrementReader increments)
+    public MergeTable(MergeScript script, ExportedTable from, IncrementReader? increments)
     {
         if (from is not { Rows: { } source, Changes.Relation: { } table })
             throw new ArgumentException("The side does not have the table.", nameof(from));
         (_script, _from, _name) = (script, from, $"{table.Schema}.{table.Name}");
         _columns = [.. Enumerable.Range(0, source.Columns.Count)];
         _matched = source.HasPrimaryKey ? [.. _columns.Where(i => source.Columns[i].IsKey)] : _columns;
-        (_staged, _increments) = (script.NameTable(), increments);
+        (_firstRow, _increments) = (script.RowCount + 1, increments);
         var names = source.Columns.Select(column => column.Name).ToArray();
-        // The other side may have given the OID of a new table to another one.
-        var oid = from.Changes.Kind is TableChangeKind.Kept ? table.Oid : 0;
-        var name = script.Successors.GetValueOrDefault(oid, source.Name);
-        script.WriteLine(
-            $"CALL stage('{_staged}', {SqlText.QuoteLiteral(name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
-                + $"{SqlText.ArrayOf(_matched.Select(i => names[i]), "name")});"
-        );
+        _staged = script.Migrations.Staged.GetValueOrDefault(table.Oid) ?? Stage(table, names);
         string[] all = ["#row", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];
         script.WriteLine($"COPY {_staged} ({string.Join(", ", all.Select(SqlText.QuoteIdentifier))}) FROM STDIN;");
     }
@@ -63,15 +58,34 @@ internal sealed class MergeTable : IDisposable
         var compared = _columns.Where(i => old.Values[i]?.Length <= ComparedLengthMax);
         Write(start, $"o\t{numbers}\t{ListUnknown(old)}", old.Values, [.. _matched, .. changed, .. compared]);
         Write(start, $"u\t{numbers}\t\\N", row, changed);
-        if (_increments.Read(known) is [_, ..] increments)
+        if (_increments?.Read(known) is [_, ..] increments)
             _script.Share(_from.File, known.Origin, new SharedRow(_staged, start.Number, increments));
     }
 
-    public void Dispose() => _script.WriteLine(MergeScript.EndOfData);
+    public void Dispose()
+    {
+        _script.WriteLine(MergeScript.EndOfData);
+        _script.Migrations.AddRows(_from.File, _firstRow, _script.RowCount);
+    }
 
     /// <summary>Returns the numbers of columns as an array for COPY, which is null if there are none.</summary>
     static string List(int[] columns) =>
         columns.Length == 0 ? @"\N" : $"{{{string.Join(',', columns.Select(index => index + 1))}}}";
+
+    /// <summary>Creates the table for the changes, which all files of a table share. Returns its name.</summary>
+    string Stage(CatalogRelation table, string[] names)
+    {
+        var migrations = _script.Migrations;
+        var staged = migrations.AddTable(table.Oid, _from.Rows!);
+        // The other side may have given the OID of a new table to another one.
+        var oid = _from.Changes.Kind is TableChangeKind.Kept && !migrations.IsNew(table) ? table.Oid : 0;
+        var name = migrations.FindName(table) ?? _script.Successors.GetValueOrDefault(oid, SqlText.QuoteName(table));
+        _script.WriteLine(
+            $"CALL stage('{staged}', {SqlText.QuoteLiteral(name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
+                + $"{SqlText.ArrayOf(_matched.Select(i => names[i]), "name")});"
+        );
+        return staged;
+    }
 
     string ListUnknown(ForkRow old) => List(Array.FindAll(_columns, i => !old.IsKnown(i)));
 

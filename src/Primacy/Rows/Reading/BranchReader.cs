@@ -33,6 +33,9 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     /// <inheritdoc cref="BranchChanges.FirstAfterFork"/>
     public uint? FirstAfterFork { get; init; }
 
+    /// <inheritdoc cref="TransactionLog.RewrittenCatalogs"/>
+    public Dictionary<RelationFile, uint> RewrittenCatalogs { get; init; } = [];
+
     /// <summary>Returns the filter for each reading; null to keep all changes.</summary>
     public Func<ChangeFilter>? CreateFilter { get; init; }
 
@@ -229,7 +232,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         await server.StopStreamAsync();
         Changes = new BranchChanges(start, fork, sizeMax)
         {
-            Log = logsTransactions ? new(sizeMax) : null,
+            Log = logsTransactions ? new(sizeMax) { RewrittenCatalogs = RewrittenCatalogs } : null,
             ConcurrentMax = _concurrentMax,
             FirstAfterFork = FirstAfterFork,
             Filter = CreateFilter?.Invoke(),

@@ -10,11 +10,20 @@ namespace Primacy.Rows.Reading;
 /// <summary>Reads complete rows of a table by their positions, with all values in PostgreSQL's text format.</summary>
 internal sealed class RowSource
 {
+    /// <summary>The <see cref="ColumnStorage.Missing"/> of a row of pg_attribute.</summary>
+    public const string MissingSql =
+        "CASE WHEN atthasmissing AND NOT attisdropped THEN array_to_string(attmissingval, '') END";
+
+    public const string IsKeySql = """
+        EXISTS (SELECT FROM pg_index
+                 WHERE indrelid = attrelid AND indisprimary AND attnum = ANY (indkey[:indnkeyatts - 1]))
+        """;
+
     /// <summary>
     /// The fields of <see cref="RowColumn"/>. The categories are those whose operator = takes a literal: numbers,
     /// strings, times, intervals, addresses and bits.
     /// </summary>
-    const string ColumnsSql = """
+    const string ColumnsSql = $$"""
         SELECT attname::text, base::int8, format_type(atttypid, atttypmod), attgenerated <> '',
                (base = ANY ('{bool,int2,int4,int8,text,varchar,bytea,uuid,date,time,timestamp,timestamptz}'::regtype[])
                    OR base = ANY ('{numeric,bpchar}'::regtype[]) AND atttypmod >= 0 OR typtype = 'e')
@@ -22,15 +31,13 @@ internal sealed class RowSource
                CASE WHEN typcategory IN ('N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
                     THEN CASE WHEN base < 16384 THEN 'pg_catalog'
                               WHEN typtype = 'b' THEN typnamespace::regnamespace::text END END,
-               EXISTS (SELECT FROM pg_index WHERE indrelid = attrelid AND indisprimary
-                          AND attnum = ANY (indkey[:indnkeyatts - 1])), attnum::int8
+               {{IsKeySql}}, attnum::int8
           FROM pg_attribute JOIN pg_type AS t ON t.oid = atttypid, coalesce(nullif(typbasetype, 0), t.oid) AS base
          WHERE attnum > 0 AND NOT attisdropped AND attrelid =
         """;
 
     const string StorageSql = $"""
-        SELECT CASE WHEN atthasmissing AND NOT attisdropped THEN array_to_string(attmissingval, '') END,
-               {TypeReader.OutputSql}, attlen::int4, attalign::text
+        SELECT {MissingSql}, {TypeReader.OutputSql}, attlen::int4, attalign::text
           FROM pg_attribute LEFT JOIN pg_type AS t ON t.oid = atttypid WHERE attnum > 0 AND attrelid =
         """;
 
@@ -83,6 +90,9 @@ internal sealed class RowSource
     /// <summary>A row that stores more columns than this has values that <see cref="Columns"/> lacks.</summary>
     public int StoredMax { get; private init; } = int.MaxValue;
 
+    /// <summary>False if the session's server may have other columns, or another table in the file.</summary>
+    public bool IsOnServer { get; private init; } = true;
+
     public bool HasPrimaryKey => Columns.Any(column => column.IsKey);
 
     /// <summary>PostgreSQL rejects ON CONFLICT for a table with a rule or a deferrable key.</summary>
@@ -119,6 +129,25 @@ internal sealed class RowSource
         {
             RejectsOnConflict = rejectsOnConflict,
         };
+    }
+
+    /// <summary>Returns the columns that a file had according to the WAL. No server is queried for its rows.</summary>
+    public static RowSource Describe(DatabaseSession session, TableHistory table, TableFile file)
+    {
+        var columns = table.Exported.Select(column => new RowColumn(
+            table.NameOf(column),
+            Type: 0,
+            TypeName: "",
+            column.Versions[^1].IsGenerated,
+            HasExactEquality: false,
+            OperatorSchema: null,
+            column.IsKey && table.HasKey,
+            column.Stored
+        ));
+        var storage = table
+            .Columns.Select(column => table.FindVersion(column, file))
+            .Select(version => new ColumnStorage(version.Type, version.Missing));
+        return new(session, table.Relation, [.. columns], [.. storage], hasLargeValues: false) { IsOnServer = false };
     }
 
     /// <summary>Returns whether a row that was read exceeds the limit, and has null for its large values.</summary>

@@ -126,7 +126,7 @@ internal static class TypeReader
 
     /// <summary>Reads the output function, length and alignment that follow the first column.</summary>
     public static StoredType ReadType(ResultRow row) =>
-        new(row.Text(1) ?? "", row.GetInt32(2), 1 << "csid".IndexOf(row.GetString(3)[0], StringComparison.Ordinal));
+        StoredType.Of(row.Text(1) ?? "", row.GetInt32(2), row.GetString(3));
 
     static uint ReadOid(ResultRow row) => (uint)row.GetInt64(0);
 

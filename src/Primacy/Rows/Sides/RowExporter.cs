@@ -1,4 +1,5 @@
 using Primacy.RowComparison;
+using Primacy.RowDecoding;
 using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
@@ -24,9 +25,6 @@ internal sealed record DatabaseExport(
 
     /// <summary>True if all changes of both sides are known.</summary>
     public bool IsCompared { get; init; }
-
-    /// <summary>True to take the rows of a table from WAL if it is locked, or must not be queried.</summary>
-    public bool DecodesTables { get; init; }
 }
 
 /// <summary>Writes the rows that one side has changed in a database to files per table and a merge script.</summary>
@@ -35,6 +33,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 {
     /// <summary>False if WAL is missing since the fork. A changed row may then be a new one, or refer to one.</summary>
     readonly bool _hasHistory = export.IsForkKnown && side.Wal.HasAllCommits;
+
+    /// <summary>The tables whose rows the script has from the decoder, by their OIDs.</summary>
+    readonly HashSet<uint> _followed = [];
 
     /// <summary>The conflicts that have files of their own, by the OID of the table.</summary>
     public Dictionary<uint, TableConflicts> Conflicts { get; init; } = [];
@@ -49,64 +50,102 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     public async Task ExportAsync(bool hasDefinitions, CancellationToken cancellation)
     {
         using var script = BeginScript();
+        var decoder = new TableDecoder(TableDecoder.DefaultLimits, export.Gaps);
+        var database = script is null ? side.Database : await FollowCatalogAsync(script, decoder, cancellation);
         var tables = new List<(CatalogRelation Relation, ForkTable Table)>();
         var decoded = new List<ExportedTable>();
         foreach (var (relation, changes) in BranchComparer.List(side.ToBranch()).Tables)
         {
+            // Queries still write the files of a decoded table, if they can.
+            if (_followed.Contains(relation.Oid) && !await CanQueryAsync(relation))
+                continue;
             if (script is not null && await NeedsDecodingAsync(relation, changes))
             {
                 decoded.Add(new(side, changes, await RowSource.OpenAsync(side.Session, relation, mayLock: false)));
                 continue;
             }
             var (table, obstacle) = await OpenAsync(relation, changes);
-            if (obstacle is { })
-                Fail(
-                    script,
-                    relation,
-                    changes,
-                    new(
-                        GapKind.UnreadTable,
-                        side.SubjectOf(NameOf(relation)),
-                        $"Rows of {NameOf(relation)} were not exported, because {obstacle}."
-                    )
-                );
-            else if (changes.Kind is TableChangeKind.Truncated)
-                script?.Hold(relation.File, $"changed {NameOf(relation)}, which was truncated");
-            else if (relation.Schema == "pg_catalog")
-                script?.Hold(relation.File, $"changed {NameOf(relation)}, which has large objects");
+            if (!_followed.Contains(relation.Oid))
+                HoldUnmerged(script, relation, changes, obstacle);
             if (table is { Own.HasChangedRows: true })
                 tables.Add((relation, table));
         }
         if (_hasHistory)
             await ReadForkAsync(tables, cancellation);
         foreach (var (relation, table) in tables)
-            await ExportAsync(script, relation, table);
-        await DecodeAsync(script, decoded, cancellation);
+            await ExportAsync(_followed.Contains(relation.Oid) ? null : script, relation, table);
+        if (script is not null)
+            await decoder.WriteAsync(side, script, decoded, cancellation);
         var catalogs = await UnappliedReader.ReadAsync(side, cancellation);
         export.Unapplied.AddRange(catalogs.Unapplied);
-        script?.Finish(side.Database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
+        script?.Finish(database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
     }
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";
 
     async Task<bool> NeedsDecodingAsync(CatalogRelation relation, TableChanges changes) =>
-        export.DecodesTables
+        !_followed.Contains(relation.Oid)
         && changes is { Kind: TableChangeKind.Kept, Rows: not null }
         && relation is { Schema: not "pg_catalog", IsOfRepmgr: false, IsReadable: true }
-        && (relation.ForeignFunction is not null || !await side.Session.CanQueryAsync(relation));
+        && !await CanQueryAsync(relation);
 
-    async Task DecodeAsync(MergeScript? script, List<ExportedTable> tables, CancellationToken cancellation)
+    /// <summary>False under a lock or row security, and if a query could run a function of another role.</summary>
+    async Task<bool> CanQueryAsync(CatalogRelation table) =>
+        table.ForeignFunction is null && await side.Session.CanQueryAsync(table);
+
+    /// <summary>No query shows the rows of a former file, or the values of a dropped column.</summary>
+    async ValueTask<bool> NeedsDecodingAsync(
+        TableHistory table,
+        RedefinedTables decoder,
+        CancellationToken cancellation
+    ) =>
+        table.HasLeftFile
+        || (table.Exported.Any(column => column.IsDropped) && await decoder.CanDecodeAsync(table, cancellation))
+        || side.Database.Relations.FirstOrDefault(one => one.Oid == table.Relation.Oid) is not { } present
+        || !await CanQueryAsync(present);
+
+    /// <summary>Decodes the redefined tables that queries cannot read. Returns the database with their files.</summary>
+    async Task<CatalogDatabase> FollowCatalogAsync(
+        MergeScript script,
+        TableDecoder decoder,
+        CancellationToken cancellation
+    )
     {
-        if (script is null || tables is [])
-            return;
-        var printer = await TypeReader.ReadAsync(side.Session.ReadAsync, cancellation);
-        await new TableDecoder(TableDecoder.DefaultLimits, export.Gaps).WriteAsync(
-            side,
-            script,
-            tables,
-            printer,
-            cancellation
-        );
+        if (!side.Log.Files.Keys.Any(file => file.Database == side.Database.Oid))
+            return side.Database;
+        var values = await TypeReader.ReadAsync(side.Session.ReadAsync, cancellation);
+        decoder.Use(side, values);
+        if (await new ForkCatalog(side, newest: null).FollowAsync(values, cancellation) is not { } catalog)
+            return side.Database;
+        script.Migrations.Catalog = catalog;
+        var extended = side with { Database = catalog.Extend(side.Database) };
+        var redefined = new RedefinedTables(extended, script, decoder, export.Gaps);
+        var tables = await catalog
+            .Redefined.ToAsyncEnumerable()
+            .Where((table, stop) => NeedsDecodingAsync(table, redefined, stop))
+            .ToListAsync(cancellation);
+        _followed.UnionWith(tables.Select(table => table.Relation.Oid));
+        await redefined.WriteAsync(tables, cancellation);
+        return extended.Database;
+    }
+
+    void HoldUnmerged(MergeScript? script, CatalogRelation relation, TableChanges changes, string? obstacle)
+    {
+        if (obstacle is { })
+            Fail(
+                script,
+                relation,
+                changes,
+                new(
+                    GapKind.UnreadTable,
+                    side.SubjectOf(NameOf(relation)),
+                    $"Rows of {NameOf(relation)} were not exported, because {obstacle}."
+                )
+            );
+        else if (changes.Kind is TableChangeKind.Truncated)
+            script?.Hold(relation.File, $"changed {NameOf(relation)}, which was truncated");
+        else if (relation.Schema == "pg_catalog")
+            script?.Hold(relation.File, $"changed {NameOf(relation)}, which has large objects");
     }
 
     /// <summary>Returns null if the transactions are not all known.</summary>

@@ -15,13 +15,6 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
-    /// <summary>The rows of the cases in which the decoder holds back more than queries do.</summary>
-    static readonly Dictionary<string, string> Fewer = new()
-    {
-        // Only the loser has the columns of a table that it has altered.
-        ["definitions_are_held"] = "(plain)",
-    };
-
     public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
 
     [Theory]
@@ -40,10 +33,10 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         var merge = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions);
 
         Assert.Equal(
-            Fewer.GetValueOrDefault(database) ?? given.Expected ?? await lab.ListAsync(Lost, database, given.Query),
+            given.Expected ?? await lab.ListAsync(Lost, database, given.Query),
             await lab.ListAsync(Kept, database, given.Query)
         );
-        if (!Fewer.ContainsKey(database) && Counts().Match(given.Printed) is { Success: true, Value: var counts })
+        if (Counts().Match(given.Printed) is { Success: true, Value: var counts })
             Assert.Equal(counts, $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back");
         Assert.DoesNotContain(" -v ", merge.GetRawText(), StringComparison.Ordinal);
         await RecoverAsync(database, "--undo");

@@ -27,6 +27,9 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
+    /// <summary>The role with which an export queries the servers.</summary>
+    public string ExportingRole { get; init; } = LabCluster.SuperuserRole;
+
     public WalEvidenceLab Servers => servers;
 
     public string FindFile(string database, string name, string export = "rows") =>
@@ -84,13 +87,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
     {
         var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout) { Added = added };
         var sides = numbers.Select(number =>
-            (
-                WalEvidenceLab.Id(number),
-                WalEvidenceLab.Settings(servers.Lab, number) with
-                {
-                    User = LabCluster.SuperuserRole,
-                }
-            )
+            (WalEvidenceLab.Id(number), WalEvidenceLab.Settings(servers.Lab, number) with { User = ExportingRole })
         );
         return ExportDirectory.WriteAsync(
             _directory[export],

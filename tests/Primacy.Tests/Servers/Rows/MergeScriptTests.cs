@@ -136,9 +136,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
                 .Order(StringComparer.Ordinal),
             gap => Assert.Contains("casted_v_idx were not compared", gap, StringComparison.Ordinal),
             gap =>
-                Assert.Contains("indexed were not compared, because a query could run", gap, StringComparison.Ordinal),
-            gap =>
-                Assert.Contains("indexed were not exported, because a query could run", gap, StringComparison.Ordinal)
+                Assert.Contains("indexed were not compared, because a query could run", gap, StringComparison.Ordinal)
         );
         foreach (var server in Lab.Servers.Lab.Instances)
             Assert.DoesNotContain(

@@ -150,7 +150,7 @@ CREATE TABLE narrowed (line text);
 CREATE TABLE required (line text);
 CREATE TABLE retyped (line text, mood mood);
 CREATE TABLE replaced (line text);
-CREATE TABLE emptied (line text);
+CREATE TABLE unlogged (line text);
 CREATE TABLE failing (divisor int);
 -- kept
 DROP TABLE dropped;
@@ -179,7 +179,7 @@ INSERT INTO replaced VALUES ('lost')
 -- lost trouble
 INSERT INTO failing VALUES (0)
 -- lost export
-INSERT INTO emptied VALUES ('lost'); TRUNCATE emptied
+INSERT INTO unlogged VALUES ('lost'); ALTER TABLE unlogged SET UNLOGGED
 
 -- Neighbours.
 -- fork

@@ -313,12 +313,10 @@ internal static class MergeCases
                 "SET ROLE app | INSERT INTO indexed VALUES (2) | INSERT INTO casted VALUES ('{2}')"
             ),
             ["parent_not_exported"] = (
-                $"""
-                {Shop}; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
-                CREATE FUNCTION yes() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN true; END'; RESET ROLE;
-                CREATE INDEX ON customer (name) WHERE public.yes()
-                """,
-                "INSERT INTO customer VALUES (11, 'ann') | INSERT INTO orders (customer, note) VALUES (11, 'ann')",
+                // Queries cannot read a rewritten table, nor the decoder this type.
+                $"{Shop}; ALTER TABLE customer ADD path jsonpath DEFAULT '1'",
+                "INSERT INTO customer VALUES (11, 'ann') | INSERT INTO orders (customer, note) VALUES (11, 'ann') | "
+                    + "VACUUM FULL customer",
                 "INSERT INTO customer VALUES (11, 'bob')"
             ),
             ["drafted"] = (

@@ -1,11 +1,15 @@
 -- Holds back the changes that do not fit the definitions of this server.
 
--- Tools for migrations often commit their record apart from the definitions, before or after them.
-CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
+CREATE FUNCTION is_named_for_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
     SELECT t.name ~* 'migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version|databasechangelog'
         OR t.name ~* 'evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$'
-        OR EXISTS (SELECT FROM unnest(t.columns) AS c WHERE c ~* 'migration|(schema|db)_?version')
         OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
+$$;
+
+-- Tools for migrations often commit their record apart from the definitions, before or after them.
+CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
+    SELECT is_named_for_migrations(t)
+        OR EXISTS (SELECT FROM unnest(t.columns) AS c WHERE c ~* 'migration|(schema|db)_?version')
 $$;
 
 CREATE PROCEDURE hold_definitions() LANGUAGE plpgsql AS $$
@@ -58,8 +62,11 @@ BEGIN
         PERFORM hold(groups, format('the table %s does not exist', t.name), 'no-table');
         RETURN;
     END IF;
-    PERFORM hold(format('%s WHERE "#change" = ''i'' AND %I IS NOT NULL OR "#change" = ''u'' AND %s '
-                        'OR "#change" <> ''i'' AND %L', groups, col, touches(t, ARRAY[col]), col = ANY (t.matched)),
+    -- A row needs no added column if adding it later gives the row the same value.
+    PERFORM hold(format('%s WHERE "#change" = ''i'' AND %I IS DISTINCT FROM %L OR "#change" = ''u'' AND %s '
+                        'OR "#change" <> ''i'' AND %L', groups, col,
+                        (SELECT r.missing FROM merge_redefined AS r WHERE (r.staged, r.name) = (t.staged, col)),
+                        touches(t, ARRAY[col]), col = ANY (t.matched)),
                  format('the column %s.%I does not exist', t.name, col), 'no-column', t.root)
        FROM (SELECT unnest(t.columns) EXCEPT SELECT name FROM columns_of(t)) AS missing (col);
     PERFORM hold(format('%s WHERE %I IS NULL AND %s', groups, name, sets(c)),

@@ -36,6 +36,16 @@ ALTER TABLE merge_increments ALTER transactions SET STORAGE EXTERNAL, ALTER diff
 CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 -- Changes of definitions, roles and large objects, and truncations. A person has to repeat them.
 CREATE TEMP TABLE merge_unapplied (change text);
+-- The columns that the loser has added, renamed or dropped (Migrations.sql). "number" is their attnum, or for an added
+-- one the highest attnum at the fork. "missing" is the value that it got in existing rows.
+CREATE TEMP TABLE merge_redefined (staged text, at_fork oid, name name, change text, number int, missing text);
+-- Its new tables whose name another table had at the fork.
+CREATE TEMP TABLE merge_namesakes (staged text, at_fork oid);
+-- The transactions whose rows only fit the changed definitions.
+CREATE TEMP TABLE merge_waiting (transaction int8);
+-- The changes of a table up to each TRUNCATE or DROP, and after the last. "file" is that of the fork, for a TRUNCATE.
+CREATE TEMP TABLE merge_generations (
+    staged text, at_fork oid, number int, first_row int, last_row int, ended_by int8, file oid);
 -- Tables of which the loser has written rows that are not merged, and the range of their new keys, if known.
 CREATE TEMP TABLE merge_incomplete (
     name text, why text DEFAULT 'was not exported', root regclass, key_column name, low int8, high int8,

@@ -14,9 +14,12 @@ BEGIN
     CALL hold_transactions();
     CALL hold_skipped();
     CALL hold_definitions();
+    CALL hold_waiting();
+    CALL follow_removals();
     CALL hold_swapped_tables();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
+    CALL omit_rows_of_repeated_migrations();
 END $$;
 
 -- The steps that read this server's rows. A real run repeats them under its locks (Locks.sql).
@@ -68,6 +71,8 @@ BEGIN
 END $$;
 
 CALL omit_lost_history();
+CALL map_tables();
+CALL map_columns();
 CALL read_earlier_runs();
 CALL find_prepared_locks();
 CALL run_steps('prepare_steps');

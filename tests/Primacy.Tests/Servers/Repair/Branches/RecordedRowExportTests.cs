@@ -121,12 +121,15 @@ public sealed class RecordedRowExportTests : IDisposable
         var gaps = await File.ReadAllLinesAsync(Find("not-covered.txt")[0], Cancellation);
         Assert.Equal(
             [
-                "node-2 has created, truncated or rewritten tables or indexes.",
                 "1 change of public.t in database postgres, which Primacy's role may not read.",
-                "1 change of public.widened in database postgres, which got a column since the fork.",
-                "1 change of tables that were created, truncated, rewritten or dropped since the fork.",
+                "1 change of public.fresh in database postgres, which Primacy's role may not read.",
             ],
-            gaps[..4]
+            gaps[..2]
+        );
+        Assert.EndsWith(
+            """{"id":1,"name":"a"}}""",
+            Assert.Single(await File.ReadAllLinesAsync(Find("public.widened.node-2.jsonl")[0], Cancellation)),
+            StringComparison.Ordinal
         );
         Assert.Equal(
             ["Values of public.places.at in database postgres are given as stored bytes."],
@@ -134,8 +137,8 @@ public sealed class RecordedRowExportTests : IDisposable
         );
         // An update of things, which has no key, lacks the large values that identify its row.
         Assert.Equal(
-            ["places", "t", "things", "widened"],
-            gaps[4..].Select(gap => gap.Split("public.")[1].Split(' ', ',')[0]).Order()
+            ["fresh", "places", "t", "things"],
+            gaps[2..].Select(gap => gap.Split("public.")[1].Split(' ', ',')[0]).Order()
         );
     }
 

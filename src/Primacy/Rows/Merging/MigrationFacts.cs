@@ -1,0 +1,108 @@
+using Primacy.Postgres;
+using Primacy.RowComparison;
+using Primacy.RowDecoding;
+using Primacy.Wal;
+
+namespace Primacy.Rows.Merging;
+
+/// <summary>Collects how the rows of a script depend on the side's migrations, for Migrations.sql.</summary>
+internal sealed class MigrationFacts(TransactionLog log)
+{
+    readonly SortedSet<int> _waiting = [];
+    readonly Dictionary<RelationFile, (int First, int Last)> _rows = [];
+
+    /// <summary>The missing values of each table as the source of its rows prints them.</summary>
+    readonly Dictionary<uint, string?[]> _missing = [];
+
+    public BranchCatalog Catalog { get; set; } = new();
+
+    /// <summary>The name of each table for changes, by the OID of the side's table.</summary>
+    public Dictionary<uint, string> Staged { get; } = [];
+
+    IEnumerable<TableHistory> Tables => Catalog.Redefined.Where(table => Staged.ContainsKey(table.Relation.Oid));
+
+    /// <summary>Returns the name of a new table for changes.</summary>
+    public string AddTable(uint oid, Reading.RowSource rows)
+    {
+        _missing[oid] = [.. rows.Storage.Select(column => column.Missing)];
+        return Staged[oid] = $"merge_rows_{Staged.Count + 1}";
+    }
+
+    public bool IsNew(CatalogRelation table) => Catalog.Tables.GetValueOrDefault(table.Oid) is { IsNew: true };
+
+    /// <summary>
+    /// Returns the quoted name of a table that the side has renamed or dropped; null for others. A new table may have
+    /// the name of a dropped one, and must not get its rows.
+    /// </summary>
+    public string? FindName(CatalogRelation table) =>
+        Catalog.Tables.GetValueOrDefault(table.Oid) switch
+        {
+            { DroppedBy: not null } => SqlText.QuoteName(table.Schema, $"(dropped) {table.Name}"),
+            { RenamedFrom: not null } renamed => SqlText.QuoteName(renamed.Relation),
+            _ => null,
+        };
+
+    /// <summary>Adds transactions that must not be applied before the definitions are.</summary>
+    public void Wait(IEnumerable<int> transactions) => _waiting.UnionWith(transactions);
+
+    /// <summary>Notes the numbers of the changes of a file, and of the rewrites that follow it.</summary>
+    public void AddRows(RelationFile file, int first, int last) => _rows[file] = (first, last);
+
+    /// <summary>Returns the rows of merge_waiting.</summary>
+    public IEnumerable<object?[]> ListWaiting() =>
+        Tables.SelectMany(ListIncompatible).Union(_waiting).Select(transaction => new object?[] { IdOf(transaction) });
+
+    /// <summary>Returns the rows of merge_namesakes.</summary>
+    public IEnumerable<object?[]> ListNamesakes() =>
+        from table in Tables
+        where table.Namesake is not null
+        select new object?[] { Staged[table.Relation.Oid], table.Namesake };
+
+    /// <summary>Returns the rows of merge_redefined.</summary>
+    public IEnumerable<object?[]> ListColumns() =>
+        from table in Tables
+        let atFork = table.Columns.Count(column => !column.IsAdded)
+        from column in table.Exported
+        where column.IsAdded ? column.Missing is not null || !table.IsNew : column.IsDropped || column.IsRenamed
+        select new object?[]
+        {
+            Staged[table.Relation.Oid],
+            OidAtFork(table),
+            table.NameOf(column),
+            column.IsAdded ? "added"
+            : column.IsDropped ? "dropped"
+            : "renamed",
+            column.IsAdded ? atFork : column.Stored + 1,
+            column.IsAdded ? _missing[table.Relation.Oid][column.Stored] ?? column.Missing : null,
+        };
+
+    /// <summary>Returns the rows of merge_generations.</summary>
+    public IEnumerable<object?[]> ListGenerations() =>
+        from table in Tables
+        where table.DroppedBy is not null || table.Files[^1].Generation > 0
+        from file in table.Files.DistinctBy(file => file.Generation)
+        let next = table.Files.FirstOrDefault(later => later.Generation > file.Generation)
+        let rows = _rows.GetValueOrDefault(file.File)
+        select new object?[]
+        {
+            Staged[table.Relation.Oid],
+            OidAtFork(table),
+            file.Generation,
+            rows.First,
+            rows.Last,
+            IdOf(next?.Transaction ?? table.DroppedBy),
+            next is null ? null : table.Files[0].File.Number,
+        };
+
+    static uint OidAtFork(TableHistory table) => table.IsNew ? 0 : table.Relation.Oid;
+
+    IEnumerable<int> ListIncompatible(TableHistory table)
+    {
+        var first = table.IncompatibleFrom;
+        return table
+            .Files.SelectMany(file => log.Files.GetValueOrDefault(file.File)?.Transactions ?? [])
+            .Where(transaction => transaction >= first);
+    }
+
+    uint? IdOf(int? transaction) => transaction is { } number ? log.Transactions[number].Id : null;
+}

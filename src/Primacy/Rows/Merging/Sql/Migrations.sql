@@ -1,0 +1,182 @@
+-- Fits the lost rows to this server, which may or may not have repeated the loser's migrations.
+--
+-- A row is applied before a migration only if repeating the migration afterwards gives the loser's result.
+
+-- A new table does not exist here as long as its name belongs to the table of the fork.
+CREATE PROCEDURE map_tables() LANGUAGE sql AS $$
+    WITH absent AS (
+        UPDATE merge_tables AS t SET name = name || ' (new)', rel = NULL, root = NULL, ancestors = '{NULL}'
+          FROM merge_namesakes AS n WHERE (n.staged, at_fork) = (t.staged, rel::oid) RETURNING t.staged)
+    DELETE FROM merge_columns WHERE staged IN (TABLE absent)
+$$;
+
+-- The name that each exported column has here. A column of the fork is found by its number. An added one is found by
+-- its name, unless that still belongs to a column of the fork.
+CREATE TEMP VIEW merge_mapped_columns AS
+SELECT t.staged, c.name, c.place, r.change, a.attname IS NULL AND r.change IN ('added', 'dropped') AS is_absent,
+       CASE WHEN r.change IS NULL THEN c.name
+            WHEN a.attname IS NOT NULL THEN a.attname
+            WHEN EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.rel AND attname = c.name)
+            THEN format('(%s) %s', r.change, c.name)::name ELSE c.name END AS here
+  FROM merge_tables AS t CROSS JOIN unnest(t.columns) WITH ORDINALITY AS c (name, place)
+  LEFT JOIN merge_redefined AS r ON (r.staged, r.name, r.at_fork) = (t.staged, c.name, t.rel::oid)
+  LEFT JOIN pg_attribute AS a ON attrelid = t.rel AND NOT attisdropped
+        AND CASE r.change WHEN 'added' THEN attname = r.name AND attnum > r.number ELSE attnum = r.number END
+ WHERE t.staged IN (SELECT staged FROM merge_redefined);
+
+-- Stages tables again with those names, and without the values of columns that both sides have dropped.
+CREATE PROCEDURE map_columns() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+    t merge_tables;
+    own CONSTANT text := '"#row", "#group", "#transaction", "#change", "#columns", "#unknown"';
+    place_of_gone int;
+BEGIN
+    FOR m IN
+        SELECT staged, array_agg(here ORDER BY place) AS columns, count(DISTINCT here) = count(*) AS is_distinct,
+               coalesce(array_agg(here ORDER BY place) FILTER (
+                   WHERE c.name = ANY (matched) AND (is_absent AND matched = x.columns) IS NOT TRUE), '{}') AS matched,
+               coalesce(array_agg(place::int) FILTER (WHERE is_absent AND change = 'dropped'), '{}') AS gone
+          FROM merge_mapped_columns AS c JOIN merge_tables AS x USING (staged) WHERE is_same_system()
+         GROUP BY staged HAVING bool_or(is_absent OR here <> c.name)
+    LOOP
+        SELECT * INTO t FROM merge_tables WHERE staged = m.staged;
+        IF NOT m.is_distinct THEN
+            PERFORM hold(format('SELECT "#group" FROM %I', t.staged),
+                         format('both sides have renamed columns of %s', t.name), 'no-column', t.root);
+            CONTINUE;
+        END IF;
+        DELETE FROM merge_tables WHERE staged = t.staged;
+        DELETE FROM merge_columns WHERE staged = t.staged;
+        UPDATE merge_redefined SET name = m.columns[array_position(t.columns, name)]
+         WHERE staged = t.staged AND name = ANY (t.columns);
+        EXECUTE format('ALTER TABLE %I RENAME TO merge_unmapped', t.staged);
+        CALL stage(t.staged, t.name, t.rel, m.columns, m.matched);
+        EXECUTE format('INSERT INTO %I (%s, %s) SELECT %2$s, %4$s FROM merge_unmapped; DROP TABLE merge_unmapped',
+                       t.staged, own, list('%I', m.columns), list('%I', t.columns));
+        FOREACH place_of_gone IN ARRAY m.gone LOOP
+            EXECUTE format('UPDATE %I SET %I = NULL, "#columns" = array_remove("#columns", $1)',
+                           t.staged, m.columns[place_of_gone]) USING place_of_gone;
+        END LOOP;
+        EXECUTE format('DELETE FROM %I WHERE "#columns" = ''{}''', t.staged);
+    END LOOP;
+END $$;
+
+-- Later rows have no value for a dropped column, and have values of the new type in a converted one.
+CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
+    SELECT hold('SELECT g FROM merge_transactions WHERE id IN (TABLE merge_waiting)',
+                'needs a lost change of definitions; repeat that, then use '
+                || spell_option('definitions_applied', '1'), 'definitions')
+      FROM merge_options WHERE NOT definitions_applied;
+    SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" IN (TABLE merge_waiting)', staged),
+                format('has no value for the dropped column %s.%I; drop it here, too', root, name), 'definitions', root)
+      FROM merge_redefined JOIN merge_columns USING (staged, name) WHERE change = 'dropped';
+$$;
+
+-- The TRUNCATEs and DROPs that are not skipped. Another file shows that this server may have repeated a TRUNCATE.
+CREATE TEMP VIEW merge_removals AS
+SELECT staged, number, ended_by, CASE WHEN g.file IS NULL THEN 'DROP' ELSE 'TRUNCATE' END AS command,
+       NOT EXISTS (SELECT FROM pg_class WHERE oid = at_fork AND relfilenode = coalesce(g.file, relfilenode)) AS is_seen
+  FROM merge_generations AS g, merge_options
+ WHERE ended_by IS NOT NULL AND ended_by NOT IN (TABLE merge_skipped) AND (ended_by = ANY (skipped)) IS NOT TRUE;
+
+-- Rows before a removal are applied until it is repeated, and are left out then. Rows after it wait for it.
+CREATE PROCEDURE follow_removals() LANGUAGE plpgsql AS $$
+DECLARE
+    is_applied bool := (SELECT definitions_applied FROM merge_options);
+    x record;
+BEGIN
+    FOR x IN
+        SELECT DISTINCT ON (staged, g.number) t.name, t.root, r.command, r.ended_by, is_removed,
+               format('FROM %I WHERE "#row" BETWEEN %s AND %s', staged, first_row, last_row) AS rows
+          FROM merge_generations AS g JOIN merge_removals AS r USING (staged) JOIN merge_tables AS t USING (staged),
+               LATERAL (SELECT is_seen AND is_applied) AS s (is_removed)
+         WHERE CASE WHEN g.number <= r.number THEN is_seen ELSE NOT is_removed END
+         ORDER BY staged, g.number, is_removed DESC, r.number
+    LOOP
+        IF x.is_removed THEN
+            EXECUTE 'DELETE ' || x.rows;
+        ELSE
+            PERFORM hold('SELECT "#group" ' || x.rows,
+                         format('depends on the lost %s of %s; repeat that and use %s, or leave it out with %s',
+                                x.command, x.name, spell_option('definitions_applied', '1'),
+                                spell_option('skip', x.ended_by::text)), 'definitions', x.root);
+        END IF;
+    END LOOP;
+END $$;
+
+-- The transactions with which this server has changed definitions since the fork, apart from merges.
+CREATE TEMP VIEW merge_own_migrations AS
+SELECT id FROM (SELECT xmin::text::int8 FROM pg_class UNION SELECT xmin::text::int8 FROM pg_attribute
+                UNION SELECT xmin::text::int8 FROM pg_depend UNION SELECT xmin::text::int8 FROM pg_enum
+                EXCEPT SELECT xmin::text::int8 FROM pg_type WHERE typnamespace = to_regnamespace('primacy_merge')
+               ) AS x (id), first_after_fork() AS first
+ WHERE without_epoch(id - first) < count_ids_from(first);
+
+-- The columns in which two runs of a migration write the same. A tool's record also describes the run itself.
+CREATE TEMP VIEW merge_repeatable_columns AS
+SELECT c.staged, c.name, c.number, is_record
+  FROM merge_tables AS t JOIN merge_columns AS c USING (staged), LATERAL (
+       SELECT is_named_for_migrations(t)
+              AND NOT EXISTS (SELECT FROM merge_foreign_keys WHERE parent = t.root)) AS r (is_record)
+ WHERE c.number > 0 AND NOT is_generated
+   AND NOT (c.type = ANY ('{timestamp,timestamptz}'::regtype[]) AND (has_default OR is_record))
+   AND NOT (is_record AND (c.name ~* '^(execution_time|installed_by|deployment_id|batch)$'
+                           OR c.name = 'id' AND (has_default OR t.name ~ '_prisma_migrations')));
+
+-- A repeated migration has written its rows itself: its record, and rows that it inserts along with its definitions.
+-- Each lost row that has such a twin is left out. If it has filled a new table differently, a person must compare.
+CREATE PROCEDURE omit_rows_of_repeated_migrations() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+    own int8[];
+    candidates int[];
+    twins int[];
+    seeded int8;
+BEGIN
+    IF NOT EXISTS (SELECT FROM merge_options, merge_transactions WHERE definitions_applied AND changes_definitions) THEN
+        RETURN;
+    END IF;
+    own := ARRAY(TABLE merge_own_migrations);
+    FOR m IN
+        SELECT t, c.*, (SELECT xmin::text::int8 FROM pg_type WHERE typrelid = (t).rel) AS creator
+          FROM merge_writable, LATERAL (
+               SELECT is_record, string_agg(quote_ident(name), ', ' ORDER BY number) AS kept,
+                      string_agg(format('CASE WHEN %s <> ALL (b."#columns") THEN o.%2$I ELSE b.%2$I END', number, name),
+                                 ', ' ORDER BY number) AS lost
+                 FROM merge_repeatable_columns WHERE staged = (t).staged GROUP BY is_record) AS c
+    LOOP
+        EXECUTE format($query$
+            SELECT array_agg("#row") FROM %I
+             WHERE "#group" NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
+               AND CASE WHEN $1 THEN "#change" IN ('i', 'u') WHEN "#change" <> 'i' THEN false
+                        WHEN $2 THEN "#group" IN (SELECT g FROM merge_transactions WHERE changes_definitions)
+                        ELSE "#transaction" IN (SELECT id FROM merge_transactions WHERE changes_definitions) END
+            $query$, (m.t).staged) INTO candidates USING m.is_record, m.creator = ANY (own);
+        CONTINUE WHEN candidates IS NULL;
+        twins := ARRAY(SELECT ask_owner((m.t).rel, format($query$
+            SELECT r FROM (SELECT r, content, row_number() OVER (PARTITION BY content ORDER BY r) AS n
+                             FROM (SELECT "#row", ROW(%s)::text COLLATE "C" FROM %s AS b
+                                     LEFT JOIN %s AS o USING ("#row")
+                                    WHERE "#row" IN (SELECT unnest(%L::int[]))) AS q (r, content)) AS lost
+              JOIN (SELECT content, count(*)
+                      FROM (SELECT xmin::text::int8, ROW(%s)::text COLLATE "C" FROM ONLY %s)
+                           AS q ("#transaction", content)
+                     WHERE "#transaction" = ANY (%L::int8[])
+                        OR %L AND ("#transaction" - %L::int8) & 4294967295 < %L::int8
+                     GROUP BY content) AS kept USING (content)
+             WHERE n <= count
+            $query$, m.lost, typed(m.t, '{i,u}'), typed(m.t, '{o}'), candidates, m.kept, (m.t).rel, own, m.is_record,
+            first_after_fork(), count_ids_from(first_after_fork())))::int);
+        seeded := CASE WHEN m.creator = ANY (own) AND NOT m.is_record THEN (SELECT ask_owner((m.t).rel, format(
+                      'SELECT count(*) FROM ONLY %s WHERE xmin::text = %L', (m.t).rel, m.creator)))::int8 END;
+        IF seeded > 0 AND cardinality(twins) < greatest(seeded, cardinality(candidates)) THEN
+            PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))',
+                                (m.t).staged, candidates),
+                         format('filled %s with other rows than the repeated migration did', (m.t).name),
+                         'migration', (m.t).root);
+        ELSE
+            EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT unnest($1))', (m.t).staged) USING twins;
+        END IF;
+    END LOOP;
+END $$;

@@ -1,0 +1,181 @@
+using Primacy.Lab;
+using Primacy.Peers;
+using Primacy.Tests.Evidence;
+using Xunit;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Rows;
+
+/// <summary>A failover loses a deployment, with the work around it. The old primary has the expected rows.</summary>
+public sealed class LostMigrationTests
+{
+    const string Plain = "plain=*.*";
+    const string Applied = $"{Plain} definitions_applied=1";
+    const string Decoded = "decoded";
+    const string Queried = "queried";
+
+    /// <summary>Its migrations are repeated before the export, and its catalogs have left their first files.</summary>
+    const string Early = "early";
+
+    static readonly string[] Databases = [Decoded, Queried, Early];
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    public async Task Merge_AroundLostMigrations_AppliesEarlierRowsAtOnceAndAllAfterTheirRepetition(int? major)
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        await lab.Servers.Lab.KeepWalAsync();
+        foreach (var database in Databases)
+        {
+            await lab.Servers.RunAsync(Lost, $"CREATE DATABASE {database}");
+            await lab.RunAsync(Lost, database, LostMigrationCases.All.Keys.Select(name => $"CREATE SCHEMA {name}"));
+            await RunAllAsync(lab, Lost, database, one => [one.Fork]);
+        }
+        await lab.RunAsync(Lost, Early, "VACUUM FULL pg_class, pg_attribute, pg_type", "CHECKPOINT");
+        await lab.Servers.SplitAsync(Kept);
+        foreach (var database in Databases)
+            await RunAllAsync(lab, Lost, database, one => one.Transactions);
+        await RunAllAsync(lab, Kept, Early, one => one.Repeated);
+
+        Assert.Equal("", string.Join('\n', await lab.ExportRecordingAsync(export: Decoded)));
+        await lab.ExportAsync(Queried);
+
+        foreach (var database in Databases)
+        {
+            var export = database is Queried ? Queried : Decoded;
+            if (database is not Early)
+            {
+                var first = await lab.MergeAsync(database, Plain, export);
+                var expected = LostMigrationCases.All.Select(one => $"{one.Key}: {one.Value.AtOnce}");
+                AssertSame(expected, await DumpAsync(lab, Kept, database), $"{database}, at once\n{first}");
+                await RunAllAsync(lab, Kept, database, one => one.Repeated);
+            }
+            var output = await lab.MergeAsync(database, Applied, export);
+            AssertSame(
+                await DumpAsync(lab, Lost, database),
+                await DumpAsync(lab, Kept, database),
+                $"{database}\n{output}"
+            );
+            Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
+            Assert.Equal("t", await lab.RunAsync(Kept, database, "SELECT nextval('new_tables.u_id_seq') > 3"));
+        }
+    }
+
+    [Fact]
+    public async Task Merge_MigrationIsSkippedOrRepeatedDifferently_WritesNoWrongRow()
+    {
+        const string Database = "postgres";
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        string[] tables = ["mistaken", "unemptied", "undropped", "scaled", "shifted"];
+        await lab.RunAsync(
+            Lost,
+            Database,
+            tables.Select(name => $"CREATE TABLE {name} (id int PRIMARY KEY, n int); INSERT INTO {name} VALUES (1, 1)")
+        );
+        await lab.Servers.SplitAsync(Kept);
+        var mistake = await lab.RunAsync(Lost, Database, "SELECT txid_current(); TRUNCATE mistaken");
+        string[] repeated =
+        [
+            "ALTER TABLE scaled ALTER n TYPE int8 USING n * 100",
+            "ALTER TABLE shifted ALTER id TYPE int8 USING id + 1",
+        ];
+        await lab.RunAsync(
+            Lost,
+            Database,
+            [
+                "INSERT INTO mistaken VALUES (2, 2)",
+                "TRUNCATE unemptied",
+                "INSERT INTO unemptied VALUES (2, 2)",
+                "ALTER TABLE undropped DROP n",
+                "UPDATE undropped SET id = 2",
+                "UPDATE scaled SET n = 2",
+                "INSERT INTO shifted VALUES (5, 5)",
+                "CREATE TABLE seeded AS SELECT 1",
+                .. repeated,
+            ]
+        );
+        await lab.RunAsync(Kept, Database, ["CREATE TABLE seeded AS SELECT 2", .. repeated]);
+        await lab.ExportRecordingAsync();
+        var before = await lab.DumpAsync(Database);
+
+        await lab.MergeAsync(Database, $"{Applied} skip={mistake} add=scaled.n");
+
+        Assert.Equal(
+            "mistaken(1,1) mistaken(2,2) unemptied(1,1) undropped(1,1) scaled(1,100) shifted(2,1) seeded(2)",
+            await lab.DumpAsync(Database)
+        );
+        await lab.UndoAsync(Database);
+        Assert.Equal(before, await lab.DumpAsync(Database));
+    }
+
+    [Fact]
+    public async Task Export_RowSecurityHidesTheRowsFromQueries_DecodesThem()
+    {
+        const string Database = "postgres";
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync())
+        {
+            ExportingRole = LabCluster.MonitorRole,
+        };
+        await lab.RunAsync(Lost, Database, Create("old"), "INSERT INTO old VALUES (1), (2)");
+        await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(
+            Lost,
+            Database,
+            "UPDATE old SET x = 3 WHERE x = 2",
+            Create("new"),
+            "INSERT INTO new VALUES (4)"
+        );
+        await lab.ExportAsync();
+        await lab.RunAsync(Kept, Database, Create("new"));
+
+        await lab.MergeAsync(Database, Plain);
+
+        Assert.Equal("old(1) old(3) new(4)", await lab.DumpAsync(Database));
+
+        static string Create(string table) =>
+            $"CREATE TABLE {table} (x int); ALTER TABLE {table} ENABLE ROW LEVEL SECURITY; "
+            + $"GRANT SELECT ON {table} TO PUBLIC";
+    }
+
+    static Task<string> RunAllAsync(
+        MergeLab lab,
+        int server,
+        string database,
+        Func<LostMigration, IEnumerable<string>> select
+    ) =>
+        lab.RunAsync(
+            server,
+            database,
+            LostMigrationCases.All.SelectMany(one => select(one.Value).Prepend($"SET search_path = {one.Key}"))
+        );
+
+    static void AssertSame(IEnumerable<string> expected, string[] actual, string context)
+    {
+        var wanted = expected.ToHashSet();
+        Assert.True(
+            wanted.SetEquals(actual),
+            string.Join('\n', ["expected", .. wanted.Except(actual), "found", .. actual.Except(wanted), context])
+        );
+    }
+
+    /// <summary>Returns a line for each schema. Long rows are hashed, and the times of migrations left out.</summary>
+    static async Task<string[]> DumpAsync(MergeLab lab, int server, string database)
+    {
+        var dump = await lab.RunAsync(
+            server,
+            database,
+            """
+            CREATE FUNCTION pg_temp.rows_of(rel regclass) RETURNS SETOF text LANGUAGE plpgsql AS $$
+            BEGIN RETURN QUERY EXECUTE format('SELECT ROW(t.*)::text FROM ONLY %s AS t', rel); END $$
+            """,
+            """
+            SELECT string_agg(line, E'\n') FROM (
+                SELECT nspname || ': ' || string_agg(relname || shown, ' ' ORDER BY relname, r COLLATE "C") AS line
+                  FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace, pg_temp.rows_of(c.oid) AS r,
+                       regexp_replace(CASE WHEN length(r) > 200 THEN md5(r) ELSE r END, '"\d{4}-.*"', '') AS shown
+                 WHERE relkind = 'r' AND c.oid >= 16384 AND nspname <> 'primacy_merge' GROUP BY nspname) AS schemas
+            """
+        );
+        return dump.Split('\n');
+    }
+}
