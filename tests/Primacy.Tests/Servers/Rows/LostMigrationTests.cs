@@ -72,12 +72,15 @@ public sealed class LostMigrationTests
             Database,
             tables.Select(name => $"CREATE TABLE {name} (id int PRIMARY KEY, n int); INSERT INTO {name} VALUES (1, 1)")
         );
+        await lab.RunAsync(Lost, Database, "CREATE TABLE roles (id serial PRIMARY KEY, name text)");
         await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(Kept, Database, "SELECT setval('roles_id_seq', 49)");
         var mistake = await lab.RunAsync(Lost, Database, "SELECT txid_current(); TRUNCATE mistaken");
         string[] repeated =
         [
             "ALTER TABLE scaled ALTER n TYPE int8 USING n * 100",
             "ALTER TABLE shifted ALTER id TYPE int8 USING id + 1",
+            "CREATE INDEX ON roles (name); INSERT INTO roles (name) VALUES ('a')",
         ];
         await lab.RunAsync(
             Lost,
@@ -101,7 +104,7 @@ public sealed class LostMigrationTests
         await lab.MergeAsync(Database, $"{Applied} skip={mistake} add=scaled.n");
 
         Assert.Equal(
-            "mistaken(1,1) mistaken(2,2) unemptied(1,1) undropped(1,1) scaled(1,100) shifted(2,1) seeded(2)",
+            "mistaken(1,1) mistaken(2,2) unemptied(1,1) undropped(1,1) scaled(1,100) shifted(2,1) roles(50,a) seeded(2)",
             await lab.DumpAsync(Database)
         );
         await lab.UndoAsync(Database);
@@ -158,7 +161,7 @@ public sealed class LostMigrationTests
         );
     }
 
-    /// <summary>Returns a line for each schema. Long rows are hashed, and the times of migrations left out.</summary>
+    /// <summary>Returns a line for each schema. Long rows are hashed. A migration has its own ID and time.</summary>
     static async Task<string[]> DumpAsync(MergeLab lab, int server, string database)
     {
         var dump = await lab.RunAsync(
@@ -172,7 +175,8 @@ public sealed class LostMigrationTests
             SELECT string_agg(line, E'\n') FROM (
                 SELECT nspname || ': ' || string_agg(relname || shown, ' ' ORDER BY relname, r COLLATE "C") AS line
                   FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace, pg_temp.rows_of(c.oid) AS r,
-                       regexp_replace(CASE WHEN length(r) > 200 THEN md5(r) ELSE r END, '"\d{4}-.*"', '') AS shown
+                       regexp_replace(CASE WHEN length(r) > 200 THEN md5(r) ELSE r END, '\d+,(.*),"\d{4}-.*"', '\1')
+                       AS shown
                  WHERE relkind = 'r' AND c.oid >= 16384 AND nspname <> 'primacy_merge' GROUP BY nspname) AS schemas
             """
         );

@@ -115,7 +115,8 @@ SELECT id FROM (SELECT xmin::text::int8 FROM pg_class UNION SELECT xmin::text::i
 
 -- The columns in which two runs of a migration write the same. A tool's record also describes the run itself.
 CREATE TEMP VIEW merge_repeatable_columns AS
-SELECT c.staged, c.name, c.number, is_record
+SELECT c.staged, c.name, c.number, is_record,
+       (c.staged, c.name) IN (SELECT staged, col FROM merge_serials) AND NOT is_record AS is_serial
   FROM merge_tables AS t JOIN merge_columns AS c USING (staged), LATERAL (
        SELECT is_named_for_migrations(t)
               AND NOT EXISTS (SELECT FROM merge_foreign_keys WHERE parent = t.root)) AS r (is_record)
@@ -125,13 +126,15 @@ SELECT c.staged, c.name, c.number, is_record
                            OR c.name = 'id' AND (has_default OR t.name ~ '_prisma_migrations')));
 
 -- A repeated migration has written its rows itself: its record, and rows that it inserts along with its definitions.
--- Each lost row that has such a twin is left out. If it has filled a new table differently, a person must compare.
+-- Each lost row that has such a twin is left out. A person must compare if the twin has another ID, to which lost rows
+-- do not refer, or if the migration has filled a new table differently.
 CREATE PROCEDURE omit_rows_of_repeated_migrations() LANGUAGE plpgsql AS $$
 DECLARE
     m record;
     own int8[];
     candidates int[];
     twins int[];
+    has_other_ids bool;
     seeded int8;
 BEGIN
     IF NOT EXISTS (SELECT FROM merge_options, merge_transactions WHERE definitions_applied AND changes_definitions) THEN
@@ -139,11 +142,15 @@ BEGIN
     END IF;
     own := ARRAY(TABLE merge_own_migrations);
     FOR m IN
-        SELECT t, c.*, (SELECT xmin::text::int8 FROM pg_type WHERE typrelid = (t).rel) AS creator
-          FROM merge_writable, LATERAL (
-               SELECT is_record, string_agg(quote_ident(name), ', ' ORDER BY number) AS kept,
-                      string_agg(format('CASE WHEN %s <> ALL (b."#columns") THEN o.%2$I ELSE b.%2$I END', number, name),
-                                 ', ' ORDER BY number) AS lost
+        SELECT t, c.*, y.xmin::text::int8 AS creator, EXISTS (
+                   SELECT FROM pg_attribute AS a
+                    WHERE attrelid = typrelid AND a.xmin::text::int8 = ANY (own) AND a.xmin <> y.xmin
+                      AND typrelid NOT IN (SELECT rel FROM merge_indexes)) AS is_altered_without_key
+          FROM merge_writable JOIN pg_type AS y ON typrelid = (t).rel, LATERAL (
+               SELECT is_record, string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE is_serial) AS ids,
+                      string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE NOT is_serial) AS content,
+                      string_agg(format('CASE WHEN %s <> ALL (b."#columns") THEN o.%2$I ELSE b.%2$I END AS %2$I',
+                                        number, name), ', ') AS completed
                  FROM merge_repeatable_columns WHERE staged = (t).staged GROUP BY is_record) AS c
     LOOP
         EXECUTE format($query$
@@ -154,26 +161,29 @@ BEGIN
                         ELSE "#transaction" IN (SELECT id FROM merge_transactions WHERE changes_definitions) END
             $query$, (m.t).staged) INTO candidates USING m.is_record, m.creator = ANY (own);
         CONTINUE WHEN candidates IS NULL;
-        twins := ARRAY(SELECT ask_owner((m.t).rel, format($query$
-            SELECT r FROM (SELECT r, content, row_number() OVER (PARTITION BY content ORDER BY r) AS n
-                             FROM (SELECT "#row", ROW(%s)::text COLLATE "C" FROM %s AS b
-                                     LEFT JOIN %s AS o USING ("#row")
-                                    WHERE "#row" IN (SELECT unnest(%L::int[]))) AS q (r, content)) AS lost
-              JOIN (SELECT content, count(*)
-                      FROM (SELECT xmin::text::int8, ROW(%s)::text COLLATE "C" FROM ONLY %s)
-                           AS q ("#transaction", content)
-                     WHERE "#transaction" = ANY (%L::int8[])
-                        OR %L AND ("#transaction" - %L::int8) & 4294967295 < %L::int8
-                     GROUP BY content) AS kept USING (content)
-             WHERE n <= count
-            $query$, m.lost, typed(m.t, '{i,u}'), typed(m.t, '{o}'), candidates, m.kept, (m.t).rel, own, m.is_record,
-            first_after_fork(), count_ids_from(first_after_fork())))::int);
+        SELECT coalesce(array_agg(pair[1]), '{}'), bool_or(pair[2] = 1) INTO twins, has_other_ids
+          FROM ask_owner((m.t).rel, format($query$
+               SELECT ARRAY[r, (lost.ids <> kept.ids)::int]
+                 FROM (SELECT %1$s, "#row"
+                         FROM (SELECT "#row", %2$s FROM %3$s AS b LEFT JOIN %4$s AS o USING ("#row")) AS q
+                        WHERE "#row" IN (SELECT unnest(%5$L::int[]))) AS lost (content, ids, n, r)
+                 JOIN (SELECT %1$s FROM ONLY %6$s
+                        WHERE xmin::text::int8 = ANY (%7$L::int8[])
+                           OR %8$L AND (xmin::text::int8 - %9$L::int8) & 4294967295 < %10$L::int8
+                      ) AS kept (content, ids, n) USING (content, n)
+               $query$,
+               format('ROW(%1$s)::text COLLATE "C", ROW(%2$s)::text, row_number() OVER '
+                      '(PARTITION BY ROW(%1$s)::text COLLATE "C" ORDER BY ROW(%2$s)::text)', m.content, m.ids),
+               m.completed, typed(m.t, '{i,u}'), typed(m.t, '{o}'), candidates, (m.t).rel, own, m.is_record,
+               first_after_fork(), count_ids_from(first_after_fork()))) AS answer, CAST(answer AS int[]) AS pair;
         seeded := CASE WHEN m.creator = ANY (own) AND NOT m.is_record THEN (SELECT ask_owner((m.t).rel, format(
                       'SELECT count(*) FROM ONLY %s WHERE xmin::text = %L', (m.t).rel, m.creator)))::int8 END;
-        IF seeded > 0 AND cardinality(twins) < greatest(seeded, cardinality(candidates)) THEN
+        -- A rewrite or a backfill also writes the rows that were there before, which may equal a lost one by chance.
+        IF has_other_ids OR twins <> '{}' AND m.is_altered_without_key AND NOT m.is_record
+           OR seeded > 0 AND cardinality(twins) < greatest(seeded, cardinality(candidates)) THEN
             PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))',
                                 (m.t).staged, candidates),
-                         format('filled %s with other rows than the repeated migration did', (m.t).name),
+                         format('wrote rows to %s that the repeated migration may have written, too', (m.t).name),
                          'migration', (m.t).root);
         ELSE
             EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT unnest($1))', (m.t).staged) USING twins;
