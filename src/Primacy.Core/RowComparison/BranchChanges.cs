@@ -262,6 +262,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
                 return;
             var file = GetFile(created);
             file.IsCreated = record.Lsn >= Fork;
+            file.HasKnownStart = true;
             if (record.TransactionId != 0)
                 _open.GetOrAdd(record.TransactionId).AddCreated(file);
         }
@@ -287,7 +288,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     void AddCopiedPage(in WalRecord record)
     {
         var block = WalRecordContent.Of(record).First;
-        if (block.Fork == 0 && _files.TryGetValue(block.File, out var file) && file.IsCreated)
+        if (block.Fork == 0 && _files.TryGetValue(block.File, out var file) && file.HasKnownStart)
             file.HasCopiedPages = true;
     }
 

@@ -16,6 +16,9 @@ internal sealed class BranchFile(RelationFile id)
     /// <summary>True if the file was created after the fork.</summary>
     public bool IsCreated { get; set; }
 
+    /// <summary>True if its creation was read, which may precede the fork and be committed after it.</summary>
+    public bool HasKnownStart { get; set; }
+
     public FileContent Content { get; set; }
 
     /// <summary>The end of the record of pg_class that has shown its <see cref="Content"/>.</summary>

@@ -87,6 +87,12 @@ internal sealed class BranchCatalogBuilder(
         return (schema ?? $"OID {oid}", types.ReadName(row, "relname") ?? $"OID {row.Oid}");
     }
 
+    /// <summary>Checks for the former name of a renamed schema, whose tables may still have it on the server.</summary>
+    bool IsFormerSchema(string name) =>
+        _schemas.Values.Any(schema =>
+            schema.First.Differs(schema.Last, "nspname") && types.ReadName(schema.First, "nspname") == name
+        );
+
     RelationFile FileOf(StoredCatalogRow row) =>
         new(
             row.GetNumber("reltablespace") is not 0 and var own
@@ -137,7 +143,10 @@ internal sealed class BranchCatalogBuilder(
                 RenamedFrom = NameOf(entry.First) == NameOf(entry.Last) ? null : Describe(entry.First),
                 Namesake = entry.IsNew ? formerNames[NameOf(entry.Last)].FirstOrDefault() : null,
                 CertainColumns = count,
-                Obstacle = hasAllRows ? null : "has had rows that the WAL does not show",
+                Obstacle =
+                    !hasAllRows ? "has had rows that the WAL does not show"
+                    : entry.IsNew && IsFormerSchema(relation.Schema) ? "is in a schema that has replaced another one"
+                    : null,
             }
         );
     }
@@ -196,7 +205,7 @@ internal sealed class BranchCatalogBuilder(
             { Content: FileContent.Emptied, HasCopiedPages: false } => FileOrigin.Truncated,
             { WasEmptiedInPlace: true } => FileOrigin.Unknown,
             { HasCopiedPages: true } => FileOrigin.Copied,
-            { Content: FileContent.NewRelation } => FileOrigin.Converted,
+            { Content: FileContent.NewRelation } when rows is not { Deleted.Count: > 0 } => FileOrigin.Converted,
             _ => FileOrigin.Unknown,
         };
     }

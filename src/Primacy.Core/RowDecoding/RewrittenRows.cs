@@ -109,6 +109,9 @@ internal sealed class RewrittenRows(TableHistory table, long bytesMax)
     void Convert(CombinedChange change, int column, string? value)
     {
         var (row, transaction) = (change.New!, change.History.Transaction);
+        // A change of the unit leaves zero as it is, but not the value that it has replaced.
+        if (IsSameNumber(value, "0") && change.Old is { } former && former[column] != row[column])
+            Unconverted.Add(transaction);
         if (row[column] == value)
             return;
         Converted.Add(transaction);

@@ -40,12 +40,12 @@ internal sealed record TableHistory(
     public bool IsRedefined =>
         IsNew || HasLeftFile || Columns.Any(one => one.IsAdded || one.IsRenamed || one.ChangedBy is not null);
 
-    /// <summary>The first transaction whose rows would be wrong for the former definition; null for none.</summary>
-    public int? IncompatibleFrom =>
-        Columns
-            .Select(column => column.ChangedBy)
-            .Concat(Files.Where(Converts).Select(file => (int?)file.Transaction))
-            .Min();
+    /// <summary>The transactions after which rows would be wrong for the former definition.</summary>
+    public IEnumerable<int> IncompatibleChanges =>
+        Columns.Select(column => column.ChangedBy).OfType<int>().Union(Conversions);
+
+    /// <summary>The transactions that have rewritten it with other values.</summary>
+    public IEnumerable<int> Conversions => Files.Where(Converts).Select(file => file.Transaction);
 
     /// <summary>The columns that have values to export, which includes those of the fork that were dropped.</summary>
     public IEnumerable<ColumnHistory> Exported => Columns.Where(column => column.IsExported);

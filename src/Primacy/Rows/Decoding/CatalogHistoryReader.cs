@@ -8,7 +8,13 @@ namespace Primacy.Rows.Decoding;
 /// <summary>Reads the versions of the changed rows of catalogs from a side's WAL.</summary>
 internal static class CatalogHistoryReader
 {
-    /// <summary>Returns null if a catalog was rewritten, or if the WAL lacks a version.</summary>
+    /// <summary>Each version takes some kilobytes, and each TRUNCATE of a table writes several.</summary>
+    const int VersionsMax = 30_000;
+
+    /// <summary>The time to follow a table grows with the square of the number of its files.</summary>
+    const int VersionsPerRowMax = 500;
+
+    /// <summary>Returns null if a catalog was rewritten or changed too often, or if the WAL lacks a version.</summary>
     public static async Task<CatalogHistory?> ReadAsync(ExportedSide side, CancellationToken cancellation)
     {
         var catalogs = side.Database.Relations.Where(IsRead).ToList();
@@ -18,6 +24,9 @@ internal static class CatalogHistoryReader
         )
             return null;
         var changed = catalogs.SelectMany(catalog => ListRows(side, catalog)).ToList();
+        var counts = changed.ConvertAll(row => row.Versions.Count);
+        if (counts.Sum() > VersionsMax || counts.Exists(count => count > VersionsPerRowMax))
+            return null;
         var columns = await UnappliedReader.ReadColumnsAsync(side, changed.Select(row => row.Catalog), cancellation);
         var wanted = changed.SelectMany(row => row.Versions).Select(version => version.Place).ToHashSet();
         var found = new Dictionary<RowVersion, StoredCatalogRow?>();

@@ -110,7 +110,8 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
             side.Log.Join(earlier, later);
         foreach (var transaction in rows.Unconverted)
             script.Hold(transaction, $"replaced a value of {table.Name} whose column was converted afterwards");
-        script.Migrations.Wait(rows.Converted);
+        foreach (var conversion in table.Conversions)
+            script.Migrations.Wait(rows.Converted, conversion);
         if (rows.Changes.Count > 0)
             _rewritten.Add((Open(table, first, new()), rows));
     }

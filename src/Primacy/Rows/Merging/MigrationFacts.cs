@@ -8,7 +8,7 @@ namespace Primacy.Rows.Merging;
 /// <summary>Collects how the rows of a script depend on the side's migrations, for Migrations.sql.</summary>
 internal sealed class MigrationFacts(TransactionLog log)
 {
-    readonly SortedSet<int> _waiting = [];
+    readonly HashSet<(int Transaction, int Cause)> _waiting = [];
     readonly Dictionary<RelationFile, (int First, int Last)> _rows = [];
 
     /// <summary>The missing values of each table as the source of its rows prints them.</summary>
@@ -42,15 +42,17 @@ internal sealed class MigrationFacts(TransactionLog log)
             _ => null,
         };
 
-    /// <summary>Adds transactions that must not be applied before the definitions are.</summary>
-    public void Wait(IEnumerable<int> transactions) => _waiting.UnionWith(transactions);
+    /// <summary>Adds transactions that must not be applied before the definitions of another one are.</summary>
+    public void Wait(IEnumerable<int> transactions, int cause) =>
+        _waiting.UnionWith(transactions.Select(transaction => (transaction, cause)));
 
     /// <summary>Notes the numbers of the changes of a file, and of the rewrites that follow it.</summary>
     public void AddRows(RelationFile file, int first, int last) => _rows[file] = (first, last);
 
     /// <summary>Returns the rows of merge_waiting.</summary>
     public IEnumerable<object?[]> ListWaiting() =>
-        Tables.SelectMany(ListIncompatible).Union(_waiting).Select(transaction => new object?[] { IdOf(transaction) });
+        from waiting in Tables.SelectMany(ListIncompatible).Union(_waiting)
+        select new object?[] { IdOf(waiting.Transaction), IdOf(waiting.Cause) };
 
     /// <summary>Returns the rows of merge_namesakes.</summary>
     public IEnumerable<object?[]> ListNamesakes() =>
@@ -74,6 +76,7 @@ internal sealed class MigrationFacts(TransactionLog log)
             : "renamed",
             column.IsAdded ? atFork : column.Stored + 1,
             column.IsAdded ? _missing[table.Relation.Oid][column.Stored] ?? column.Missing : null,
+            column.IsAdded ? IdOf(column.Versions[0].Transaction) : null,
         };
 
     /// <summary>Returns the rows of merge_generations.</summary>
@@ -96,13 +99,12 @@ internal sealed class MigrationFacts(TransactionLog log)
 
     static uint OidAtFork(TableHistory table) => table.IsNew ? 0 : table.Relation.Oid;
 
-    IEnumerable<int> ListIncompatible(TableHistory table)
-    {
-        var first = table.IncompatibleFrom;
-        return table
-            .Files.SelectMany(file => log.Files.GetValueOrDefault(file.File)?.Transactions ?? [])
-            .Where(transaction => transaction >= first);
-    }
+    IEnumerable<(int Transaction, int Cause)> ListIncompatible(TableHistory table) =>
+        from cause in table.IncompatibleChanges
+        from file in table.Files
+        from transaction in log.Files.GetValueOrDefault(file.File)?.Transactions ?? []
+        where transaction >= cause
+        select (transaction, cause);
 
     uint? IdOf(int? transaction) => transaction is { } number ? log.Transactions[number].Id : null;
 }

@@ -70,6 +70,10 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             if (table is { Own.HasChangedRows: true })
                 tables.Add((relation, table));
         }
+        var unqueried = decoded.Select(table => table.Changes.Relation!.Oid).Concat(_followed).ToHashSet();
+        unqueried.ExceptWith(tables.Select(table => table.Relation.Oid));
+        var names = database.Relations.IntersectBy(unqueried, table => table.Oid).Select(NameOf);
+        export.Directory.WriteList($"only-in-script.{side.Name}", names);
         if (_hasHistory)
             await ReadForkAsync(tables, cancellation);
         foreach (var (relation, table) in tables)

@@ -104,7 +104,8 @@ public sealed class LostMigrationTests
         await lab.MergeAsync(Database, $"{Applied} skip={mistake} add=scaled.n");
 
         Assert.Equal(
-            "mistaken(1,1) mistaken(2,2) unemptied(1,1) undropped(1,1) scaled(1,100) shifted(2,1) roles(50,a) seeded(2)",
+            "mistaken(1,1) mistaken(2,2) unemptied(1,1) undropped(1,1) scaled(1,100) shifted(2,1) "
+                + "roles(50,a) seeded(2)",
             await lab.DumpAsync(Database)
         );
         await lab.UndoAsync(Database);

@@ -141,11 +141,12 @@ public sealed class MergeRightsTests
             "SELECT"
         );
 
-        var export = await lab.ExportAsync("again");
+        await lab.ExportAsync("again");
 
         var log = await File.ReadAllTextAsync(lab.Servers.Lab.Instances[Lost - 1].LogFile, Cancellation);
         Assert.DoesNotContain("LOG:  it was called", log, StringComparison.Ordinal);
-        Assert.Contains(export.NotCovered, gap => gap.Contains("could run public.mark()", StringComparison.Ordinal));
+        var decoded = lab.FindFile(Database, "only-in-script.node-1.txt", "again");
+        Assert.Equal(["public.indexed"], await File.ReadAllLinesAsync(decoded, Cancellation));
     }
 
     [Fact]

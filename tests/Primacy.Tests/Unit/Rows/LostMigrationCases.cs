@@ -47,6 +47,14 @@ internal static class LostMigrationCases
                 """,
                 "t(1,5) t(2,2) t(3,3)"
             ),
+            ["backfilled"] = new(
+                Keyed,
+                """
+                !ALTER TABLE t ADD verified bool DEFAULT false; UPDATE t SET verified = true
+                INSERT INTO t VALUES (3, 3)
+                """,
+                "t(1,1) t(2,2)"
+            ),
             ["added_without_key"] = new(
                 Keyless,
                 """
@@ -169,11 +177,12 @@ internal static class LostMigrationCases
                 """,
                 "t(1,1) t(3,3)"
             ),
+            // PostgreSQL 19 also updates the columns after an altered one, which then cannot identify a row.
             ["wider_without_key"] = new(
                 Keyless,
                 """
                 INSERT INTO t VALUES (1, 1), (3, 1); DELETE FROM t WHERE id = 2
-                !ALTER TABLE t ALTER id TYPE int8
+                !ALTER TABLE t ALTER n TYPE int8
                 UPDATE t SET n = 7
                 """,
                 "t(1,1) t(1,1) t(2,2)"

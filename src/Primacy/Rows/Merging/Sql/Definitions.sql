@@ -1,15 +1,11 @@
 -- Holds back the changes that do not fit the definitions of this server.
 
-CREATE FUNCTION is_named_for_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
-    SELECT t.name ~* 'migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version|databasechangelog'
-        OR t.name ~* 'evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$'
-        OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
-$$;
-
 -- Tools for migrations often commit their record apart from the definitions, before or after them.
 CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
-    SELECT is_named_for_migrations(t)
+    SELECT t.name ~* 'migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version|databasechangelog'
+        OR t.name ~* 'evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$'
         OR EXISTS (SELECT FROM unnest(t.columns) AS c WHERE c ~* 'migration|(schema|db)_?version')
+        OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
 $$;
 
 CREATE PROCEDURE hold_definitions() LANGUAGE plpgsql AS $$

@@ -38,11 +38,12 @@ CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
 CREATE TEMP TABLE merge_unapplied (change text);
 -- The columns that the loser has added, renamed or dropped (Migrations.sql). "number" is their attnum, or for an added
 -- one the highest attnum at the fork. "missing" is the value that it got in existing rows.
-CREATE TEMP TABLE merge_redefined (staged text, at_fork oid, name name, change text, number int, missing text);
+CREATE TEMP TABLE merge_redefined (
+    staged text, at_fork oid, name name, change text, number int, missing text, added_by int8);
 -- Its new tables whose name another table had at the fork.
 CREATE TEMP TABLE merge_namesakes (staged text, at_fork oid);
--- The transactions whose rows only fit the changed definitions.
-CREATE TEMP TABLE merge_waiting (transaction int8);
+-- The transactions whose rows only fit the definitions that another one has changed.
+CREATE TEMP TABLE merge_waiting (transaction int8, cause int8);
 -- The changes of a table up to each TRUNCATE or DROP, and after the last. "file" is that of the fork, for a TRUNCATE.
 CREATE TEMP TABLE merge_generations (
     staged text, at_fork oid, number int, first_row int, last_row int, ended_by int8, file oid);

@@ -62,23 +62,46 @@ BEGIN
     END LOOP;
 END $$;
 
+CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
+
 -- Later rows have no value for a dropped column, and have values of the new type in a converted one.
 CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
-    SELECT hold('SELECT g FROM merge_transactions WHERE id IN (TABLE merge_waiting)',
-                'needs a lost change of definitions; repeat that, then use '
-                || spell_option('definitions_applied', '1'), 'definitions')
-      FROM merge_options WHERE NOT definitions_applied;
-    SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" IN (TABLE merge_waiting)', staged),
+    INSERT INTO merge_held
+    SELECT g, CASE WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which stays out', cause)
+                   ELSE 'needs a lost change of definitions; repeat that, then use '
+                        || spell_option('definitions_applied', '1') END, 'definitions'
+      FROM merge_options, merge_waiting AS w JOIN merge_transactions AS m ON m.id = w.transaction
+      LEFT JOIN merge_left_out AS l ON l.id = cause
+     WHERE l.id IS NOT NULL OR NOT definitions_applied ORDER BY l.id ON CONFLICT DO NOTHING;
+    SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" IN (SELECT transaction FROM merge_waiting)',
+                       staged),
                 format('has no value for the dropped column %s.%I; drop it here, too', root, name), 'definitions', root)
       FROM merge_redefined JOIN merge_columns USING (staged, name) WHERE change = 'dropped';
+    -- If old rows were given values in an added column, the repeated migration may do that to later rows as well.
+    SELECT hold(format('SELECT "#group" FROM %1$I WHERE EXISTS (SELECT FROM %1$I AS b WHERE "#change" = ''u'' '
+                       'AND %2$s) AND "#transaction" IN (SELECT id FROM merge_transactions WHERE committed >= %3$L)',
+                       t.staged, touches(t, ARRAY[r.name]), m.committed),
+                format('the column %s.%I does not exist', t.name, r.name), 'no-column', t.root)
+      FROM merge_redefined AS r JOIN merge_tables AS t USING (staged) JOIN merge_transactions AS m ON m.id = added_by
+     WHERE (r.staged, r.name) NOT IN (SELECT c.staged, c.name FROM merge_columns AS c);
+$$;
+
+-- A row from before a skipped TRUNCATE does not mean the later row that has got the key of its parent.
+CREATE PROCEDURE hold_references_across_truncations() LANGUAGE sql AS $$
+    INSERT INTO merge_held
+    SELECT child_group, 'refers to a key that was used again after a TRUNCATE', 'definitions'
+      FROM merge_generations AS former JOIN merge_transactions AS truncation ON truncation.id = former.ended_by
+      JOIN merge_generations AS later ON later.staged = former.staged AND later.number > former.number
+      JOIN merge_links ON parent BETWEEN later.first_row AND later.last_row
+      JOIN merge_transactions AS writer ON writer.g = child_group AND writer.committed < truncation.committed
+     WHERE former.ended_by IN (TABLE merge_left_out) ON CONFLICT DO NOTHING
 $$;
 
 -- The TRUNCATEs and DROPs that are not skipped. Another file shows that this server may have repeated a TRUNCATE.
 CREATE TEMP VIEW merge_removals AS
 SELECT staged, number, ended_by, CASE WHEN g.file IS NULL THEN 'DROP' ELSE 'TRUNCATE' END AS command,
        NOT EXISTS (SELECT FROM pg_class WHERE oid = at_fork AND relfilenode = coalesce(g.file, relfilenode)) AS is_seen
-  FROM merge_generations AS g, merge_options
- WHERE ended_by IS NOT NULL AND ended_by NOT IN (TABLE merge_skipped) AND (ended_by = ANY (skipped)) IS NOT TRUE;
+  FROM merge_generations AS g WHERE ended_by IS NOT NULL AND ended_by NOT IN (TABLE merge_left_out);
 
 -- Rows before a removal are applied until it is repeated, and are left out then. Rows after it wait for it.
 CREATE PROCEDURE follow_removals() LANGUAGE plpgsql AS $$
@@ -86,6 +109,10 @@ DECLARE
     is_applied bool := (SELECT definitions_applied FROM merge_options);
     x record;
 BEGIN
+    INSERT INTO merge_held
+    SELECT m.g, format('its %s of %s was not repeated', r.command, t.name), 'definitions', t.root
+      FROM merge_removals AS r JOIN merge_tables AS t USING (staged) JOIN merge_transactions AS m ON m.id = ended_by
+     WHERE NOT is_seen ON CONFLICT DO NOTHING;
     FOR x IN
         SELECT DISTINCT ON (staged, g.number) t.name, t.root, r.command, r.ended_by, is_removed,
                format('FROM %I WHERE "#row" BETWEEN %s AND %s', staged, first_row, last_row) AS rows
@@ -116,9 +143,13 @@ SELECT id FROM (SELECT xmin::text::int8 FROM pg_class UNION SELECT xmin::text::i
 -- The columns in which two runs of a migration write the same. A tool's record also describes the run itself.
 CREATE TEMP VIEW merge_repeatable_columns AS
 SELECT c.staged, c.name, c.number, is_record,
-       (c.staged, c.name) IN (SELECT staged, col FROM merge_serials) AND NOT is_record AS is_serial
+       ((c.staged, c.name) IN (SELECT staged, col FROM merge_serials)
+        OR c.type = ANY ('{uuid,timestamp,timestamptz}'::regtype[])) AND NOT is_record AS is_drawn
   FROM merge_tables AS t JOIN merge_columns AS c USING (staged), LATERAL (
-       SELECT is_named_for_migrations(t)
+       SELECT (t.name ~* ('[.]"?_*(((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_)?migrations|schema_version'
+                          '|flyway_schema_history|alembic_version|goose_db_version|databasechangelog|sequelizemeta'
+                          '|efmigrationshistory|doctrine_migration_versions)"?$')
+               OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations'))
               AND NOT EXISTS (SELECT FROM merge_foreign_keys WHERE parent = t.root)) AS r (is_record)
  WHERE c.number > 0 AND NOT is_generated
    AND NOT (c.type = ANY ('{timestamp,timestamptz}'::regtype[]) AND (has_default OR is_record))
@@ -147,8 +178,8 @@ BEGIN
                     WHERE attrelid = typrelid AND a.xmin::text::int8 = ANY (own) AND a.xmin <> y.xmin
                       AND typrelid NOT IN (SELECT rel FROM merge_indexes)) AS is_altered_without_key
           FROM merge_writable JOIN pg_type AS y ON typrelid = (t).rel, LATERAL (
-               SELECT is_record, string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE is_serial) AS ids,
-                      string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE NOT is_serial) AS content,
+               SELECT is_record, string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE is_drawn) AS ids,
+                      string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE NOT is_drawn) AS content,
                       string_agg(format('CASE WHEN %s <> ALL (b."#columns") THEN o.%2$I ELSE b.%2$I END AS %2$I',
                                         number, name), ', ') AS completed
                  FROM merge_repeatable_columns WHERE staged = (t).staged GROUP BY is_record) AS c
@@ -156,10 +187,11 @@ BEGIN
         EXECUTE format($query$
             SELECT array_agg("#row") FROM %I
              WHERE "#group" NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
-               AND CASE WHEN $1 THEN "#change" IN ('i', 'u') WHEN "#change" <> 'i' THEN false
+               AND CASE WHEN $1 THEN "#change" = 'i' OR "#change" = 'u' AND $3 WHEN "#change" <> 'i' THEN false
                         WHEN $2 THEN "#group" IN (SELECT g FROM merge_transactions WHERE changes_definitions)
                         ELSE "#transaction" IN (SELECT id FROM merge_transactions WHERE changes_definitions) END
-            $query$, (m.t).staged) INTO candidates USING m.is_record, m.creator = ANY (own);
+            $query$, (m.t).staged) INTO candidates USING m.is_record, m.creator = ANY (own),
+                                                         'id' <> ALL ((m.t).columns);
         CONTINUE WHEN candidates IS NULL;
         SELECT coalesce(array_agg(pair[1]), '{}'), bool_or(pair[2] = 1) INTO twins, has_other_ids
           FROM ask_owner((m.t).rel, format($query$

@@ -39,6 +39,7 @@ BEGIN
     PERFORM link_reference(c, d) FROM merge_references;
     ANALYZE merge_links;
     CALL hold_references_to_incomplete();
+    CALL hold_references_across_truncations();
     CALL read_sequences();
     PERFORM renumber(s) FROM merge_serials AS s;
     CALL hold_reserved_keys();
