@@ -12,7 +12,7 @@ internal sealed record BranchCatalog
     /// <summary>Their TOAST tables, once for each file.</summary>
     public IReadOnlyList<CatalogRelation> Toast { get; init; } = [];
 
-    /// <summary>The files of relations that were created and dropped again. Nothing remains of their rows.</summary>
+    /// <summary>The new files whose rows are not needed: those that are gone, and of materialized views.</summary>
     public IReadOnlyList<RelationFile> Transient { get; init; } = [];
 
     /// <summary>The sequences that are new or have a new file or name, with the last ones.</summary>

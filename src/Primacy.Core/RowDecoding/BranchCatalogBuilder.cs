@@ -53,7 +53,8 @@ internal sealed class BranchCatalogBuilder(
                     .Files.Values.Where(file => file is { IsCreated: true, RemovedAt: not null })
                     .Select(file => file.Id)
                     .Where(file => file.Database == server.Database.Oid)
-                    .Except(named),
+                    .Except(named)
+                    .Union(Entries.Where(IsView).SelectMany(ListNewFiles)),
             ],
             Sequences =
             [
@@ -107,6 +108,15 @@ internal sealed class BranchCatalogBuilder(
         var (schema, name) = NameOf(row);
         return new(row.Oid, schema, name, IsTable: row.GetText("relkind") is "r", FileOf(row));
     }
+
+    bool IsView(CatalogRowHistory entry) =>
+        entry.Last.GetText("relkind") is "m" && !_ignoredSchemas.Contains(NameOf(entry.Last).Schema);
+
+    IEnumerable<RelationFile> ListNewFiles(CatalogRowHistory entry) =>
+        entry
+            .Versions.Select(version => FileOf(version.Row))
+            .Concat(ListToast(entry.Last.Oid).Select(toast => toast.File))
+            .Where(file => changes.Files.GetValueOrDefault(file) is { IsCreated: true });
 
     /// <summary>A TOAST table between two rewrites has no row left, but its first file has its OID.</summary>
     IEnumerable<CatalogRelation> ListToast(uint table)

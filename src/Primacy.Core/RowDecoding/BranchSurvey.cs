@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using Primacy.RowComparison;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -12,9 +11,6 @@ namespace Primacy.RowDecoding;
 /// <param name="sizeMax">The number of rows and transactions that fit into the memory and onto the disk.</param>
 internal sealed class BranchSurvey(Lsn fork, int sizeMax)
 {
-    /// <summary>In the record of a sequence, its file and the header of its row precede the value.</summary>
-    const int SequenceValueAt = 12 + 24;
-
     const int SmallRowsMax = 100;
     const int FirstCommitsMax = 1_000;
 
@@ -109,8 +105,8 @@ internal sealed class BranchSurvey(Lsn fork, int sizeMax)
                 if (BlockReference.TryReadFile(ref cursor, out var file))
                     Created.Add(file);
                 break;
-            case ResourceManager.Sequence when content.Main.Length >= SequenceValueAt + sizeof(long):
-                Sequences[content.First.File] = BinaryPrimitives.ReadInt64LittleEndian(content.Main[SequenceValueAt..]);
+            case ResourceManager.Sequence when SequenceRecord.Read(content.Main) is { } sequence:
+                Sequences[content.First.File] = sequence.Value;
                 break;
             case ResourceManager.Heap or ResourceManager.Heap2 when record.TransactionId != 0:
                 if (!CatalogFiles.IsDefinition(content.First.File.Number))

@@ -51,6 +51,8 @@ internal sealed class ChangeDecoder(ForkTable table, ForkValues values, KeptRows
                     table.Rows.Storage[column.Stored].Type,
                     stored[column.Stored].Span
                 );
+                if (row[index] is null && former is { } at && values.IsUnchanged(table.Own, at, column))
+                    row[index] = kept?.Find(table.Own, at, row.Length)?.Values[index];
                 if (row[index] is null && IsNeeded(column))
                     unknown.Add(column);
                 row[index] ??= Undecoded;

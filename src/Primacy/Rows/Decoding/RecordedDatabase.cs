@@ -57,7 +57,7 @@ internal sealed class RecordedDatabase(
         var hasDefinitions = side.Database.Relations.Any(relation =>
             relation is { Schema: "pg_catalog", IsTable: false, IsShared: false } && FindRows(relation) is { }
         );
-        var catalogs = await UnappliedReader.ReadAsync(side, cancellation);
+        var catalogs = await UnappliedReader.ReadAsync(side, _changed, cancellation);
         Unapplied = catalogs.Unapplied;
         script.Finish(side.Database, sequences, hasDefinitions, catalogs);
     }

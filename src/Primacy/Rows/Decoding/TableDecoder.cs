@@ -144,7 +144,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
         await _values.ReadAsync(side, olds, cancellation);
         if (kept is not null)
         {
-            var supplied = await kept.ReadAsync(olds.Where(row => !_values.HasFound(row.Table, row.Origin)));
+            var supplied = await kept.ReadAsync(olds.Where(row => NeedsKeptRow(row.Table, row.Origin)));
             await _values.ReadAsync(side, supplied, cancellation);
         }
         await _values.ReadPresentAsync(
@@ -153,6 +153,11 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
             cancellation
         );
     }
+
+    /// <summary>Without a primary key, all values identify a row.</summary>
+    bool NeedsKeptRow(ExportedTable table, RowPosition origin) =>
+        !_values.HasFound(table, origin)
+        || (table.Rows is { HasPrimaryKey: false } && _values.LacksUnchangedValue(table, origin));
 
     /// <summary>A changed row, with its positions now and at the fork.</summary>
     readonly record struct Row(ExportedTable Table, RowPosition? At, RowPosition? Origin);

@@ -169,6 +169,15 @@ internal sealed class ForkValues
     public bool IsUnchanged(ExportedTable table, RowPosition origin, RowColumn column) =>
         Split(table, origin)?.IsUnchanged(column.Stored) is true;
 
+    /// <summary>Checks for a value that an update has left alone, and that WAL does not show, as a large one.</summary>
+    public bool LacksUnchangedValue(ExportedTable table, RowPosition origin) =>
+        table.Rows is { } source
+        && Split(table, origin) is { } stored
+        && source
+            .Columns.Select(column => column.Stored)
+            .Where(i => stored.IsUnchanged(i) && !stored.AtFork[i].IsEmpty)
+            .Any(i => Print(table.Side, source.Storage[i].Type, stored.AtFork[i].Span) is null);
+
     /// <summary>Returns the values that are known, by column; null if the row was not found.</summary>
     /// <param name="sides">The present row on each side; null where it is deleted.</param>
     public Dictionary<string, string?>? Find(

@@ -28,7 +28,11 @@ internal static class UnappliedReader
          WHERE o.oid = ANY
         """;
 
-    public static async Task<CatalogEffects> ReadAsync(ExportedSide side, CancellationToken cancellation)
+    public static async Task<CatalogEffects> ReadAsync(
+        ExportedSide side,
+        BranchCatalog followed,
+        CancellationToken cancellation
+    )
     {
         var byTransaction = await ReadChangesAsync(side, cancellation);
         var changes = byTransaction.SelectMany(one => one).Distinct().ToList();
@@ -61,7 +65,10 @@ internal static class UnappliedReader
         // A merge defines only its history, and rights that it takes back.
         if (defining.All(merges.Contains))
             catalog = new([.. byTransaction[UncountedChanges.NoTransaction]], names, []);
-        var unapplied = Name(side, catalog.Describe().Union(DescribeOtherChanges(side)));
+        var unapplied = Name(
+            side,
+            catalog.Describe().Union(DescribeTruncations(followed)).Union(DescribeOtherChanges(side))
+        );
         // The net changes do not show the purpose of a file that was replaced again.
         var isMaintenance = unapplied is [] && !created.Any(file => file.RemovedAt is not null);
         return new(unapplied, merges, defining) { IsMaintenance = isMaintenance };
@@ -77,6 +84,14 @@ internal static class UnappliedReader
                     HiddenCharacters.ReplaceWithSpaces(line.Text)
                 )),
         ];
+
+    /// <summary>The last file of a table does not show a truncation that a rewrite has followed.</summary>
+    static IEnumerable<(bool IsShared, string Text)> DescribeTruncations(BranchCatalog followed) =>
+        from table in followed.Tables.Values
+        where
+            table
+                is { IsNew: false, DroppedBy: null, Files: [.., { Generation: > 0, Origin: not FileOrigin.Truncated }] }
+        select (false, $"truncated table {table.Name}");
 
     /// <summary>Returns the changes that no catalog shows. A concurrent refresh keeps the view's file.</summary>
     static IEnumerable<(bool IsShared, string Text)> DescribeOtherChanges(ExportedSide side)

@@ -80,7 +80,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             await ExportAsync(_followed.Contains(relation.Oid) ? null : script, relation, table);
         if (script is not null)
             await decoder.WriteAsync(side, script, decoded, cancellation);
-        var catalogs = await UnappliedReader.ReadAsync(side, cancellation);
+        var catalogs = await UnappliedReader.ReadAsync(side, script?.Migrations.Catalog ?? new(), cancellation);
         export.Unapplied.AddRange(catalogs.Unapplied);
         script?.Finish(database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
     }

@@ -75,6 +75,8 @@ public sealed class RecordedMergeTests
         await lab.Servers.RunAsync(
             Lost,
             $"CREATE TABLE counts (n int {newer}); INSERT INTO counts VALUES (1), (2)",
+            "CREATE TABLE files AS SELECT 0 AS n, i % 2 = 0 AS is_even, string_agg(md5(i::text), '') AS content "
+                + "FROM generate_series(1, 900) AS i GROUP BY 2",
             "ALTER TABLE t ADD PRIMARY KEY (x)",
             "VACUUM FULL pg_statistic"
         );
@@ -83,6 +85,7 @@ public sealed class RecordedMergeTests
             Lost,
             "UPDATE counts SET n = 3 WHERE n = 1",
             "DELETE FROM counts WHERE n = 2",
+            "UPDATE files SET n = 1 WHERE is_even",
             "ANALYZE counts",
             "REINDEX TABLE CONCURRENTLY t"
         );

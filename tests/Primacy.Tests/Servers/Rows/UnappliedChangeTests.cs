@@ -33,6 +33,8 @@ public sealed class UnappliedChangeTests
         ("CREATE TABLE app.fresh (id int PRIMARY KEY REFERENCES orders, note text)", "created table app.fresh"),
         ("DROP TABLE dropped", "dropped table public.dropped"),
         ("TRUNCATE emptied", "truncated table public.emptied"),
+        ("TRUNCATE indexed", "truncated table public.indexed"),
+        ("VACUUM FULL indexed", null),
         ("GRANT UPDATE ON t TO PUBLIC", "altered table public.t"),
         ("ALTER TYPE mood ADD VALUE 'fine'", "created label fine of public.mood"),
         ("ALTER FUNCTION price STABLE", "altered function public.price"),
@@ -122,6 +124,7 @@ public sealed class UnappliedChangeTests
             Assert.Equal(expected.Order(StringComparer.Ordinal), listed);
             var output = await lab.MergeAsync(Database, export: export);
             Assert.All(expected, change => Assert.Contains(change, output, StringComparison.Ordinal));
+            Assert.DoesNotContain("changed a table that was created", output, StringComparison.Ordinal);
         }
     }
 }
