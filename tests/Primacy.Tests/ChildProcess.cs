@@ -44,6 +44,10 @@ static class ChildProcess
                 Primacy.Tests.Storage.JournalWriterProcess.Run(argument);
                 Environment.Exit(0);
                 break;
+            case nameof(Primacy.Tests.Storage.DiskReserveProcess):
+                Primacy.Tests.Storage.DiskReserveProcess.Run(argument);
+                Environment.Exit(0);
+                break;
             case nameof(Primacy.Tests.Storage.FullDiskProcess):
                 Primacy.Tests.Storage.FullDiskProcess.Run(argument);
                 Environment.Exit(0);

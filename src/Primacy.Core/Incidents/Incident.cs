@@ -119,6 +119,9 @@ internal enum RepairPhase
 
     /// <summary>Automation leaves the rest to a person.</summary>
     Declined,
+
+    /// <summary>The journal cannot be written, so neither automation nor an approved plan acts.</summary>
+    Suspended,
 }
 
 /// <summary>A change of an incident. It is stored before receivers are notified.</summary>

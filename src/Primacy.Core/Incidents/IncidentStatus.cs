@@ -80,6 +80,15 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             {
                 Detail = repair.Summary,
             },
+            RepairPhase.Suspended => new(
+                $"{usual.Headline} Primacy cannot fence.",
+                NextAction.None,
+                "Fence by hand, and then see what remains",
+                plan
+            )
+            {
+                Detail = $"{repair.Summary} {repair.Next}",
+            },
             RepairPhase.Announced => Announced(usual.Headline, repair, plan),
             RepairPhase.Fencing when open.Count > 1 => new($"Fencing {repair.Subject}.", NextAction.None, repair.Next),
             RepairPhase.Fencing or RepairPhase.Fenced when open.Count == 1 => new(

@@ -43,7 +43,9 @@ internal static class RepairServices
         services.AddSingleton<RepairCoordinator>();
         services.AddSingleton<RepairLog>();
         services.AddSingleton<RepairContextReader>();
-        services.AddSingleton(provider => CreateDeliveryCheck(provider.GetRequiredService<DeliveryHistory>()));
+        services.AddSingleton(provider =>
+            CreateDeliveryCheck(provider.GetRequiredService<DeliveryHistory>(), provider.GetRequiredService<Outbox>())
+        );
         services.AddSingleton<EffectExecutor>();
         services.AddSingleton<Func<RepairWorker>>(provider =>
             () => ActivatorUtilities.CreateInstance<RepairWorker>(provider)
@@ -99,12 +101,13 @@ internal static class RepairServices
     }
 
     /// <summary>An Event on a pod does not count, because it alerts no person.</summary>
-    static DeliveryCheck CreateDeliveryCheck(DeliveryHistory history) =>
+    static DeliveryCheck CreateDeliveryCheck(DeliveryHistory history, Outbox outbox) =>
         (incident, since) =>
             history(incident, limit: 100)
-                .Any(one =>
-                    one is { IsDelivered: true, Receiver: not PodEventOptions.ReceiverName } && one.CreatedAt >= since
-                );
+                .Where(one => one.IsDelivered is true && one.CreatedAt >= since)
+                .Select(one => one.Receiver)
+                .Concat(outbox.FindInformed(incident, since))
+                .Any(receiver => receiver is not PodEventOptions.ReceiverName);
 
     static Incident? FindIncident(SqliteJournal journal, string key)
     {

@@ -118,6 +118,13 @@ internal sealed partial class Outbox : IDisposable
         LogDropped(dropped);
     }
 
+    /// <summary>Returns the receivers that got a report about a repair, also if the journal lacks that fact.</summary>
+    public IEnumerable<string> FindInformed(string incident, DateTimeOffset since) =>
+        Volatile
+            .Read(ref _workers)
+            .Workers.Where(one => one.Status.HasReported(incident, since))
+            .Select(one => one.Receiver);
+
     public void Dispose()
     {
         _journaled.Added -= Wake;
@@ -200,6 +207,8 @@ internal sealed class ReceiverWorkerSet(IReadOnlyList<ReceiverWorker> workers) :
 {
     // Not disposed, because a reload may stop workers that have just ended. It holds no timer.
     readonly CancellationTokenSource _stop = new();
+
+    public IReadOnlyList<ReceiverWorker> Workers => workers;
 
     /// <summary>Makes all workers check their queues now.</summary>
     public void Wake()

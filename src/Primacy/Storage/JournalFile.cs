@@ -26,6 +26,7 @@ internal sealed class JournalFile : IDisposable
 
     readonly string _directoryPath;
     readonly JournalThread _thread;
+    readonly DiskReserve _reserve;
     StateDirectory? _directory;
     SqliteConnection? _connection;
     bool _isCopy;
@@ -37,6 +38,7 @@ internal sealed class JournalFile : IDisposable
     {
         _directoryPath = directory;
         _thread = new JournalThread(directory);
+        _reserve = new DiskReserve(directory);
         Path = System.IO.Path.Combine(directory, StateDirectory.JournalName);
     }
 
@@ -140,21 +142,26 @@ internal sealed class JournalFile : IDisposable
     public T Read<T>(Func<SqliteConnection, T> read) => Use(() => read(_connection!));
 
     /// <summary>Runs the writes in one transaction, which is durable when this method returns.</summary>
-    /// <param name="isRepeatable">
-    /// False if the write must never take place after it was reported as failed. It then waits for a disk that hangs.
-    /// </param>
-    public void Write(Action<SqliteConnection> write, bool isRepeatable = true) =>
+    public void Write(Action<SqliteConnection> write) =>
+        Use(() =>
+        {
+            Commit(write);
+            _reserve.Fill();
+            return true;
+        });
+
+    /// <summary>
+    /// Writes a decision about a repair, which may use the <see cref="DiskReserve"/>. It must never take place after it
+    /// was reported as failed, so it waits for a disk that hangs.
+    /// </summary>
+    public void WriteDecision(Action<SqliteConnection> write) =>
         Use(
             () =>
             {
-                if (_isCopy)
-                    Reopen();
-                using var transaction = _connection!.BeginTransaction(deferred: false);
-                write(_connection);
-                transaction.Commit();
+                CommitWithReserve(write);
                 return true;
             },
-            waitsForOutcome: !isRepeatable
+            waitsForOutcome: true
         );
 
     /// <summary>Throws if the file is abandoned or hangs.</summary>
@@ -182,6 +189,32 @@ internal sealed class JournalFile : IDisposable
             _connection?.Dispose();
             _directory?.Dispose();
             return true;
+        }
+    }
+
+    void Commit(Action<SqliteConnection> write)
+    {
+        if (_isCopy)
+            Reopen();
+        using var transaction = _connection!.BeginTransaction(deferred: false);
+        write(_connection);
+        transaction.Commit();
+    }
+
+    void CommitWithReserve(Action<SqliteConnection> write)
+    {
+        while (true)
+        {
+            try
+            {
+                Commit(write);
+                return;
+            }
+            catch (SqliteException fault) when (JournalErrors.MayLackSpace(fault))
+            {
+                if (!_reserve.TryRelease())
+                    throw;
+            }
         }
     }
 
@@ -234,6 +267,10 @@ internal static class JournalErrors
         exception is SqliteException or JsonException or FormatException or IOException or UnauthorizedAccessException;
 
     public static bool IsDamage(Exception? exception) => exception is SqliteException { SqliteErrorCode: 11 or 26 };
+
+    /// <summary>Checks for SQLITE_FULL, IOERR_WRITE as with a quota, and IOERR_SHMSIZE for the WAL's index.</summary>
+    public static bool MayLackSpace(SqliteException exception) =>
+        exception.SqliteExtendedErrorCode is 13 or 778 or 4874;
 
     public static JournalException From(Exception exception, string path) =>
         new(

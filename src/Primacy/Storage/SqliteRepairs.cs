@@ -16,16 +16,13 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
         """;
 
     public void Save(RepairRun run, AuditEntry entry) =>
-        file.Write(
-            connection =>
-            {
-                Write(connection, run);
-                foreach (var (number, step) in run.Steps.Index())
-                    Write(connection, run.Id, number + 1, step);
-                AuditRows.Insert(connection, entry);
-            },
-            isRepeatable: false
-        );
+        file.WriteDecision(connection =>
+        {
+            Write(connection, run);
+            foreach (var (number, step) in run.Steps.Index())
+                Write(connection, run.Id, number + 1, step);
+            AuditRows.Insert(connection, entry);
+        });
 
     public RepairRun? GetLatest(string cluster) =>
         Read($"WHERE cluster = {cluster} ORDER BY started_at DESC, id LIMIT 1").SingleOrDefault();
@@ -39,15 +36,12 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
     }
 
     public void Save(AuditEntry entry, RepairInstructions? instructions) =>
-        file.Write(
-            connection =>
-            {
-                if (instructions is not null)
-                    Write(connection, instructions);
-                AuditRows.Insert(connection, entry);
-            },
-            isRepeatable: false
-        );
+        file.WriteDecision(connection =>
+        {
+            if (instructions is not null)
+                Write(connection, instructions);
+            AuditRows.Insert(connection, entry);
+        });
 
     public IReadOnlyList<RepairInstructions> GetInstructions() =>
         file.Query(

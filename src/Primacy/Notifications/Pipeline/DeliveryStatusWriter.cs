@@ -12,6 +12,9 @@ internal sealed class DeliveryStatusWriter
     readonly ConcurrentDictionary<(IDeliveryStore Store, long Id), (DateTimeOffset DueAt, Action Write)> _pending =
         new();
 
+    /// <summary>The last delivered report about a repair, by cluster.</summary>
+    readonly ConcurrentDictionary<string, (string Incident, DateTimeOffset CreatedAt)> _lastReports = new();
+
     /// <summary>
     /// Returns the time of the next attempt; <see cref="DateTimeOffset.MaxValue"/> if there will be none. Times in
     /// memory need no check against a changed clock, and those of held deliveries may be far ahead.
@@ -21,8 +24,16 @@ internal sealed class DeliveryStatusWriter
         : delivery.HeldBy is null ? RetryPolicy.DueAt(delivery.NextAttempt, now)
         : delivery.NextAttempt;
 
-    public void MarkDelivered(QueuedDelivery queued) =>
+    /// <summary>Checks whether a report about a repair that was created since a time has been delivered.</summary>
+    public bool HasReported(string incident, DateTimeOffset since) =>
+        _lastReports.Any(one => one.Value.Incident == incident && one.Value.CreatedAt >= since);
+
+    public void MarkDelivered(QueuedDelivery queued)
+    {
+        if (queued.Delivery.Event.Incident is { Repair: not null } incident)
+            _lastReports[incident.Cluster] = (incident.Key, queued.Delivery.CreatedAt);
         Write(queued, DateTimeOffset.MaxValue, (store, id) => store.MarkDelivered(id));
+    }
 
     public void MarkDeliveredBy(QueuedDelivery queued, string replica) =>
         Write(queued, DateTimeOffset.MaxValue, (store, id) => store.MarkDeliveredBy(id, replica));

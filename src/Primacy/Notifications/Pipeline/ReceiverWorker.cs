@@ -36,6 +36,8 @@ internal sealed class ReceiverWorker(
 
     public string Receiver => context.Receiver;
 
+    public DeliveryStatusWriter Status => context.Status;
+
     /// <summary>Makes the worker check the queue now.</summary>
     public void Wake() => _wake.Set();
 

@@ -212,7 +212,7 @@ internal sealed record WebhookAnnotations(
         var outcome = Headline.OutcomeOf(incident);
         if (outcome is not null)
             lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. LastFindings(verdict)];
-        else if (incident.Loss is not null)
+        else if (incident.Loss is not null || incident.Repair is { Phase: RepairPhase.Suspended })
             lines = [.. lines, $"Next: {Headline.NextOf(incident)}"];
         else if (Headline.StateOf(incident) is { Action: NextAction.Choose } undecided)
             lines = [.. lines, $"Next: {undecided.Next}: {undecided.Command}"];

@@ -32,6 +32,8 @@ internal sealed class ClusterStatusReader(
     (IncidentStatus Status, Incident? Split, RepairRun? Run) ReadIncidents(ClusterSnapshot snapshot)
     {
         var (headline, open) = (snapshot.Assessment.Headline, snapshot.FindSplit());
+        if (open is not null && automation.FindSuspension(snapshot.Cluster) is { } suspension)
+            return (IncidentStatus.Of(open with { Repair = suspension }), open, null);
         try
         {
             var run = log.GetLatestRun(snapshot.Cluster);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Topology;
 
@@ -10,11 +11,16 @@ internal sealed partial class RepairWorkers(
     ServerLookup lookup,
     RepairContextReader contexts,
     RepairLog log,
+    RepairPolicy policy,
+    RepairNotifier notifier,
     Func<RepairWorker> createWorker,
     ILogger<RepairWorkers> logger
 )
 {
     readonly ConcurrentDictionary<string, RepairWorker> _workers = new();
+
+    /// <summary>The clusters whose last step could not be written down.</summary>
+    readonly ConcurrentDictionary<string, Suspension> _suspensions = new();
 
     /// <summary>Completes when no effect is in progress.</summary>
     public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
@@ -39,6 +45,9 @@ internal sealed partial class RepairWorkers(
     /// <inheritdoc cref="RepairState.FindUnverified"/>
     public InstanceId? FindFencing(string cluster) => _workers.GetValueOrDefault(cluster)?.State.FindUnverified();
 
+    /// <summary>Returns the advice for a split whose repair the journal prevents; otherwise null.</summary>
+    public RepairProgress? FindSuspension(string cluster) => _suspensions.GetValueOrDefault(cluster)?.Advice;
+
     /// <summary>Returns the state of automation for a cluster; null if it is not configured.</summary>
     public AutomationStatus? GetStatus(ClusterOptions cluster)
     {
@@ -48,6 +57,8 @@ internal sealed partial class RepairWorkers(
             return new(AutomationState.Waiting, $"{cluster.Name} has not been checked yet.");
         if (snapshot is { Sites.Conflict: not null, Assessment.Split: null })
             return new(AutomationState.Declined, "Primacy fences nothing across sites, because this may be a drill.");
+        if (_suspensions.TryGetValue(cluster.Name, out var suspension))
+            return suspension.Status;
         try
         {
             var state = _workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial;
@@ -60,7 +71,7 @@ internal sealed partial class RepairWorkers(
         }
         catch (JournalException fault)
         {
-            return new(AutomationState.Disarmed, $"Automation is off while the journal fails: {fault.Message}");
+            return new Suspension(fault.Message).Status;
         }
     }
 
@@ -68,14 +79,16 @@ internal sealed partial class RepairWorkers(
     {
         try
         {
-            if (!HasWork(cluster, snapshot))
-                return false;
-            _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
-            return true;
+            var hasWork = HasWork(cluster, snapshot);
+            if (hasWork)
+                _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
+            _suspensions.TryRemove(cluster.Name, out _);
+            return hasWork;
         }
-        // Nothing is done that cannot be written down. The watchers report the state of the journal.
-        catch (JournalException)
+        // Nothing is done that cannot be written down.
+        catch (JournalException fault)
         {
+            Suspend(cluster, snapshot, fault.Message);
             return false;
         }
         // A defect must end neither the repairs of other clusters, nor monitoring in the middle of a split.
@@ -84,6 +97,21 @@ internal sealed partial class RepairWorkers(
             LogFailed(fault, cluster.Name);
             return false;
         }
+    }
+
+    /// <summary>Notifies the receivers of a split once for each advice, if this replica would otherwise act.</summary>
+    void Suspend(ClusterOptions cluster, ClusterSnapshot snapshot, string fault)
+    {
+        var mayAct = policy.FindObjection(cluster.Name) is null && !cluster.RepairOptions.IsShadow;
+        var incident = mayAct ? snapshot.FindSplit()?.Key : null;
+        var advice = incident is null
+            ? null
+            : SuspendedRepair.Describe(fault, snapshot.View, snapshot.Assessment.Split);
+        var suspension = new Suspension(fault, incident, advice);
+        var isNew = suspension != _suspensions.GetValueOrDefault(cluster.Name);
+        _suspensions[cluster.Name] = suspension;
+        if (isNew && incident is not null && advice is not null)
+            notifier.Notify(cluster.Name, incident, advice);
     }
 
     bool HasWork(ClusterOptions cluster, ClusterSnapshot snapshot) =>
@@ -96,4 +124,15 @@ internal sealed partial class RepairWorkers(
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: deciding about a repair failed unexpectedly")]
     partial void LogFailed(Exception fault, string cluster);
+
+    sealed record Suspension(string Fault, string? Incident = null, RepairProgress? Advice = null)
+    {
+        public AutomationStatus Status =>
+            new(
+                AutomationState.Disarmed,
+                Advice is null
+                    ? $"Automation is off while the journal fails: {Fault}"
+                    : $"{Advice.Summary} {Advice.Next}"
+            );
+    }
 }

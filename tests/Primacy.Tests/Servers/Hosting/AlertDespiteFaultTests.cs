@@ -136,7 +136,7 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
             {
                 journal = provider.GetRequiredService<SqliteJournal>();
                 var entered = new TaskCompletionSource();
-                blocked = Task.Run(() => journal.File.Write(_ => Hang(entered), isRepeatable: false), Cancellation);
+                blocked = Task.Run(() => journal.File.WriteDecision(_ => Hang(entered)), Cancellation);
                 entered.Task.Wait(Cancellation);
                 return cluster => cluster.Interval;
             });

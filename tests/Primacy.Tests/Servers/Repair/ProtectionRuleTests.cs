@@ -1,6 +1,9 @@
 using System.Text.Json;
+using System.Text.RegularExpressions;
+using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
 using Primacy.Lab;
+using Primacy.Storage;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Xunit;
@@ -72,6 +75,54 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         var scripts = Directory.GetFiles(laptop["export/rows"], "merge.node-1.sql", SearchOption.AllDirectories);
         await LabPsql.RunAsync(_lab, 2, LabCluster.ShopDatabase, scripts[0], [], Cancellation);
         await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'kept')");
+    }
+
+    [Fact]
+    public async Task Journal_RejectsTheFence_AlertStatusAndPlanGiveAFenceByHand()
+    {
+        await using var service = await StartAsync("vetoTime: 30s");
+        await FailOverAsync();
+        await LabPolling.UntilAsync(() => service.RoutesAsync("primary/node-2"));
+        AlterJournal(service, "PRAGMA query_only = on");
+
+        await _lab.StartAsync(1, Cancellation);
+
+        await service.NotifiedAsync("Primacy will not fence any server");
+        await service.NotifiedAsync("To fence node-1 by hand");
+        await service.PlanShowsAsync("Automation: disarmed");
+        await service.PlanShowsAsync("To fence node-1 by hand");
+        await SellAsync(1, "unfenced");
+        Assert.DoesNotContain("--execute", (await service.PlanAsync()).Out, StringComparison.Ordinal);
+        var status = await service.RunAsync(["status"]);
+        var statements = Regex.Matches(status.Out, @"(ALTER\s+SYSTEM|SELECT)[^;]+;");
+        Assert.True(statements.Count > 0, status.Out);
+        foreach (Match statement in statements)
+            await _lab.ExecuteAsync(1, statement.Value, Cancellation);
+        await service.PageShowsAsync("/clusters/orders", "node-1 is fenced");
+        AlterJournal(service, "PRAGMA query_only = off");
+        await service.NotifiedAsync("node-1 stays fenced");
+        await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
+        await SellAsync(2, "later");
+    }
+
+    [Fact]
+    public async Task Journal_TakesOnlyDecisions_AnnouncedFenceFollows()
+    {
+        await using var service = await StartAsync("vetoTime: 1s, routerTime: 1s");
+        AlterJournal(
+            service,
+            "CREATE TEMP TRIGGER no_space BEFORE INSERT ON delivery BEGIN SELECT RAISE(FAIL, 'full'); END"
+        );
+
+        await _lab.PromoteAsync(2, Cancellation);
+
+        await LabPolling.UntilAsync(async () =>
+        {
+            await SellAsync(1, $"{Guid.NewGuid()}");
+            return await _lab.QueryScalarAsync<string>(2, "SHOW default_transaction_read_only", Cancellation) is "on";
+        });
+        await service.NotifiedAsync("Primacy will fence node-2");
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => SellAsync(2, "late"));
     }
 
     [Fact]
@@ -165,6 +216,9 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         );
 
     /// <summary>Lets node-1 fail with a commit that its standby lacks, and a client use that standby.</summary>
+    static void AlterJournal(ConfiguredRepairService service, string sql) =>
+        service.Services.GetRequiredService<SqliteJournal>().File.Read(connection => connection.Execute(sql));
+
     async Task FailOverAsync()
     {
         await _lab.StopAsync(2, Cancellation);

@@ -1,5 +1,7 @@
 using Primacy.Incidents;
 using Primacy.Monitoring;
+using Primacy.Notifications.Muting;
+using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Topology;
 using Xunit;
@@ -11,18 +13,8 @@ public sealed class FullDiskTests
     [Fact]
     public async Task Full_disk_is_reported_and_the_journal_continues_when_space_is_freed()
     {
-        // A small tmpfs in a mount namespace that ends with the child process.
-        const string Mounted = "mount -t tmpfs -o size=768k none /mnt && exec \"$0\" \"$@\"";
-        using var child = ChildProcess.Start(nameof(FullDiskProcess), "/mnt", "unshare", "-rm", "sh", "-c", Mounted);
-        var output = await child.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
-        var errors = await child.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
-        await child.WaitForExitAsync(TestContext.Current.CancellationToken);
-        Assert.SkipWhen(
-            errors.Contains("unshare", StringComparison.Ordinal) || errors.Contains("mount:", StringComparison.Ordinal),
-            $"this machine does not allow mount namespaces: {errors}"
-        );
+        var output = await RunOnSmallDiskAsync(nameof(FullDiskProcess), "768k");
 
-        Assert.Equal("", errors);
         Assert.Equal(
             """
             The disk with the journal /mnt/primacy.db is full. Free some space; Primacy then continues.
@@ -32,6 +24,35 @@ public sealed class FullDiskTests
             """,
             output
         );
+    }
+
+    [Fact]
+    public async Task Decisions_OnADiskThatKeepsFillingUp_UseTheReserve_WhichIsThenRenewed()
+    {
+        var output = await RunOnSmallDiskAsync(nameof(DiskReserveProcess), "16m");
+
+        var counts = output.Split(' ').Select(int.Parse).ToArray();
+        var (first, afterRenewal, stored) = (counts[0], counts[1], counts[2]);
+        Assert.InRange(first, 50, 500);
+        Assert.InRange(afterRenewal, 50, 500);
+        Assert.Equal(first + afterRenewal, stored);
+    }
+
+    static async Task<string> RunOnSmallDiskAsync(string process, string size)
+    {
+        // A small tmpfs in a mount namespace that ends with the child process.
+        var mounted = $"mount -t tmpfs -o size={size} none /mnt && exec \"$0\" \"$@\"";
+        using var child = ChildProcess.Start(process, "/mnt", "unshare", "-rm", "sh", "-c", mounted);
+        var output = await child.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
+        var errors = await child.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
+        await child.WaitForExitAsync(TestContext.Current.CancellationToken);
+        Assert.SkipWhen(
+            errors.Contains("unshare", StringComparison.Ordinal) || errors.Contains("mount:", StringComparison.Ordinal),
+            $"this machine does not allow mount namespaces: {errors}"
+        );
+
+        Assert.Equal("", errors);
+        return output;
     }
 }
 
@@ -75,7 +96,7 @@ static class FullDiskProcess
         }
     }
 
-    static void Fill(string path)
+    public static void Fill(string path)
     {
         try
         {
@@ -86,6 +107,50 @@ static class FullDiskProcess
         catch (IOException)
         {
             // The disk is full.
+        }
+    }
+}
+
+/// <summary>
+/// The child process: writes decisions on a full disk, frees it, and does so again after a start on the full disk.
+/// Prints the numbers of accepted and of stored decisions.
+/// </summary>
+static class DiskReserveProcess
+{
+    public static void Run(string directory)
+    {
+        using (var journal = SqliteJournal.Open(directory, TimeProvider.System))
+        {
+            journal.Append("c", LastKnownCluster.Empty, [], []);
+            Console.Write($"{DecideUntilFull(journal, directory)} ");
+            Array.ForEach(Directory.GetFiles(directory, "filler*"), File.Delete);
+            journal.Append("c", LastKnownCluster.Empty, [], []);
+        }
+        FullDiskProcess.Fill(Path.Combine(directory, "filler"));
+        using var reopened = SqliteJournal.Open(directory, TimeProvider.System);
+        Console.Write($"{DecideUntilFull(reopened, directory)} {reopened.Mutes.ReadAudit(null, 1000).Count}");
+    }
+
+    static int DecideUntilFull(SqliteJournal journal, string directory)
+    {
+        var entry = new AuditEntry(
+            TimeProvider.System.GetUtcNow(),
+            RepairRun.Automation,
+            "repair.fence",
+            "c",
+            "Fencing a."
+        );
+        for (var count = 0; ; count++)
+        {
+            FullDiskProcess.Fill(Path.Combine(directory, $"filler-{count}"));
+            try
+            {
+                journal.Repairs.Save(entry, instructions: null);
+            }
+            catch (JournalException)
+            {
+                return count;
+            }
         }
     }
 }
