@@ -22,6 +22,11 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
 
     string LacksRight => $"Primacy's role lacks a right ({PlatformAdvice.Grant(inPods)})";
 
+    public bool HasMoved => _moved.Count > 0;
+
+    /// <summary>The reason why a crash may still undo the move; null if it cannot.</summary>
+    public string? FlushFailure { get; set; }
+
     public async Task PassAsync(PostgresConnection session, string database, IEnumerable<SequenceState> ofLoser)
     {
         var own = await SequenceCatalog.ReadAsync(session);
@@ -54,12 +59,14 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         var unmoved = _omitted.Union(_skipped).ToList();
         if (_moved.Except(unmoved.Select(one => one.Name)).Count() is var count and > 0)
             sentences.Add($"Moved {count} {(count == 1 ? "sequence" : "sequences")} of {primary} {distance}.");
+        if (FlushFailure is { } failure)
+            sentences.Add($"A crash may undo that, because the flush is not confirmed: {failure.TrimEnd('.')}.");
         foreach (var names in unmoved.GroupBy(one => one.Reason, one => one.Name))
         {
             var more = names.Count() > NamesMax ? $" and {names.Count() - NamesMax} more" : "";
             sentences.Add($"Did not move {string.Join(", ", names.Take(NamesMax))}{more} on {primary}: {names.Key}.");
         }
-        return sentences is [] ? null : new(_omitted is [], string.Join(" ", sentences));
+        return sentences is [] ? null : new(_omitted is [] && FlushFailure is null, string.Join(" ", sentences));
     }
 
     async Task PassAsync(PostgresConnection session, string database, SequenceState sequence, long target)

@@ -20,6 +20,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
 
     const int SessionsMax = 4;
 
+    static readonly TimeSpan FlushPause = TimeSpan.FromMilliseconds(20);
     static readonly TimeSpan ProofTimeout = TimeSpan.FromSeconds(2);
     static readonly TimeSpan StatementTimeout = TimeSpan.FromSeconds(30);
     static readonly TimeSpan TotalTimeout = TimeSpan.FromMinutes(1);
@@ -38,6 +39,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         var move = new SequenceMove(keep.Instance, objection, inPods: lookup.FindPod(keep) is not null);
         foreach (var name in await ListDatabasesAsync(keep, move, deadline.Token))
             await TryAsync(keep, move, (name, $"all sequences of {name}"), one => PassAsync(one, name), deadline.Token);
+        await FlushAsync(keep, move, deadline.Token);
         return move.ToResult($"beyond the numbers that {loser.Instance} gave out");
 
         async Task PassAsync(PostgresConnection session, string database)
@@ -79,7 +81,28 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
                         deadline.Token
                     )
             );
+        await FlushAsync(primary, move, deadline.Token);
         return move.ToResult($"ahead by up to {options.SequenceGap} numbers");
+    }
+
+    /// <summary>
+    /// Waits until the moves are on disk. A rollback flushes nothing itself, but the WAL writer flushes up to that of a
+    /// transaction with an ID. A commit would be faster, but could be taken for the work of a client.
+    /// </summary>
+    async Task FlushAsync(RepairTarget primary, SequenceMove move, CancellationToken cancellation)
+    {
+        if (move.HasMoved)
+            move.FlushFailure = await RunAsync(primary, database: null, WaitAsync, cancellation);
+
+        async Task WaitAsync(PostgresConnection session)
+        {
+            var row = await session.QueryRowAsync(
+                "BEGIN; SELECT pg_current_wal_insert_lsn(), txid_current(); ROLLBACK"
+            );
+            var isFlushed = $"SELECT pg_current_wal_flush_lsn() >= '{Lsn.Parse(row[0])}'";
+            while (await session.QueryRowAsync(isFlushed) is not ["t"])
+                await Task.Delay(FlushPause, time, cancellation);
+        }
     }
 
     /// <summary>Without a quick proof, the promotion counts as a failover.</summary>
@@ -110,20 +133,29 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         CancellationToken cancellation
     )
     {
+        if (await RunAsync(primary, part.Database, use, cancellation) is { } failure)
+            move.Omit(part.Name, failure);
+    }
+
+    /// <summary>Uses a new session on that very postmaster. Returns why that failed, or null.</summary>
+    async Task<string?> RunAsync(
+        RepairTarget primary,
+        string? database,
+        Func<PostgresConnection, Task> use,
+        CancellationToken cancellation
+    )
+    {
         try
         {
-            await using var session = await OpenAsync(primary, part.Database, cancellation);
+            await using var session = await OpenAsync(primary, database, cancellation);
             if (await ServerIdentityCheck.FindDifferenceAsync(session, primary) is { } difference)
-                move.Omit(part.Name, difference);
-            else
-                await use(session);
+                return difference;
+            await use(session);
+            return null;
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
-            move.Omit(
-                part.Name,
-                cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault)
-            );
+            return cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault);
         }
     }
 

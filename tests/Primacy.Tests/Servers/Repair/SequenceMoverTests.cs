@@ -187,6 +187,21 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Gap_ThatWasReported_SurvivesAnImmediateCrash()
+    {
+        // Neither the promotion's checkpoint nor the WAL writer may flush the gap by chance.
+        await _servers.RunAsync(2, "CHECKPOINT", "ALTER SYSTEM SET wal_writer_delay = '2s'", "SELECT pg_reload_conf()");
+
+        var result = await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation);
+        await Lab.KillAsync(2, Cancellation);
+        await Lab.StartAsync(2, Cancellation);
+
+        Assert.True(result is { IsDone: true });
+        Assert.InRange(await NextAsync("orders_id_seq"), 100_002, 100_100);
+        Assert.InRange(await NextAsync("restarted"), 100_051, 100_150);
+    }
+
+    [Fact]
     public async Task Gap_CutShort_HasReachedTheUsedSequencesOfEveryDatabase()
     {
         await RunAsync(
