@@ -14,6 +14,7 @@ internal sealed class ServerSessions
     static readonly Dictionary<(string Host, int Port), ServerSessions> s_servers = [];
 
     readonly List<Session> _sessions = [];
+    bool _isWatched;
 
     /// <summary>Adds a session until the result is disposed of.</summary>
     public static IDisposable Add(ConnectionSettings settings, PostgresConnection connection, bool isProbe)
@@ -24,8 +25,7 @@ internal sealed class ServerSessions
             if (!s_servers.TryGetValue(session.Server, out var server))
                 s_servers[session.Server] = server = new();
             server._sessions.Add(session);
-            if (server._sessions.Count == 1 && !settings.IsRouter)
-                _ = server.WatchAsync();
+            server.StartWatchIfNeeded();
         }
         return session;
     }
@@ -45,25 +45,38 @@ internal sealed class ServerSessions
         }
     }
 
+    /// <summary>The thousands of servers that have a probe need no timer. Called under the lock.</summary>
+    void StartWatchIfNeeded()
+    {
+        if (_isWatched || FindUnprobed() is not { Settings.IsRouter: false })
+            return;
+        _isWatched = true;
+        _ = WatchAsync();
+    }
+
     async Task WatchAsync()
     {
         using var timer = new PeriodicTimer(CheckInterval, TimeProvider.System);
-        while (await timer.WaitForNextTickAsync() && FindResponsible() is { } session)
+        while (await timer.WaitForNextTickAsync() && FindUnprobed() is { } session)
         {
             if (
-                !session.IsProbe
-                && await ShutdownCheck.IsShuttingDownAsync(session.Settings, session.Connection.IsEncrypted)
-                && FindResponsible() == session
+                await ShutdownCheck.IsShuttingDownAsync(session.Settings, session.Connection.IsEncrypted)
+                && FindUnprobed() == session
             )
                 Leave(session.Settings);
         }
+        lock (s_servers)
+        {
+            _isWatched = false;
+            StartWatchIfNeeded();
+        }
     }
 
-    /// <summary>Returns the probe's session, or else the newest; null if none is left.</summary>
-    Session? FindResponsible()
+    /// <summary>Returns the newest session; null if none is left, or if the server has a probe.</summary>
+    Session? FindUnprobed()
     {
         lock (s_servers)
-            return _sessions.Find(session => session.IsProbe) ?? _sessions.LastOrDefault();
+            return _sessions.Exists(session => session.IsProbe) ? null : _sessions.LastOrDefault();
     }
 
     sealed record Session(ConnectionSettings Settings, PostgresConnection Connection, bool IsProbe) : IDisposable
@@ -74,12 +87,12 @@ internal sealed class ServerSessions
         {
             lock (s_servers)
             {
-                if (
-                    s_servers.TryGetValue(Server, out var server)
-                    && server._sessions.Remove(this)
-                    && server._sessions is []
-                )
+                if (!s_servers.TryGetValue(Server, out var server) || !server._sessions.Remove(this))
+                    return;
+                if (server._sessions is [])
                     s_servers.Remove(Server);
+                else
+                    server.StartWatchIfNeeded();
             }
         }
     }

@@ -88,14 +88,18 @@ internal static class WalFunctions
     /// <param name="role">The role for monitoring as a quoted identifier.</param>
     public static IEnumerable<string> Create(string role)
     {
-        WalFunction[] all = [List, Read, Hook, new(ShutdownFlag.FunctionName, [], ShutdownFlag.Query)];
+        WalFunction stopping = new(ShutdownFlag.FunctionName, [], ShutdownFlag.Query);
+        WalFunction[] all = [List, Read, Hook, stopping];
         var signatures = string.Join(", ", all.Select(one => one.Signature));
         yield return $"CREATE SCHEMA IF NOT EXISTS {Schema};";
         foreach (var one in all)
         {
             var query = string.Join(' ', one.Query.Split('\n', StringSplitOptions.TrimEntries));
-            yield return $"CREATE OR REPLACE FUNCTION {one.Signature} RETURNS text LANGUAGE sql SECURITY DEFINER "
-                + $"SET search_path = pg_catalog, pg_temp AS $$SELECT ({query}) WHERE {MayReplicate}$$;";
+            var select = $"SELECT ({query}) WHERE {MayReplicate}";
+            // Probes call that function all the time, and only PL/pgSQL keeps its plan between calls.
+            var (language, body) = one == stopping ? ("plpgsql", $"BEGIN RETURN ({select}); END") : ("sql", select);
+            yield return $"CREATE OR REPLACE FUNCTION {one.Signature} RETURNS text LANGUAGE {language} SECURITY DEFINER "
+                + $"SET search_path = pg_catalog, pg_temp AS $${body}$$;";
         }
         yield return $"REVOKE ALL ON FUNCTION {signatures} FROM PUBLIC;";
         yield return $"GRANT USAGE ON SCHEMA {Schema} TO {role};";

@@ -35,7 +35,9 @@ internal sealed partial class WalRetainer(
     public void Step(CancellationToken stop)
     {
         var needless = _holds.Keys.ToHashSet();
-        foreach (var snapshot in feed.Newest.Values.Where(one => one.View.Members.Count > 1))
+        foreach (
+            var snapshot in feed.Newest.Values.Where(one => one.View.Members.Count > 1 && saving(one.Cluster).SavesRows)
+        )
         foreach (var member in snapshot.View.Members)
         {
             var key = (snapshot.Cluster, member.Id);
@@ -50,7 +52,7 @@ internal sealed partial class WalRetainer(
                 one => unreplicated.Find(snapshot.Cluster, one),
                 () => AwaitsRows(snapshot)
             );
-            if (state is null || !saving(snapshot.Cluster).SavesRows || !isLeader())
+            if (state is null || !isLeader())
                 continue;
             needless.Remove(key);
             hold ??= _holds[key] = new();

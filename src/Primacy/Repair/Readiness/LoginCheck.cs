@@ -11,17 +11,19 @@ internal static class LoginCheck
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns why a member does not admit all roles; null if it does.</summary>
+    /// <param name="isOwnVerified">True if the role for monitoring has just logged in.</param>
     public static async Task<LoginFailure?> RunAsync(
         ClusterOptions cluster,
         ConnectionSettings own,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        bool isOwnVerified = false
     )
     {
         ConnectionSettings[] logins = cluster is { RepairLogin: { } repair, Repair: not RepairMode.Observe }
             ? [own, repair.ApplyTo(own)]
             : [own];
         var patroni = cluster.Managers.Patroni is null ? "" : " Patroni writes that file from postgresql.pg_hba.";
-        foreach (var login in logins)
+        foreach (var login in logins.Skip(isOwnVerified ? 1 : 0))
         {
             try
             {

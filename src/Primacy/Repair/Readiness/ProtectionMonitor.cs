@@ -53,15 +53,16 @@ internal sealed partial class ProtectionMonitor(
                 _trackers.TryRemove(removed, out _);
                 _stored.Remove(removed);
             }
+            var diskFault = copies.FindDiskFault();
             foreach (var cluster in lookup.Clusters)
             {
                 if (feed.Newest.GetValueOrDefault(cluster.Name) is { IsComplete: true } snapshot)
-                    Step(cluster, snapshot);
+                    Step(cluster, snapshot, diskFault);
             }
         }
     }
 
-    void Step(ClusterOptions cluster, ClusterSnapshot snapshot)
+    void Step(ClusterOptions cluster, ClusterSnapshot snapshot, string? diskFault)
     {
         var name = cluster.Name;
         var before = Find(name) ?? Synchronize(cluster, new(MetBefore: []));
@@ -76,7 +77,7 @@ internal sealed partial class ProtectionMonitor(
         {
             Policy = snapshot.Sites?.Policy ?? cluster.Policy.Analysis,
             Sites = snapshot.Sites,
-            StorageFault = snapshot.JournalError ?? copies.FindDiskFault(),
+            StorageFault = snapshot.JournalError ?? diskFault,
             CatchUp = catchUp.GetAccess(cluster),
         };
         var after = _trackers[name] = Synchronize(cluster, before.Step(facts));

@@ -58,30 +58,46 @@ internal sealed class RepairReadinessCheck(
     /// <summary>Checks whether the service may export the rows of a cluster.</summary>
     public bool SavesRows(string cluster) => saving?.Invoke(cluster).SavesRows is true;
 
-    /// <summary>Returns whether the logins, the hooks or the members differ from a complete check.</summary>
-    public async Task<bool> HasChangedAsync(ClusterView view, RepairReadiness last, CancellationToken cancellation)
+    /// <summary>
+    /// Returns whether the members, or the logins or hooks of one of them, differ from a complete check. A login costs
+    /// a server as much as dozens of probes, and a changed role shows on every member, so they take turns.
+    /// </summary>
+    public async Task<bool> HasChangedAsync(
+        ClusterView view,
+        RepairReadiness last,
+        int turn,
+        CancellationToken cancellation
+    )
     {
-        foreach (var member in view.Members)
-        {
-            if (RepairCaseFinder.Target(view, member) is not { } target)
-                continue;
-            if (last.Members.FirstOrDefault(one => one.Instance == member.Id) is not { WasChecked: true } before)
-                return true;
-            var rejectsLogin = (await CheckLoginAsync(target, cancellation)).Length > 0;
-            if (rejectsLogin != before.RejectsLogin)
-                return true;
-            var showsHooks = !rejectsLogin && before.Hooks?.Rewind is not HookState.Unknown;
-            if (showsHooks && await _hooks.RunAsync(target, cancellation) is { } hooks && hooks != before.Hooks)
-                return true;
-        }
-        return false;
+        var known = last.Members.Where(one => one.WasChecked).ToDictionary(one => one.Instance);
+        RepairTarget[] targets =
+        [
+            .. view.Members.Select(one => RepairCaseFinder.Target(view, one)).OfType<RepairTarget>(),
+        ];
+        if (targets is [])
+            return false;
+        if (!targets.All(one => known.ContainsKey(one.Instance)))
+            return true;
+        // A rejected login is tried every time, so that its correction shows soon.
+        var target = Array.Find(targets, one => known[one.Instance].RejectsLogin) ?? targets[turn % targets.Length];
+        var before = known[target.Instance];
+        var showsHooks = !before.RejectsLogin && before.Hooks?.Rewind is not HookState.Unknown;
+        var hooks = showsHooks ? await _hooks.RunAsync(target, cancellation) : null;
+        if (hooks is not null && hooks != before.Hooks)
+            return true;
+        var rejectsLogin = await CheckLoginAsync(target, cancellation, isOwnVerified: hooks is not null) is not [];
+        return rejectsLogin != before.RejectsLogin;
     }
 
     /// <summary>The other requirements report a server that is busy or down.</summary>
-    async Task<RepairRequirement[]> CheckLoginAsync(RepairTarget member, CancellationToken cancellation) =>
+    async Task<RepairRequirement[]> CheckLoginAsync(
+        RepairTarget member,
+        CancellationToken cancellation,
+        bool isOwnVerified = false
+    ) =>
         lookup.FindCluster(member.Cluster) is { } cluster
         && lookup.FindConnection(member) is { } own
-        && await LoginCheck.RunAsync(cluster, own, cancellation) is { IsRejected: true } failure
+        && await LoginCheck.RunAsync(cluster, own, cancellation, isOwnVerified) is { IsRejected: true } failure
             ? [new(RepairRequirement.Login, false, $"A new login fails: {failure.Detail.Replace('\n', ' ')}")]
             : [];
 

@@ -18,7 +18,7 @@ internal sealed class RepairReadinessMonitor(
 
     static readonly TimeSpan Interval = TimeSpan.FromMinutes(5);
 
-    /// <summary>Between complete checks, each role only logs in at each member.</summary>
+    /// <summary>Between complete checks, each role only logs in at one member.</summary>
     static readonly TimeSpan LoginInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>The first pause after a check that has failed. It doubles while the result stays the same.</summary>
@@ -29,6 +29,7 @@ internal sealed class RepairReadinessMonitor(
 
     readonly ConcurrentDictionary<string, Result> _results = new();
     readonly ConcurrentDictionary<string, long> _loginsAt = new();
+    readonly ConcurrentDictionary<string, int> _loginTurns = new();
     readonly Dictionary<(string Cluster, bool IsTrusted), Task<RepairReadiness>> _checks = [];
     readonly Lock _gate = new();
 
@@ -103,7 +104,8 @@ internal sealed class RepairReadinessMonitor(
         if (time.GetElapsedTime(_loginsAt[cluster.Name]) < LoginInterval)
             return false;
         _loginsAt[cluster.Name] = time.GetTimestamp();
-        return await check.HasChangedAsync(snapshot.View, last.Readiness, cancellation);
+        var turn = _loginTurns.AddOrUpdate(cluster.Name, 0, (_, previous) => previous + 1);
+        return await check.HasChangedAsync(snapshot.View, last.Readiness, turn, cancellation);
     }
 
     bool IsDue((string Cluster, bool IsTrusted) key, TimeSpan age)
