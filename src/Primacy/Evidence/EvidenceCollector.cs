@@ -77,14 +77,18 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
                         isUrgent ? null : routineReads
                     );
             else if (evidence is EvidenceRequest.CompareWal comparison)
-                GetTask(_comparisons, (comparison.One, comparison.Other), PauseAfter)
-                    .StartIfDue(async earlier => await reader.CompareAsync(comparison, earlier, _stop.Token));
+                Compare(comparison);
         }
         foreach (var task in _histories.Values)
             task.EndCycle();
         foreach (var task in _comparisons.Values)
             task.EndCycle();
     }
+
+    /// <summary>Starts a comparison, unless it is already in progress or due later.</summary>
+    public void Compare(EvidenceRequest.CompareWal pair) =>
+        GetTask(_comparisons, (pair.One, pair.Other), PauseAfter)
+            .StartIfDue(async earlier => await reader.CompareAsync(pair, earlier, _stop.Token));
 
     /// <summary>Prepares the comparison with a former primary that may return, once for each postmaster.</summary>
     public void Prepare(ClusterView view)

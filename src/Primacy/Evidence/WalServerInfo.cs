@@ -57,8 +57,10 @@ internal sealed record WalServerInfo
     /// </summary>
     public static async Task<WalServerInfo> IdentifyAsync(PostgresConnection server)
     {
-        var info = await ReadAsync(server);
-        var row = await server.QueryRowAsync("IDENTIFY_SYSTEM");
+        var postmaster = ReadAsync(server);
+        var system = server.QueryRowAsync("IDENTIFY_SYSTEM");
+        await QueryQueue.WhenAllAsync(postmaster, system);
+        var (info, row) = (await postmaster, await system);
         return info with
         {
             System = row[0],

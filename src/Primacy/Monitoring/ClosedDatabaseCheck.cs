@@ -5,7 +5,7 @@ namespace Primacy.Monitoring;
 
 /// <summary>Finds out whether the databases of a server refuse clients.</summary>
 /// <param name="read">Executes a prepared statement and returns its only row, converted.</param>
-internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseState>, ValueTask<DatabaseState>> read)
+internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseState>, Task<DatabaseState>> read)
 {
     const string AnySql = $"""
         SELECT (SELECT min(datname::text) FROM pg_database WHERE {DatabaseQueries.IsClosed}),
@@ -34,7 +34,7 @@ internal sealed class ClosedDatabaseCheck(Func<string, Func<ResultRow, DatabaseS
 
     bool _isForbidden;
 
-    public async ValueTask<DatabaseState> ReadAsync()
+    public async Task<DatabaseState> ReadAsync()
     {
         if (_isForbidden)
             return default;

@@ -60,6 +60,12 @@ internal sealed class ClusterObserver(
         var step = Analyze(ClusterStateMachine.Step, state);
         if (step.InstancesToConfirm.Count > 0)
         {
+            // An urgent fence needs both the confirmation and the comparison, so they run side by side.
+            if (cluster.Repair is RepairMode.Protect)
+            {
+                foreach (var pair in step.EvidenceRequests.OfType<EvidenceRequest.CompareWal>())
+                    _evidenceCollector.Compare(pair);
+            }
             await _probes.ProbeAgainAsync(step.InstancesToConfirm, cancellation);
 
             // The first result is kept: a member that does not answer the second time may still be a primary.

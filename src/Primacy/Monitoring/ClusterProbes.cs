@@ -101,7 +101,8 @@ internal sealed class ClusterProbes(
             if (_probes[i].IsBackingOff)
                 continue;
             var probe = _probes[i].ProbeAsync(_isSteady ? ProbeScope.Position : ProbeScope.Details);
-            if (!_isLate[i])
+            // The answer of a returning primary must not wait for the next check, because its clients commit already.
+            if (!_isLate[i] || _probes[i].IsPrimaryReturning)
                 awaited.Add(probe);
             else if (_newest[i]?.Failure is null)
                 (late ??= []).Add(probe);

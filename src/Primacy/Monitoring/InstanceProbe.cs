@@ -34,6 +34,10 @@ internal sealed class InstanceProbe(
     public bool HasHadTimeToAnswer =>
         _backoff.Condition is not ServerCondition.Untried || _firstAttempt?.Elapsed > ProbeConnection.GiveUpAfter;
 
+    /// <summary>Whether the current probe has reached a former primary that was down or cut off.</summary>
+    public bool IsPrimaryReturning =>
+        _backoff is { WasPrimary: true, Condition: ServerCondition.Absent } && _attempt is { HasReachedHost: true };
+
     /// <summary>Whether the next probe should wait, because the last ones have failed.</summary>
     public bool IsBackingOff => _attempt is null && _backoff.IsWaiting;
 
@@ -135,8 +139,21 @@ internal sealed class InstanceProbe(
         permit.ExpireAfter(AdmissionControl.HandshakeTime);
         if (_deadline is null)
             StartFirstDeadline(request);
-        Connection = await ProbeConnection.OpenAsync(settings, timeout, EntersFullServer, permit, time, _stop.Token);
+        Connection = await ProbeConnection.OpenAsync(
+            settings,
+            timeout,
+            EntersFullServer,
+            OnHostReached,
+            time,
+            _stop.Token
+        );
         return await SendOnAsync(Connection, request);
+
+        void OnHostReached()
+        {
+            request.HasReachedHost = true;
+            permit.ExpireAfter(AdmissionControl.LoginTime);
+        }
     }
 
     protected override bool MayBeStale(Exception error, ProbeAttempt request) =>
@@ -202,6 +219,9 @@ internal sealed class InstanceProbe(
 
         /// <summary>Whether a notification may be waiting, so that all statements share one timeout.</summary>
         public bool IsUrgent { get; set; } = scope is ProbeScope.Everything;
+
+        /// <summary>Whether it has opened a new socket to the server.</summary>
+        public bool HasReachedHost { get; set; }
 
         public TimeSpan Elapsed => time.GetElapsedTime(_startTimestamp);
 

@@ -44,6 +44,7 @@ internal sealed class ProbeConnection(
 
     /// <summary>By the identity of their text, which is a constant and may be long.</summary>
     readonly Dictionary<string, PreparedQuery> _prepared = new(ReferenceEqualityComparer.Instance);
+    readonly Lock _gate = new();
     readonly RowReader _rows = new(connection);
     readonly ClientCounter _clients = new(time);
     readonly FullDiskCheck _disk = new(connection, time);
@@ -71,7 +72,7 @@ internal sealed class ProbeConnection(
         ConnectionSettings settings,
         TimeSpan timeout,
         bool entersFullServer,
-        Permit permit,
+        Action onHostReached,
         TimeProvider time,
         CancellationToken cancellation
     )
@@ -81,7 +82,7 @@ internal sealed class ProbeConnection(
         {
             IsProbe = true,
             EntersFullServer = entersFullServer,
-            OnHostReached = () => permit.ExpireAfter(AdmissionControl.LoginTime),
+            OnHostReached = onHostReached,
             NetworkTimeout = timeout > ServerSocket.NetworkTimeoutMin ? timeout : ServerSocket.NetworkTimeoutMin,
         };
         var nameAddresses = await HostAddresses
@@ -109,7 +110,9 @@ internal sealed class ProbeConnection(
         _areDetailsRequested |= scope is ProbeScope.Details || _state?.ClosedDatabases is not null;
         if (_state is { } known && !AreDetailsDue(scope))
         {
-            var position = PositionQuery.Read(await ReadAsync(PositionQuery.For(known.Role)), _position!);
+            // The most frequent statement runs alone, and so saves the allocations of the queue.
+            await _rows.ExecuteAsync(BeginStatement(PositionQuery.For(known.Role)));
+            var position = PositionQuery.Read(await _rows.ReadAsync() ?? throw NoRow(), _position!);
             await _rows.SkipRestAsync();
             if (position is { })
                 return position.ApplyTo(known);
@@ -131,36 +134,23 @@ internal sealed class ProbeConnection(
         || IsOlder(_detailsReadAt, DetailsAgeMax)
         || (_areDetailsRequested && IsOlder(_detailsReadAt, _detailsTook * DetailsPauseFactor));
 
+    /// <summary>Takes two round trips: the statements of the second depend on the role of the server.</summary>
     async Task<ServerState> ReadDetailsAsync(ProbeScope scope)
     {
-        if (_state is null)
-        {
-            await ReadAsync(ProbeQuery.DisableTimeouts);
-            await _rows.SkipRestAsync();
-        }
-        var started = time.GetTimestamp();
-        var sentAt = time.GetUtcNow();
-        var first = await ReadAsync(ProbeQuery.Details);
-        var clockOffset = ServerStateReader.ReadClockOffset(first, sentAt, time.GetUtcNow());
-        var position = ServerStateReader.ReadPosition(first);
-        var state = ServerStateReader.ReadDetails(first, position, connection.RemoteEndPoint);
-        var standbys = new List<StandbyLink>();
-        for (var row = first; row is { }; row = await _rows.ReadAsync())
-        {
-            if (standbys.Count == StandbysMax)
-                throw MessageFraming.ProtocolViolation($"it reports more than {StandbysMax} standbys");
-            if (ServerStateReader.ReadStandby(row, _senders) is { } standby)
-                standbys.Add(standby);
-        }
-        var synchronousSince = _senders.Complete(position.Lsn);
+        var setup = _state is null ? ReadOneAsync(ProbeQuery.DisableTimeouts, _ => true) : Task.CompletedTask;
+        var details = ReadServerAsync();
+        var isCountDue = scope is ProbeScope.Everything || _state is null || IsCountDue(_usage!, _state);
+        var count = isCountDue ? CountClientsAsync() : null;
+        await QueryQueue.WhenAllAsync(setup, details, count ?? Task.CompletedTask);
+        var (state, position) = await details;
+
+        if (_position is not { } earlier || !position.Matches(earlier) || IsCountDue(_usage!, state))
+            count ??= CountClientsAsync();
+        var usageReading = count is null ? Task.FromResult(_usage!) : CompleteUsageAsync(count, state);
+        var slowReading = ReadSlowFactsAsync(state);
+        await QueryQueue.WhenAllAsync(usageReading, slowReading);
+        var (usage, slow) = (await usageReading, await slowReading);
         var isPausedByLimit = state.IsReplayPaused ? await ReadOptionalAsync(ProbeQuery.PausedByLimit) : null;
-        var databases = await Databases.ReadAsync();
-        _detailsTook = time.GetElapsedTime(started);
-        var isUnchanged = _position is { } earlier && position.Matches(earlier);
-        var usage = _usage;
-        if (scope is ProbeScope.Everything || !isUnchanged || usage is null || IsCountDue(usage, state))
-            usage = await ReadUsageAsync(state);
-        var slow = await ReadSlowFactsAsync(state);
         var missorted = await ReadMissortedAsync(state);
         (_usage, _position, _detailsReadAt) = (usage, position, time.GetTimestamp());
         _areDetailsRequested = false;
@@ -178,10 +168,8 @@ internal sealed class ProbeConnection(
                 },
             ReplayWait = usage.ReplayWait,
             IsPausedByLimit = isPausedByLimit is null ? null : isPausedByLimit == "true",
-            ClockOffset = clockOffset,
             Setup = state.Setup! with
             {
-                SynchronousSince = synchronousSince,
                 MissortedDatabase = missorted,
                 Archiver = state.Setup.Archiver is { } archiver
                     ? archiver with
@@ -192,12 +180,44 @@ internal sealed class ProbeConnection(
             },
             Sessions = usage.Sessions,
             Managers = usage.Managers,
+            NameAddresses = nameAddresses,
+        };
+    }
+
+    /// <summary>Reads the part of the details that is never carried over from an earlier reading.</summary>
+    async Task<(ServerState State, ServerPosition Position)> ReadServerAsync()
+    {
+        var (started, sentAt) = (time.GetTimestamp(), time.GetUtcNow());
+        var details = RunAsync(ProbeQuery.Details, rows => ReadDetailRowsAsync(rows, sentAt));
+        var closed = Databases.ReadAsync();
+        await QueryQueue.WhenAllAsync(details, closed);
+        _detailsTook = time.GetElapsedTime(started);
+        var ((state, position), databases) = (await details, await closed);
+        state = state with
+        {
             ClosedDatabases = databases.Closed,
             HasMarkedDatabases = databases.IsMarked,
             IsFenceChosen = databases.IsChosen && (databases.IsMarked || state.FenceSettings is not null),
-            NameAddresses = nameAddresses,
-            Standbys = [.. standbys],
         };
+        return (state, position);
+    }
+
+    async Task<(ServerState State, ServerPosition Position)> ReadDetailRowsAsync(RowReader rows, DateTimeOffset sentAt)
+    {
+        var first = await rows.ReadAsync() ?? throw NoRow();
+        var clockOffset = ServerStateReader.ReadClockOffset(first, sentAt, time.GetUtcNow());
+        var position = ServerStateReader.ReadPosition(first);
+        var state = ServerStateReader.ReadDetails(first, position, connection.RemoteEndPoint);
+        var standbys = new List<StandbyLink>();
+        for (var row = first; row is { }; row = await rows.ReadAsync())
+        {
+            if (standbys.Count == StandbysMax)
+                throw MessageFraming.ProtocolViolation($"it reports more than {StandbysMax} standbys");
+            if (ServerStateReader.ReadStandby(row, _senders) is { } standby)
+                standbys.Add(standby);
+        }
+        var setup = state.Setup! with { SynchronousSince = _senders.Complete(position.Lsn) };
+        return (state with { ClockOffset = clockOffset, Setup = setup, Standbys = [.. standbys] }, position);
     }
 
     bool IsCountDue(ClientUsage usage, ServerState state) =>
@@ -219,13 +239,19 @@ internal sealed class ProbeConnection(
     static bool IsSynchronous(ServerState state) =>
         state is { Role: ServerRole.Primary, SynchronousStandbyNames: not "", FenceSettings: null };
 
-    async Task<ClientUsage> ReadUsageAsync(ServerState state)
+    async Task<ClientUsage> CountClientsAsync()
     {
         var sentAt = time.GetUtcNow();
         var usage = await ReadOneAsync(ProbeQuery.Clients, _clients.Read);
-        if (IsSynchronous(state))
-            usage = usage with { Connections = usage.Connections with { CountedAt = sentAt } };
         _clientsReadAt = time.GetTimestamp();
+        return usage with { Connections = usage.Connections with { CountedAt = sentAt } };
+    }
+
+    async Task<ClientUsage> CompleteUsageAsync(Task<ClientUsage> count, ServerState state)
+    {
+        var usage = await count;
+        if (!IsSynchronous(state))
+            usage = usage with { Connections = usage.Connections with { CountedAt = null } };
         MarkQueried();
         return state.Role is ServerRole.Primary && await _disk.IsFullAsync()
             ? usage with
@@ -236,7 +262,7 @@ internal sealed class ProbeConnection(
     }
 
     /// <summary>Reads them on a primary, and with all details while one of them keeps clients from writing.</summary>
-    async ValueTask<SlowFacts> ReadSlowFactsAsync(ServerState state)
+    async Task<SlowFacts> ReadSlowFactsAsync(ServerState state)
     {
         // They do not delay the probe that finds a promotion.
         if (state is not { Role: ServerRole.Primary, IsReplicationHidden: false })
@@ -245,12 +271,13 @@ internal sealed class ProbeConnection(
             return _slow;
         // A statement that times out is not repeated with the next probe.
         _slow = new(time.GetTimestamp());
-        return _slow = _slow with
-        {
-            WrappedDatabase = await ReadOptionalAsync(ProbeQuery.WrappedDatabase),
-            ReadOnlyDatabases = await ReadOptionalAsync(ProbeQuery.ReadOnlyDatabases),
-            OverdueFile = state.Setup!.Archiver is null ? null : await ReadOptionalAsync(ProbeQuery.OverdueArchiveFile),
-        };
+        var wrapped = ReadOptionalAsync(ProbeQuery.WrappedDatabase);
+        var readOnly = ReadOptionalAsync(ProbeQuery.ReadOnlyDatabases);
+        var overdue = state.Setup!.Archiver is null
+            ? Task.FromResult<string?>(null)
+            : ReadOptionalAsync(ProbeQuery.OverdueArchiveFile);
+        await QueryQueue.WhenAllAsync(wrapped, readOnly, overdue);
+        return _slow = new(_slow.ReadAt, await wrapped, await readOnly, await overdue);
     }
 
     /// <summary>Reads it on a standby, whose libraries change only with a restart.</summary>
@@ -272,7 +299,7 @@ internal sealed class ProbeConnection(
     }
 
     /// <summary>Returns the only value of a statement; null if the site has revoked the access that it needs.</summary>
-    async ValueTask<string?> ReadOptionalAsync(string statement)
+    async Task<string?> ReadOptionalAsync(string statement)
     {
         try
         {
@@ -280,28 +307,48 @@ internal sealed class ProbeConnection(
         }
         catch (ServerErrorException error) when (error.SqlState is SqlStates.InsufficientPrivilege)
         {
-            _forbidden = [.. _forbidden, statement];
+            lock (_gate)
+                _forbidden = [.. _forbidden, statement];
             return null;
         }
     }
 
-    /// <summary>Executes a statement, which is prepared the first time, and reads the first row.</summary>
-    async ValueTask<ResultRow> ReadAsync(string statement)
+    /// <summary>Starts the time of a statement, and returns its query, which is prepared the first time.</summary>
+    PreparedQuery BeginStatement(string statement)
     {
         MarkQueried();
-        // The names of columns would be a sixth of the memory of a monitored instance.
-        if (!_prepared.TryGetValue(statement, out var query))
-            _prepared[statement] = query = new($"primacy_{_prepared.Count}", statement) { KeepsNames = false };
-        await _rows.ExecuteAsync(query);
-        return await _rows.ReadAsync() ?? throw MessageFraming.ProtocolViolation($"the server returned no row");
+        lock (_gate)
+        {
+            // The names of columns would be a sixth of the memory of a monitored instance.
+            if (!_prepared.TryGetValue(statement, out var query))
+                _prepared[statement] = query = new($"primacy_{_prepared.Count}", statement) { KeepsNames = false };
+            return query;
+        }
     }
 
-    async ValueTask<T> ReadOneAsync<T>(string statement, Func<ResultRow, T> convert)
-    {
-        var result = convert(await ReadAsync(statement));
-        await _rows.SkipRestAsync();
-        return result;
-    }
+    /// <summary>The time of a statement starts again when the server has answered those before it.</summary>
+    Task<T> RunAsync<T>(string statement, Func<RowReader, Task<T>> read) =>
+        connection.Queries.RunAsync(
+            BeginStatement(statement),
+            rows =>
+            {
+                MarkQueried();
+                return read(rows);
+            }
+        );
+
+    Task<T> ReadOneAsync<T>(string statement, Func<ResultRow, T> convert) =>
+        RunAsync(
+            statement,
+            async rows =>
+            {
+                var result = convert(await rows.ReadAsync() ?? throw NoRow());
+                await rows.SkipRestAsync();
+                return result;
+            }
+        );
+
+    static ConnectionFailureException NoRow() => MessageFraming.ProtocolViolation($"the server returned no row");
 
     void MarkQueried() => Volatile.Write(ref _queriedAt, time.GetTimestamp());
 

@@ -7,7 +7,7 @@ namespace Primacy.Monitoring;
 /// of <see cref="ShutdownCheck"/>, but needs a superuser or the function that <c>primacy init</c> creates.
 /// </summary>
 /// <param name="read">Executes a prepared statement and returns its only value; null without the privilege.</param>
-internal sealed class ShutdownFlag(Func<string, ValueTask<string?>> read)
+internal sealed class ShutdownFlag(Func<string, Task<string?>> read)
 {
     public const string FunctionName = "stopping";
 

@@ -10,7 +10,7 @@ namespace Primacy.Monitoring;
 internal sealed class ShutdownWatch(
     ConnectionSettings settings,
     PostgresConnection connection,
-    Func<string, ValueTask<string?>> read,
+    Func<string, Task<string?>> read,
     ShutdownFlag flag,
     TimeProvider time
 )

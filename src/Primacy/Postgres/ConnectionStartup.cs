@@ -103,7 +103,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
         {
             while (true)
             {
-                using var only = await ServerLocks.EnterAsync(settings, deadline.Token);
+                using var only = await ServerLocks.EnterAsync(settings, session, deadline.Token);
                 try
                 {
                     return await OpenWithFallbackAsync(deadline.Token);

@@ -32,6 +32,11 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     /// <summary>The process of the session on the server's host.</summary>
     public int ProcessId { get; set; }
 
+    /// <summary>The major version that the server has reported at the login; 0 if it has reported none.</summary>
+    public int ServerMajor { get; set; }
+
+    public QueryQueue Queries => field ??= new(this);
+
     /// <summary>The certificate of the server; null without TLS.</summary>
     public X509Certificate2? ServerCertificate => (_stream as SslStream)?.RemoteCertificate as X509Certificate2;
 
@@ -177,12 +182,30 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
     public CancellationTokenRegistration AbortOn(CancellationToken cancellation) =>
         cancellation.UnsafeRegister(static connection => ((PostgresConnection)connection!).Abort(), this);
 
-    /// <summary>Runs statements without preparing them, and returns all their rows.</summary>
+    /// <summary>Runs statements without preparing them, and returns all their rows. Calls may overlap.</summary>
     /// <exception cref="ServerErrorException">The server reports an error.</exception>
-    public async Task<QueryResult> QueryAsync(string sql)
+    public Task<QueryResult> QueryAsync(string sql) => QueryAsync(PreparedQuery.Simple(sql));
+
+    /// <summary>
+    /// Runs commands that cannot share a transaction and then a query, up to the first error. That takes one round
+    /// trip, except on a WAL sender, which lacks the extended protocol.
+    /// </summary>
+    /// <exception cref="ServerErrorException">The server reports an error.</exception>
+    public async Task<QueryResult> QueryAfterAsync(IReadOnlyList<string> commands, string sql)
     {
-        var (reader, query, rows) = (new RowReader(this), PreparedQuery.Simple(sql), new List<string?[]>());
-        await reader.ExecuteAsync(query);
+        if (!IsWalSender)
+            return await QueryAsync(new PreparedQuery("", sql) { PrecedingCommands = commands });
+        foreach (var command in commands)
+            await QueryAsync(command);
+        return await QueryAsync(sql);
+    }
+
+    Task<QueryResult> QueryAsync(PreparedQuery query) =>
+        Queries.RunAsync(query, reader => ReadResultAsync(reader, query));
+
+    async Task<QueryResult> ReadResultAsync(RowReader reader, PreparedQuery query)
+    {
+        var rows = new List<string?[]>();
         var (bytes, bytesMax) = (0L, Math.Max(ResultBytesMax, MessageBytesMax));
         while (await reader.ReadAsync() is { } row)
         {

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Buffers.Text;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Text;
@@ -44,7 +45,17 @@ internal sealed class PostgresLogin(PostgresConnection connection, ConnectionSet
                 throw MessageFraming.UnexpectedMessage(type);
             if (type is 'K' && BinaryPrimitives.TryReadInt32BigEndian(connection.Message.Span, out var process))
                 connection.ProcessId = process;
+            if (type is 'S' && ReadServerMajor(connection.Message.Span) is { } major)
+                connection.ServerMajor = major;
         }
+    }
+
+    static int? ReadServerMajor(ReadOnlySpan<byte> setting)
+    {
+        var name = "server_version\0"u8;
+        return setting.StartsWith(name) && Utf8Parser.TryParse(setting[name.Length..], out int major, out _)
+            ? major
+            : null;
     }
 
     static AuthenticationMethods MethodOf(Request request) =>

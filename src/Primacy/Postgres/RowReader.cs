@@ -124,6 +124,9 @@ internal sealed class PreparedQuery(string name, string sql)
     /// <summary>False if columns are read by position only.</summary>
     public bool KeepsNames { get; init; } = true;
 
+    /// <summary>Commands without rows that run first. After an error, the server skips the rest.</summary>
+    public IReadOnlyList<string> PrecedingCommands { get; init; } = [];
+
     public ResultStringCache Texts { get; } = new();
 
     public static PreparedQuery Simple(string sql) => new("", sql) { IsSimple = true };
@@ -135,6 +138,11 @@ internal sealed class PreparedQuery(string name, string sql)
         {
             FrontendMessages.Query(output, sql);
             return;
+        }
+        foreach (var command in PrecedingCommands)
+        {
+            FrontendMessages.Parse(output, "", command);
+            FrontendMessages.BindAndExecute(output, "");
         }
         if (Columns is null)
         {

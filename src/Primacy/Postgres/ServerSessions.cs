@@ -7,6 +7,7 @@ namespace Primacy.Postgres;
 internal sealed class ServerSessions
 {
     static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1.5);
+    static readonly TimeSpan NewProbeAge = TimeSpan.FromSeconds(5);
 
     /// <summary>Stands for all routers, whose sessions may continue on any server.</summary>
     static readonly (string Host, int Port) Routers = ("", 0);
@@ -28,6 +29,14 @@ internal sealed class ServerSessions
             server.StartWatchIfNeeded();
         }
         return session;
+    }
+
+    /// <summary>Checks whether a probe has logged in to a server within the last seconds.</summary>
+    public static bool HasNewProbe(ConnectionSettings settings)
+    {
+        lock (s_servers)
+            return s_servers.TryGetValue((settings.Host, settings.Port), out var server)
+                && server._sessions.Exists(session => session.IsProbe && session.Age < NewProbeAge);
     }
 
     /// <summary>Ends all sessions on a server, and those on routers, which connect again.</summary>
@@ -81,6 +90,10 @@ internal sealed class ServerSessions
 
     sealed record Session(ConnectionSettings Settings, PostgresConnection Connection, bool IsProbe) : IDisposable
     {
+        readonly long _openedAt = TimeProvider.System.GetTimestamp();
+
+        public TimeSpan Age => TimeProvider.System.GetElapsedTime(_openedAt);
+
         public (string Host, int Port) Server => Settings.IsRouter ? Routers : (Settings.Host, Settings.Port);
 
         public void Dispose()

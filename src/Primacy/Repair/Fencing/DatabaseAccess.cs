@@ -12,7 +12,8 @@ internal sealed record DatabaseAccess
     const string RoleSql = $"""
         SELECT quote_ident(current_user), rolsuper::text, pg_has_role('pg_signal_backend', 'USAGE')::text,
                (pg_has_role('pg_read_all_settings', 'USAGE') AND pg_has_role('pg_read_all_stats', 'USAGE'))::text,
-               has_function_privilege('pg_reload_conf()', 'EXECUTE')::text, current_setting('server_version_num'),
+               has_function_privilege('pg_reload_conf()', 'EXECUTE')::text,
+               EXISTS (SELECT FROM pg_db_role_setting WHERE {DatabaseQueries.IsChoiceMark})::text,
                (current_setting('allow_alter_system', true) IS DISTINCT FROM 'off'
                 AND (SELECT source FROM pg_settings WHERE name = 'synchronous_standby_names') <> 'command line')::text,
                {FenceFunctions.AreUsable}::text, {BypassSql},
@@ -76,6 +77,9 @@ internal sealed record DatabaseAccess
     /// <summary>True if the role can log in when clients have taken all connections.</summary>
     public required bool CanEnterFullServer { get; init; }
 
+    /// <summary>True if the server has the mark of a fence that a person has approved.</summary>
+    public required bool HasChoiceMark { get; init; }
+
     /// <summary>The reason why the settings do not hold back all commits, as a clause; null if none is known.</summary>
     public required string? Bypass { get; init; }
 
@@ -117,8 +121,12 @@ internal sealed record DatabaseAccess
         IReadOnlyList<string> managed
     )
     {
-        var role = await session.QueryRowAsync(RoleSql);
-        var databases = (await session.QueryAsync(DatabasesSql)).Rows.ToLookup(
+        var roleQuery = session.QueryRowAsync(RoleSql);
+        var databasesQuery = session.QueryAsync(DatabasesSql);
+        var maySetParameters = MaySetParametersAsync(session);
+        await QueryQueue.WhenAllAsync(roleQuery, databasesQuery, maySetParameters);
+        var role = await roleQuery;
+        var databases = (await databasesQuery).Rows.ToLookup(
             row => IsTrue(row[5]) || managed.Contains(row[1]),
             row => new DatabaseInfo(
                 row[0]!,
@@ -138,7 +146,8 @@ internal sealed record DatabaseAccess
             HasFunctions = IsTrue(role[7]),
             Bypass = role[8],
             CanEnterFullServer = IsTrue(role[9]),
-            SettingsGrants = await ReadSettingsGrantsAsync(session, role),
+            HasChoiceMark = IsTrue(role[5]),
+            SettingsGrants = ListSettingsGrants(role, await maySetParameters),
             Databases = [.. databases[false]],
             Spared = [.. databases[true]],
         };
@@ -215,14 +224,18 @@ internal sealed record DatabaseAccess
     public string? RemedyBySettings(string grantOn) =>
         SettingsGrants is { Count: > 0 } grants ? $"Run on {grantOn}: {string.Join(" ", grants)}" : null;
 
-    static async Task<EquatableArray<string>?> ReadSettingsGrantsAsync(PostgresConnection session, string?[] role)
+    /// <summary>Returns null before PostgreSQL 15, which has no privileges on parameters.</summary>
+    static async Task<bool?> MaySetParametersAsync(PostgresConnection session) =>
+        session.ServerMajor < 15 ? null : IsTrue((await session.QueryRowAsync(ParametersSql))[0]);
+
+    static EquatableArray<string>? ListSettingsGrants(string?[] role, bool? maySetParameters)
     {
         var (name, isSuperuser) = (role[0], IsTrue(role[1]));
-        if (!IsTrue(role[6]) || (!isSuperuser && int.Parse(role[5]!, CultureInfo.InvariantCulture) < 150000))
+        if (!IsTrue(role[6]) || (!isSuperuser && maySetParameters is null))
             return null;
         string?[] grants =
         [
-            isSuperuser || IsTrue((await session.QueryRowAsync(ParametersSql))[0])
+            isSuperuser || maySetParameters is true
                 ? null
                 : $"GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO {name};",
             IsTrue(role[4]) ? null : $"GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {name};",

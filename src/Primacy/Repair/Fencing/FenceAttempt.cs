@@ -1,6 +1,7 @@
 using System.Net;
 using Primacy.Postgres;
 using Primacy.Rows.Reading;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Fencing;
 
@@ -9,6 +10,7 @@ internal sealed class FenceAttempt(
     PostgresConnection session,
     RepairTarget loser,
     DatabaseAccess access,
+    FenceSettings former,
     ObjectionCheck objection,
     TimeProvider time,
     CancellationToken cancellation
@@ -110,7 +112,7 @@ internal sealed class FenceAttempt(
     {
         try
         {
-            return await new SettingsFence(session, time, cancellation).SetAsync()
+            return await new SettingsFence(session, time, cancellation).SetAsync(former)
                 ? null
                 : "it did not reload its configuration";
         }

@@ -9,8 +9,11 @@ namespace Primacy.Repair.Fencing;
 /// </summary>
 internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
 {
-    const string NoIdleTimeout =
-        "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'";
+    /// <summary>PostgreSQL 13 lacks the setting. Reading pg_settings would cost as much as several probes.</summary>
+    const string NoIdleTimeout = """
+        SELECT set_config('idle_session_timeout', '0', false)
+         WHERE current_setting('idle_session_timeout', true) IS NOT NULL
+        """;
 
     static readonly TimeSpan StatementTimeout = TimeSpan.FromSeconds(30);
 
@@ -50,7 +53,9 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
     )
     {
         var slot = _slots.GetValueOrDefault((server, login));
-        if (slot is not null && await slot.Turn.WaitAsync(TimeSpan.Zero, cancellation))
+        // A login that is under way ends sooner than another one.
+        var patience = slot is { IsOpening: true } ? AnswerTimeout : TimeSpan.Zero;
+        if (slot is not null && await slot.Turn.WaitAsync(patience, cancellation))
             return await UseInTurnAsync(slot, login, use, cancellation);
         PostgresConnection own;
         try
@@ -79,22 +84,24 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
         // The server may have room for an ordinary session again.
         if (slot.Connection is { IsWalSender: true })
             await slot.CloseAsync();
-        var isNew = slot.Connection is null;
+        var isNew = slot.IsOpening = slot.Connection is null;
         using (var deadline = new Deadline(StatementTimeout, time, stop))
         {
             // The readiness reports a login that fails.
             Task check = UseInTurnAsync(slot, login, session => CheckAsync(session, login, isNew), deadline.Token);
             await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+        slot.IsOpening = false;
         await Task.Delay(RefreshInterval, time, stop);
     }
 
     /// <summary>A new session loads the catalogs that a fence reads, which takes longer than its statements.</summary>
     static async Task<bool> CheckAsync(PostgresConnection session, ConnectionSettings login, bool isNew)
     {
-        await session.QueryAsync(NoIdleTimeout);
-        if (isNew && !session.IsWalSender)
-            await DatabaseAccess.ReadAsync(session, login, []);
+        await QueryQueue.WhenAllAsync(
+            session.QueryAsync(NoIdleTimeout),
+            isNew && !session.IsWalSender ? DatabaseAccess.ReadAsync(session, login, []) : Task.CompletedTask
+        );
         return true;
     }
 
@@ -141,6 +148,8 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
         public SemaphoreSlim Turn { get; } = new(1);
 
         public PostgresConnection? Connection { get; set; }
+
+        public bool IsOpening { get; set; }
 
         /// <summary>Completes when the next check is due.</summary>
         public Task Refresh { get; set; } = Task.CompletedTask;

@@ -24,14 +24,17 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
               FROM pg_settings WHERE name IN ('default_transaction_read_only', 'synchronous_standby_names')) AS s
         """;
 
+    /// <summary>Returns the values that a fence would replace, or that the present one has replaced.</summary>
+    public static async Task<FenceSettings> ReadFormerAsync(PostgresConnection session)
+    {
+        var row = await session.QueryRowAsync(FormerSql);
+        return FenceSettings.Parse(row[2]!) ?? new(row[0] is { } text ? text == "on" : null, row[1]);
+    }
+
     /// <summary>Sets the fence unless it is there. Returns false if it has no effect.</summary>
     /// <exception cref="ServerErrorException">The server rejects ALTER SYSTEM.</exception>
-    public async Task<bool> SetAsync()
+    public async Task<bool> SetAsync(FenceSettings former)
     {
-        await session.QueryAsync("BEGIN");
-        var row = await session.QueryRowAsync(FormerSql);
-        await session.QueryAsync("ROLLBACK");
-        var former = FenceSettings.Parse(row[2]!) ?? new(row[0] is { } text ? text == "on" : null, row[1]);
         if (await ApplyAsync(former.SetStatements, isSet: true))
             return true;
         // It would otherwise take effect with a later reload.
@@ -50,9 +53,7 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     /// <summary>A reload is only a signal, and changes nothing if a configuration file has an error.</summary>
     async Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet)
     {
-        foreach (var statement in statements)
-            await session.QueryAsync(statement);
-        await session.QueryAsync("SELECT pg_reload_conf()");
+        await session.QueryAfterAsync([.. statements], "SELECT pg_reload_conf()");
         for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
         {
             if (await ReadAsync(session) is not null == isSet)

@@ -1,6 +1,7 @@
 using System.Net;
 using Primacy.Postgres;
 using Primacy.Rows.Reading;
+using Primacy.Topology;
 
 namespace Primacy.Repair.Fencing;
 
@@ -99,13 +100,15 @@ internal sealed class SqlFence(
         ChangeAsync(
             loser,
             FenceTimeout,
-            async (session, access, within) =>
+            async (session, access, former, within) =>
             {
                 if (!await FenceMarks.HasFenceAsync(session))
                     return new FenceResult.Refused($"{loser.Instance} has no fence of Primacy.");
                 if (objection() is { } reason)
                     return new FenceResult.Refused(reason);
-                return await steps(new(session, loser, access, objection, time, within) { Readers = ReadersOn(loser) });
+                return await steps(
+                    new(session, loser, access, former, objection, time, within) { Readers = ReadersOn(loser) }
+                );
             },
             cancellation
         );
@@ -268,7 +271,7 @@ internal sealed class SqlFence(
         ChangeAsync(
             loser,
             moveRouter is null ? FenceTimeout : RouterTimeout,
-            async (session, access, within) =>
+            async (session, access, former, within) =>
             {
                 var availability = await DescribeAsync(session, loser, access, loser.Instance.Name, within);
                 if (availability is ActionAvailability.Impossible no)
@@ -279,8 +282,9 @@ internal sealed class SqlFence(
                     );
                 if (objection() is { } reason)
                     return new FenceResult.Refused(reason);
-                await FenceMarks.RecordChoiceAsync(session, isChosen);
-                return await new FenceAttempt(session, loser, access, objection, time, within)
+                if (isChosen || access.HasChoiceMark)
+                    await FenceMarks.RecordChoiceAsync(session, isChosen);
+                return await new FenceAttempt(session, loser, access, former, objection, time, within)
                 {
                     MoveRouter = moveRouter,
                     PgpoolPods = [.. lookup.FindPgpools(loser.Cluster).Select(pod => IPAddress.Parse(pod.Address))],
@@ -296,7 +300,7 @@ internal sealed class SqlFence(
     Task<FenceResult> ChangeAsync(
         RepairTarget loser,
         TimeSpan timeout,
-        Func<PostgresConnection, DatabaseAccess, CancellationToken, Task<FenceResult>> change,
+        Func<PostgresConnection, DatabaseAccess, FenceSettings, CancellationToken, Task<FenceResult>> change,
         CancellationToken cancellation
     ) =>
         lookup.FindConnectionForChanges(loser) is null
@@ -305,9 +309,15 @@ internal sealed class SqlFence(
                 loser,
                 timeout,
                 async (session, login, within) =>
-                    await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference
+                {
+                    var identity = ServerIdentityCheck.FindDifferenceAsync(session, loser);
+                    var access = ReadAccessAsync(session, login, loser);
+                    var former = SettingsFence.ReadFormerAsync(session);
+                    await QueryQueue.WhenAllAsync(identity, access, former);
+                    return await identity is { } difference
                         ? new FenceResult.Refused(difference)
-                        : await change(session, await ReadAccessAsync(session, login, loser), within),
+                        : await change(session, await access, await former, within);
+                },
                 error => new FenceResult.Unknown($"{error} {FenceAttempt.Undo(loser)}"),
                 cancellation
             );

@@ -29,6 +29,36 @@ public sealed class PostgresConnectionTests
     }
 
     [Fact]
+    public async Task Queries_SentTogether_GetTheirOwnAnswers_AndCommandsStopAtAnError()
+    {
+        await using var lab = await ProbeLab.StartAsync();
+        var superuser = lab.Settings(1) with { User = "postgres" };
+        await using var connection = await PostgresConnection.OpenAsync(
+            superuser,
+            ProbeExtensions.GenerousTimeout,
+            Cancellation
+        );
+
+        var first = connection.QueryAsync("SELECT generate_series(1, 9000)");
+        var rejected = connection.QueryAfterAsync(
+            ["ALTER SYSTEM SET unknown = 1", "ALTER SYSTEM SET geqo_seed = 1"],
+            "SELECT"
+        );
+        var accepted = connection.QueryAfterAsync(
+            ["ALTER SYSTEM SET geqo = on", "ALTER SYSTEM SET geqo_effort = 5"],
+            "SELECT name FROM pg_file_settings WHERE name ^@ 'geqo' ORDER BY 1"
+        );
+        var unread = connection.QueryAsync("SELECT generate_series(1, 10010)");
+        var behindUnread = connection.QueryAsync("SELECT 1");
+
+        Assert.Equal(9000, (await first).Rows.Count);
+        await Assert.ThrowsAsync<ServerErrorException>(() => rejected);
+        Assert.Equal(["geqo", "geqo_effort"], (await accepted).Rows.Select(row => row[0]));
+        await Assert.ThrowsAsync<ConnectionFailureException>(() => unread);
+        Assert.True(ConnectionErrors.IsExpected(await Assert.ThrowsAnyAsync<Exception>(() => behindUnread)));
+    }
+
+    [Fact]
     public async Task Query_ServerFreezes_FailsWithoutDeadlineOfTheCaller()
     {
         await using var servers = await WalEvidenceLab.StartAsync(instances: 1);

@@ -57,21 +57,23 @@ public sealed class ProbeTimeoutTests
     )
     {
         var time = new FakeTimeProvider();
-        var isSecondSent = false;
+        var isSecondAwaited = false;
         await using var server = FakePostgresServer.Start(async session =>
         {
             await session.ReceiveQueryAsync();
             time.Advance(TimeSpan.FromSeconds(15));
             await session.SendAsync('D', [0, 0]);
             await session.SendAsync('Z', [(byte)'I']);
-            await session.ReceiveTextAsync();
-            Volatile.Write(ref isSecondSent, true);
+            // These notices exceed the buffers of the sockets, so the probe has to be reading its second answer.
+            for (var i = 0; i < 32; i++)
+                await session.SendAsync('N', new byte[512 << 10]);
+            Volatile.Write(ref isSecondAwaited, true);
             await session.StaySilentAsync();
         });
         await using var probe = ProbeExtensions.Of(ProbeExtensions.Settings(server.Port), time: time);
 
         var probing = probe.ProbeAsync(ProbeScope.Details);
-        await Eventually.Holds(() => Volatile.Read(ref isSecondSent), "the second statement has arrived");
+        await Eventually.Holds(() => Volatile.Read(ref isSecondAwaited), "the probe waits for the second answer");
         if (confirms)
             await Assert.ThrowsAsync<TaskCanceledException>(() => probe.ProbeAgainAsync(new(canceled: true)));
         for (var step = 0; step < 60 && !probing.IsCompleted; step++)

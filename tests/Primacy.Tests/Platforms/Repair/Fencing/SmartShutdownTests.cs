@@ -91,11 +91,11 @@ public sealed class SmartShutdownTests
             Cancellation
         );
         var (time, reads) = (new FakeTimeProvider(), 0);
-        var unreadable = new ShutdownFlag(_ => default);
+        var unreadable = new ShutdownFlag(_ => Task.FromResult<string?>(null));
         var watch = new ShutdownWatch(
             fixture.Settings,
             session,
-            _ => new(++reads == 1 ? "false" : "true"),
+            _ => Task.FromResult<string?>(++reads == 1 ? "false" : "true"),
             unreadable,
             time
         );
