@@ -34,6 +34,7 @@ try
             BenchSettings.Read(rest, settings => new MergeOptions(settings))
         ).RunAsync(),
         ["wal", .. var rest] => await WalBench.RunAsync(rest),
+        ["repair", "returned", .. var rest] => await ReturnedPrimaryBench.RunAsync(rest),
         ["repair", "managers", .. var rest] => await ManagerCampaign.RunAsync(rest),
         ["repair", .. var rest] => await RepairCampaign.RunAsync(rest),
         ["rejoin", "guard", .. var rest] => await GuardCampaign.RunAsync(rest),

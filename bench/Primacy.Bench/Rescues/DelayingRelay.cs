@@ -6,7 +6,8 @@ using Primacy.Peers.Stacks;
 namespace Primacy.Bench.Rescues;
 
 /// <summary>Forwards connections to a server, and delays what it sends.</summary>
-internal sealed class DelayingRelay(string address, string server, TimeSpan delay) : IDisposable
+internal sealed class DelayingRelay(string address, string server, TimeSpan delay, int port = ManagedStack.Port)
+    : IDisposable
 {
     readonly TcpListener _listener = new(IPAddress.Parse(address), 0);
     volatile bool _hasFailed;
@@ -35,7 +36,7 @@ internal sealed class DelayingRelay(string address, string server, TimeSpan dela
         using var client = accepted;
         using var upstream = new TcpClient { NoDelay = true };
         client.NoDelay = true;
-        await upstream.ConnectAsync(server, ManagedStack.Port);
+        await upstream.ConnectAsync(server, port);
         var queue = Channel.CreateUnbounded<(double Due, byte[] Data)>();
         await Task.WhenAny(client.GetStream().CopyToAsync(upstream.GetStream()), ReadAsync(), WriteAsync());
         queue.Writer.Complete();
