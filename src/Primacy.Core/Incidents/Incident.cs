@@ -78,7 +78,7 @@ internal sealed record Incident
 
     /// <summary>
     /// Checks for the first moments of a split, in which its WAL is compared. A fence waits for that, and a server
-    /// admits one login of Primacy at a time, so other readers stand back.
+    /// admits one replication login at a time, so other readers stand back.
     /// </summary>
     public bool IsBeingCompared(DateTimeOffset now) =>
         Verdict.Recommendation is { IsPending: true } && (now - Since).Duration() < TimeSpan.FromSeconds(2);

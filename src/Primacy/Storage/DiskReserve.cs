@@ -44,8 +44,6 @@ internal sealed class DiskReserve(string directory)
             if (file.Length == 0)
                 return false;
             file.SetLength(Math.Max(0, file.Length - PieceBytes));
-            // Some file systems reuse the blocks only after that.
-            file.Flush(flushToDisk: true);
             return true;
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)

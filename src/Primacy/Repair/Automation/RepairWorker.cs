@@ -21,6 +21,9 @@ internal sealed class RepairWorker(
 
     public RepairState State { get; private set; } = RepairState.Initial;
 
+    /// <summary>The decision of automation in the last step, also if that could not be written down.</summary>
+    public AutomationDecision? Decision { get; private set; }
+
     /// <summary>Completes when no effect is in progress.</summary>
     public Task Idle => Task.WhenAll(_effects);
 
@@ -37,8 +40,10 @@ internal sealed class RepairWorker(
     {
         lock (_gate)
         {
+            Decision = null;
             var ended = _effects.FindAll(effect => effect.IsCompleted);
             var step = RepairStateMachine.Step(State, ReadInputs(snapshot, ended), time.GetUtcNow());
+            Decision = step.State.Split?.Countdown.Decision;
             foreach (var entry in step.Entries)
                 log.Write(snapshot, entry, entry.EndedOrder is { } order ? known => known.Without(order) : null);
             (State, _isRearmed) = (step.State, false);

@@ -22,6 +22,9 @@ internal sealed partial class RepairWorkers(
     /// <summary>The clusters whose last step could not be written down.</summary>
     readonly ConcurrentDictionary<string, Suspension> _suspensions = new();
 
+    /// <summary>The last advice that receivers got, by cluster. It outlasts a missed probe.</summary>
+    readonly Dictionary<string, (string Incident, string Advice)> _notified = [];
+
     /// <summary>Completes when no effect is in progress.</summary>
     public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
 
@@ -82,7 +85,11 @@ internal sealed partial class RepairWorkers(
             var hasWork = HasWork(cluster, snapshot);
             if (hasWork)
                 _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
-            _suspensions.TryRemove(cluster.Name, out _);
+            // A plan records WAL before its fence, which needs more space than the journal has in reserve.
+            if (snapshot.JournalError is { } error && !AutomationRules.Of(cluster.Repair).FencesFirst)
+                Suspend(cluster, snapshot, error);
+            else
+                _suspensions.TryRemove(cluster.Name, out _);
             return hasWork;
         }
         // Nothing is done that cannot be written down.
@@ -104,14 +111,15 @@ internal sealed partial class RepairWorkers(
     {
         var mayAct = policy.FindObjection(cluster.Name) is null && !cluster.RepairOptions.IsShadow;
         var incident = mayAct ? snapshot.FindSplit()?.Key : null;
+        var decision = _workers.GetValueOrDefault(cluster.Name)?.Decision;
         var advice = incident is null
             ? null
-            : SuspendedRepair.Describe(fault, snapshot.View, snapshot.Assessment.Split);
-        var suspension = new Suspension(fault, incident, advice);
-        var isNew = suspension != _suspensions.GetValueOrDefault(cluster.Name);
-        _suspensions[cluster.Name] = suspension;
-        if (isNew && incident is not null && advice is not null)
-            notifier.Notify(cluster.Name, incident, advice);
+            : SuspendedRepair.Describe(fault, snapshot.View, snapshot.Assessment.Split, decision);
+        _suspensions[cluster.Name] = new(fault, advice);
+        if (incident is null || advice is null || _notified.GetValueOrDefault(cluster.Name) == (incident, advice.Next))
+            return;
+        _notified[cluster.Name] = (incident, advice.Next);
+        notifier.Notify(cluster.Name, incident, advice);
     }
 
     bool HasWork(ClusterOptions cluster, ClusterSnapshot snapshot) =>
@@ -125,7 +133,7 @@ internal sealed partial class RepairWorkers(
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: deciding about a repair failed unexpectedly")]
     partial void LogFailed(Exception fault, string cluster);
 
-    sealed record Suspension(string Fault, string? Incident = null, RepairProgress? Advice = null)
+    sealed record Suspension(string Fault, RepairProgress? Advice = null)
     {
         public AutomationStatus Status =>
             new(

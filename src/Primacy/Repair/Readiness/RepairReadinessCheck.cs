@@ -78,8 +78,7 @@ internal sealed class RepairReadinessCheck(
             return false;
         if (!targets.All(one => known.ContainsKey(one.Instance)))
             return true;
-        // A rejected login is tried every time, so that its correction shows soon.
-        var target = Array.Find(targets, one => known[one.Instance].RejectsLogin) ?? targets[turn % targets.Length];
+        var target = targets[turn % targets.Length];
         var before = known[target.Instance];
         var showsHooks = !before.RejectsLogin && before.Hooks?.Rewind is not HookState.Unknown;
         var hooks = showsHooks ? await _hooks.RunAsync(target, cancellation) : null;

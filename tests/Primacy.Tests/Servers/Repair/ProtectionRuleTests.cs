@@ -88,7 +88,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await _lab.StartAsync(1, Cancellation);
 
         await service.NotifiedAsync("Primacy will not fence any server");
-        await service.NotifiedAsync("To fence node-1 by hand");
+        await service.NotifiedAsync("Send all clients to node-2. To fence node-1 by hand");
         await service.PlanShowsAsync("Automation: disarmed");
         await service.PlanShowsAsync("To fence node-1 by hand");
         await SellAsync(1, "unfenced");
@@ -215,10 +215,10 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
             None
         );
 
-    /// <summary>Lets node-1 fail with a commit that its standby lacks, and a client use that standby.</summary>
     static void AlterJournal(ConfiguredRepairService service, string sql) =>
         service.Services.GetRequiredService<SqliteJournal>().File.Read(connection => connection.Execute(sql));
 
+    /// <summary>Lets node-1 fail with a commit that its standby lacks, and a client use that standby.</summary>
     async Task FailOverAsync()
     {
         await _lab.StopAsync(2, Cancellation);
