@@ -77,11 +77,8 @@ internal sealed partial class SplitRecorder(
         return interval;
     }
 
-    public async Task StopAllAsync()
-    {
-        foreach (var target in _recordings.Keys.ToArray())
-            await StopAsync(target);
-    }
+    /// <summary>Stops all at once, because ending one may take the whole time that the service has to stop.</summary>
+    public Task StopAllAsync() => Task.WhenAll(_recordings.Keys.ToArray().Select(StopAsync));
 
     /// <summary>A primary that does not answer keeps its recording: its clients may still commit.</summary>
     async Task UpdateAsync(ClusterSnapshot snapshot, bool exportsRows)
