@@ -8,7 +8,7 @@ using SslMode = Primacy.Postgres.SslMode;
 
 namespace Primacy.Tests.Monitoring;
 
-public sealed class ProbeFailureTests
+public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<SharedServer>
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -82,7 +82,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_WrongPassword_ErrorOmitsPassword()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
 
         var failure = await servers
             .Probe(servers.Settings(1) with { Password = ProbeExtensions.Secret })
@@ -95,7 +95,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_PasswordMissing_ReturnsReason()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
         using var directory = new TemporaryDirectory();
         var passFile = directory["pgpass"];
         var probe = servers.Probe(servers.Settings(1) with { Password = null, PassFile = passFile });
@@ -113,7 +113,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_PasswordFileChanged_ReadsItAgain()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
         using var directory = new TemporaryDirectory();
         var file = directory["password"];
         var probe = servers.Probe(servers.Settings(1) with { Password = null, PasswordFile = file });
@@ -132,7 +132,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_PassFile_IsUsedLikeInLibpq()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
         var settings = servers.Settings(1) with
         {
             Port = servers.Lab.Instances[0].Port,
@@ -146,7 +146,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_PasswordFileAndPassFile_UsesPasswordFile()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
         using var directory = new TemporaryDirectory();
         await File.WriteAllTextAsync(directory["password"], servers.Lab.Password, Cancellation);
         await File.WriteAllTextAsync(directory["pgpass"], "*:*:*:*:wrong\n", Cancellation);
@@ -163,7 +163,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_TlsRequiredButNotSupported_ReturnsTlsFailure()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
 
         var failure = await servers.Probe(servers.Settings(1) with { SslMode = SslMode.Require }).ObserveFailureAsync();
 
@@ -173,7 +173,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_DatabaseMissing_ErrorNamesDatabase()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
 
         var failure = await servers.Probe(servers.Settings(1) with { Database = "orders" }).ObserveFailureAsync();
 
@@ -257,7 +257,7 @@ public sealed class ProbeFailureTests
     [Fact]
     public async Task Probe_ConfiguredOptions_AreApplied()
     {
-        await using var servers = await ProbeLab.StartAsync();
+        var servers = shared.Servers;
         var settings = servers.Settings(1) with { Options = "-c no_such_setting=on" };
 
         var failure = await servers.Probe(settings).ObserveFailureAsync();
