@@ -49,7 +49,9 @@ public sealed class SimulationTests
     [Fact]
     public void Ledger_violates_no_rule()
     {
-        var runs = Enumerable.Range(Seed, Count / 5).Select(seed => new Ledger.LedgerHistory(seed)).ToList();
+        // Fewer runs would miss one of the rare events.
+        var count = Math.Max(100, Count / 5);
+        var runs = Enumerable.Range(Seed, count).Select(seed => new Ledger.LedgerHistory(seed)).ToList();
 
         Assert.All(runs, run => run.Run());
 
