@@ -34,8 +34,9 @@ static class TestService
             _ => _ => Task.FromResult<IReadOnlyList<string>>([]),
             logging =>
             {
-                // The program's filters, without its console.
+                // The program's filters, without its console. A background service that ends the host is critical.
                 ServiceLogging.Configure(logging);
+                logging.AddFilter("Microsoft.Extensions.Hosting.Internal", LogLevel.Critical);
                 logging.ClearProviders().AddProvider(new LogLines(log.Add));
             },
             TestContext.Current.CancellationToken,

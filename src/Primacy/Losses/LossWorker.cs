@@ -136,9 +136,10 @@ internal sealed partial class LossWorker(
         // Whatever has failed, the loss is notified and stays open.
         catch (Exception fault)
         {
+            if (stop.IsCancellationRequested)
+                return;
             logger.LogIfDefect("Reading the state of a loss", fault);
-            if (!stop.IsCancellationRequested)
-                LogUnread(fault.Message);
+            LogUnread(fault.Message);
         }
     }
 

@@ -74,6 +74,8 @@ internal sealed partial class RecordingRun(
         }
         timer.Dispose();
         await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (earlier.Exception?.InnerException is { } failure)
+            logger.LogIfDefect("Recording earlier WAL", failure);
         try
         {
             recording.End(state, why);

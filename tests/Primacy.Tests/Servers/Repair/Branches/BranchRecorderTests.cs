@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
@@ -300,7 +299,12 @@ internal sealed class BranchRecorderLab : IAsyncDisposable
     public string Root => _state["branches"];
 
     public BranchRecorder Recorder =>
-        new(_ => WalEvidenceLab.Settings(Servers.Lab, 1), Root, TimeProvider.System, NullLogger.Instance);
+        new(
+            _ => WalEvidenceLab.Settings(Servers.Lab, 1),
+            Root,
+            TimeProvider.System,
+            new LogLines(ServiceLog.Current.Add)
+        );
 
     public LabInstance Loser => Servers.Lab.Instances[0];
 
