@@ -39,9 +39,17 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         if (Counts().Match(given.Printed) is { Success: true, Value: var counts })
             Assert.Equal(counts, $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back");
         Assert.DoesNotContain(" -v ", merge.GetRawText(), StringComparison.Ordinal);
-        await RecoverAsync(database, "--undo");
+        // Other texts than counts and reasons are printed by the script, so psql runs those cases.
+        if (!MergeScriptTests.Representative.Contains(database) && !Counts().IsMatch(given.Printed))
+            Assert.Contains(given.Printed, TextOf(merge), StringComparison.Ordinal);
+        var undo = await RecoverAsync(database, "--undo");
+        Assert.Equal(0, undo.GetProperty("held").GetInt32());
         Assert.Equal(before, await lab.DumpAsync(database));
     }
+
+    static string TextOf(JsonElement merge) =>
+        $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back\n"
+        + Regex.Unescape(merge.GetRawText());
 
     async Task<JsonElement> RecoverAsync(string database, params string[] options)
     {

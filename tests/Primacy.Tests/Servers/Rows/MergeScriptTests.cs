@@ -11,7 +11,7 @@ namespace Primacy.Tests.Rows;
 public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixture<MergeScriptTests.Split>
 {
     /// <summary>DecodedMergeTests has all cases. Only a run with repetitions runs them all with psql, too.</summary>
-    static readonly string[] Representative =
+    internal static readonly string[] Representative =
     [
         "transfer_is_held_whole",
         "balances_are_added",
@@ -21,6 +21,9 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         "rules_settle_conflicts",
         "repeated_payment_is_held",
         "definitions_are_held",
+        "values_stay_values",
+        "equal_references_may_differ",
+        "omitted_name_is_printable",
     ];
 
     static IEnumerable<string> Names => Repetitions.AreWanted ? MergeCases.All.Keys : Representative;
