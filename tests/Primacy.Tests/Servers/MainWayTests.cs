@@ -1,5 +1,7 @@
 using Npgsql;
 using Primacy.Lab;
+using Primacy.Lab.Binaries;
+using Primacy.Lab.Servers;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
@@ -15,9 +17,21 @@ public sealed class MainWayTests : IAsyncLifetime
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public async ValueTask InitializeAsync() => _lab = await RejoinedServer.StartLabAsync();
+    public async ValueTask InitializeAsync()
+    {
+        // The lab itself would skip the test without pg_rewind, or install a system package.
+        var postgres = await PostgresSource.GetAsync(
+            null,
+            ServerAccount.Choose(),
+            null,
+            Cancellation,
+            mayUseApt: false
+        );
+        Assert.True(postgres.IsComplete, "This test needs pg_rewind: install micromamba or PostgreSQL.");
+        _lab = await RejoinedServer.StartLabAsync();
+    }
 
-    public ValueTask DisposeAsync() => _lab.DisposeAsync();
+    public ValueTask DisposeAsync() => _lab?.DisposeAsync() ?? ValueTask.CompletedTask;
 
     [Fact]
     public async Task ReturnedPrimary_IsFencedAndRejoined_AndItsLostOrderIsRecoveredAndUndone()

@@ -9,7 +9,7 @@ namespace Primacy.Tests.Deployment;
 /// <summary>Runs the real helm and kubectl.</summary>
 static class Helm
 {
-    /// <summary>The directory with helm and kubectl, which ./test downloads.</summary>
+    /// <summary>The directory with helm and kubectl, which ./test --all downloads.</summary>
     public static string? Directory { get; } =
         Environment.GetEnvironmentVariable("PRIMACY_HELM") is { Length: > 0 } given ? given : null;
 

@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Primacy.Tests.Deployment;
 
-/// <summary>A real Prometheus server: the version that ./test installs and the newer one from bench/peers.</summary>
+/// <summary>A real Prometheus server: the version of ./test --all and the newer one from bench/peers.</summary>
 internal sealed class PrometheusServer : IDisposable
 {
     static readonly string[] Places =

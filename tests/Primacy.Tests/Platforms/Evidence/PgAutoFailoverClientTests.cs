@@ -76,6 +76,7 @@ public sealed class PgAutoFailoverClientTests : IClassFixture<PgAutoFailoverFixt
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public Task Switchover_SendsNoNotification() => PlannedSwitchovers.AssertNoNotificationAsync(_cluster);
 
     async Task<ManagerReport> ReadReportAsync(Func<PgAutoFailoverOptions, PgAutoFailoverOptions>? change = null)

@@ -139,6 +139,7 @@ public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public Task Switchover_SendsNoNotification() => PlannedSwitchovers.AssertNoNotificationAsync(_cluster);
 
     [Fact]

@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Primacy.Tests.Notifications;
 
-/// <summary>A real Alertmanager, installed by ./test, that notifies a webhook.</summary>
+/// <summary>A real Alertmanager, installed by ./test --all, that notifies a webhook.</summary>
 sealed class AlertmanagerServer : IDisposable
 {
     const string Program = "/usr/bin/prometheus-alertmanager";

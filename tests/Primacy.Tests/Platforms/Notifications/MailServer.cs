@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Primacy.Tests.Notifications;
 
-/// <summary>A real mail server with TLS and a login: aiosmtpd, which ./test installs.</summary>
+/// <summary>A real mail server with TLS and a login: aiosmtpd, which ./test --all installs.</summary>
 sealed class MailServer : IDisposable
 {
     public const string User = "primacy";

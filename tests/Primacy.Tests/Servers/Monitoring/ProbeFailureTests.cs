@@ -13,7 +13,7 @@ public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<Share
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Probe_ServerFrozen_TimesOutAndKeepsItsSession(int? major)
     {
         await using var servers = await ProbeLab.StartAsync(major);
@@ -35,7 +35,7 @@ public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<Share
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Probe_ServerKilled_IsRefusedUntilStarted(int? major)
     {
         await using var servers = await ProbeLab.StartAsync(major);
@@ -51,7 +51,7 @@ public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<Share
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Probe_ServerRestartedBetweenProbes_Succeeds(int? major)
     {
         await using var servers = await ProbeLab.StartAsync(major);

@@ -21,7 +21,7 @@ public sealed class DivergenceReaderTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
     public Task Read_AllKindsOfChanges_EqualsComparisonOfTables(int? major) => CheckAllKindsOfChangesAsync(major, 16);
 
     [Theory]

@@ -19,7 +19,7 @@ public sealed class RandomSplitTests
     static readonly string[] Tables = ["keyed", "no_key"];
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Read_RandomTransactions_EqualsComparisonOfTables(int? major)
     {
         var variant = (int)SeededProperties.Seed + (major ?? 0);

@@ -116,7 +116,7 @@ public sealed class SmartShutdownTests
     }
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
     public async Task Flag_WithTheRoleOfInit_ShowsTheShutdown_UntilItsFunctionIsDropped(int? major)
     {
         await using var server = await InitializedServer.StartAsync(major);

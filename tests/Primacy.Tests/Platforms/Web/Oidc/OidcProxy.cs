@@ -13,7 +13,7 @@ sealed class OidcProxy : IDisposable
     const string Apache = "/usr/sbin/apache2";
     const string Modules = "/usr/lib/apache2/modules";
 
-    /// <summary>The directory of the provider, which ./test downloads.</summary>
+    /// <summary>The directory of the provider, which ./test --all downloads.</summary>
     static readonly string? Provider = Environment.GetEnvironmentVariable("PRIMACY_OIDC") is { Length: > 0 } given
         ? given
         : null;
