@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
 using Primacy.Hosting;
@@ -40,7 +41,12 @@ static class TestService
                 logging.ClearProviders().AddProvider(new LogLines(log.Add));
             },
             TestContext.Current.CancellationToken,
-            configureServices
+            services =>
+            {
+                // After its limit the program exits. Here, unfinished work would go on with disposed services.
+                services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromMinutes(1));
+                configureServices?.Invoke(services);
+            }
         );
     }
 
