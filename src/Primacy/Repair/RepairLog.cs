@@ -87,7 +87,8 @@ internal sealed partial class RepairLog(
                     incident ?? cluster,
                     entry.Text
                 ),
-                changed
+                changed,
+                snapshot.Incidents.FirstOrDefault(one => one.Key == changed?.VetoedIncident)
             );
             if (changed is not null)
                 _instructions = Instructions.SetItem(cluster, changed);

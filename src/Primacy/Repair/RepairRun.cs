@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Notifications.Muting;
 
 namespace Primacy.Repair;
@@ -142,7 +143,8 @@ internal interface IRepairStore
     RepairRun? GetLatestAutomatic(string cluster);
 
     /// <summary>Adds an entry to the audit log, together with the instructions that it changes, if any.</summary>
-    void Save(AuditEntry entry, RepairInstructions? instructions);
+    /// <param name="vetoed">Stored with its veto: a full disk may have kept it out, and its key would be lost.</param>
+    void Save(AuditEntry entry, RepairInstructions? instructions, Incident? vetoed = null);
 
     /// <summary>Returns the instructions for all clusters that have any.</summary>
     IReadOnlyList<RepairInstructions> GetInstructions();

@@ -32,6 +32,15 @@ internal static class IncidentRows
             Upsert(connection, open[position], position);
     }
 
+    /// <summary>Adds an open incident, in place of an earlier one of its kind whose end was not written.</summary>
+    public static void AddIfMissing(SqliteConnection connection, Incident incident)
+    {
+        if (Find(connection, incident.Key) is not null)
+            return;
+        var others = Open(connection, incident.Cluster).Where(one => one.Code != incident.Code);
+        Write(connection, incident.Cluster, [incident, .. others], []);
+    }
+
     public static EquatableArray<Incident> Open(SqliteConnection connection, string cluster) =>
         connection
             .Query(

@@ -1,4 +1,5 @@
 using Microsoft.Data.Sqlite;
+using Primacy.Incidents;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
 
@@ -35,9 +36,11 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
         return Read($"WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT 1").SingleOrDefault();
     }
 
-    public void Save(AuditEntry entry, RepairInstructions? instructions) =>
+    public void Save(AuditEntry entry, RepairInstructions? instructions, Incident? vetoed = null) =>
         file.WriteDecision(connection =>
         {
+            if (vetoed is not null)
+                IncidentRows.AddIfMissing(connection, vetoed);
             if (instructions is not null)
                 Write(connection, instructions);
             AuditRows.Insert(connection, entry);

@@ -3,6 +3,7 @@ using Primacy.Analysis;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Storage;
+using Primacy.Tests.Storage;
 using Primacy.Tests.Timelines;
 using Primacy.Timelines;
 using Xunit;
@@ -18,6 +19,22 @@ public sealed class RepairJournalTests : IDisposable
     readonly FakeTimeProvider _time = new(JournaledSplitBrain.Start);
 
     public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public void Veto_OfASplitThatWasNotWritten_StillNamesTheOpenIncidentAfterARestart()
+    {
+        var split = TestIncidents.Firing("orders");
+        var veto = new RepairInstructions("orders").WithVeto(split.Key, "anna");
+        using (var journal = Open())
+            journal.Repairs.Save(Entry("repair.veto", split.Key, "a drill"), veto, split);
+
+        using var again = Open();
+
+        Assert.Equal(
+            Assert.Single(again.Repairs.GetInstructions()).VetoedIncident,
+            Assert.Single(again.Load("orders").Incidents).Key
+        );
+    }
 
     [Fact]
     public void Save_Run_IsReadBack()
