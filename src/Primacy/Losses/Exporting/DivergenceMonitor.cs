@@ -3,6 +3,7 @@ using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
+using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows;
@@ -209,6 +210,10 @@ internal sealed partial class DivergenceMonitor(
         catch (OperationCanceledException) when (deadline.HasExpired)
         {
             return Failed($"reading was not finished within {Deadline.TotalMinutes:0} minutes");
+        }
+        catch (Exception fault) when (fault is not OperationCanceledException && ConnectionErrors.IsExpected(fault))
+        {
+            return Failed(ConnectionErrors.Describe(fault));
         }
         catch (Exception fault) when (fault is not OperationCanceledException)
         {
