@@ -101,6 +101,8 @@ internal sealed class RepairCoordinator(
 
     public async ValueTask DisposeAsync()
     {
+        if (_stop.IsCancellationRequested)
+            return;
         await _stop.CancelAsync();
         await _resuming;
         await Task.WhenAll(_running.Values.Select(run => run.Task));

@@ -142,6 +142,8 @@ internal sealed partial class DivergenceMonitor(
 
     public async ValueTask DisposeAsync()
     {
+        if (_stop.IsCancellationRequested)
+            return;
         await _stop.CancelAsync();
         Task readings = Task.WhenAll(_latest.Values.Select(reading => reading.Report));
         await readings.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -107,6 +107,8 @@ internal sealed partial class ServerExports(
 
     public async ValueTask DisposeAsync()
     {
+        if (_stop.IsCancellationRequested)
+            return;
         await _stop.CancelAsync();
         await Task.WhenAll(_losers.Values.Select(one => (Task)one.Result))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
