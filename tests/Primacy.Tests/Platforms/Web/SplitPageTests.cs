@@ -54,7 +54,7 @@ public sealed class SplitPageTests(Browser browser) : IClassFixture<Browser>, IA
     }
 
     [Fact]
-    public async Task Plan_WhileThePageUpdates_IsApproved25TimesOf25()
+    public async Task Plan_WhileThePageUpdates_IsApprovedEveryTime()
     {
         var page = await OpenAsync();
         await page.GetByRole(AriaRole.Link, new() { Name = "Fence db1" }).ClickAsync();
@@ -62,7 +62,8 @@ public sealed class SplitPageTests(Browser browser) : IClassFixture<Browser>, IA
         await Expect(page.GetByRole(AriaRole.Alert)).ToContainTextAsync("Unknown token.");
         await Browser.SignInAsync(page, WebServer.Token);
 
-        for (var round = 1; round <= 25; round++)
+        var rounds = Repetitions.AreWanted ? 25 : 5;
+        for (var round = 1; round <= rounds; round++)
         {
             await page.GetByLabel("Reason").FillAsync($"round {round}");
             await page.GetByRole(AriaRole.Button, new() { Name = "Fence db1, keep db2" }).ClickAsync();
