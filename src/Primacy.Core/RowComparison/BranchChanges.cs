@@ -363,18 +363,19 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     {
         _committed.Flush();
         var isRewrite = transaction?.Created?.Exists(file => file.Content == FileContent.NewRelation) is true;
+        var number = transaction is null ? null : Log?.Transactions.Count;
         for (var i = 0; i < end.FileCount; i++)
-            Remove(end.File(i), at, isRewrite);
+            Remove(end.File(i), at, number, isRewrite);
     }
 
-    void Remove(RelationFile id, Lsn at, bool isRewrite)
+    void Remove(RelationFile id, Lsn at, int? transaction, bool isRewrite)
     {
         if (IsHousekeeping(id))
             return;
         _removed[id] = at;
         if (!_files.TryGetValue(id, out var file))
             return;
-        file.RemovedAt = at;
+        (file.RemovedAt, file.RemovedBy) = (at, transaction);
         file.WasCopiedElsewhere = isRewrite && file.IsCreated && !file.Rows.IsEmpty;
     }
 

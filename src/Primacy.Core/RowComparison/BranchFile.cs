@@ -40,6 +40,9 @@ internal sealed class BranchFile(RelationFile id)
     /// <summary>The commit that removed the file; null while it exists.</summary>
     public Lsn? RemovedAt { get; set; }
 
+    /// <summary>The number of that transaction in the log, if it is there.</summary>
+    public int? RemovedBy { get; set; }
+
     /// <summary>The range of the values that a sequence has logged since the fork; null if there are none.</summary>
     public (long Low, long High)? Logged { get; set; }
 

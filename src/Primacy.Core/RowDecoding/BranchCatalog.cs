@@ -15,6 +15,12 @@ internal sealed record BranchCatalog
     /// <summary>The new files whose rows are not needed: those that are gone, and of materialized views.</summary>
     public IReadOnlyList<RelationFile> Transient { get; init; } = [];
 
+    /// <summary>The files of new tables that were dropped, with the transactions that removed their rows.</summary>
+    public IReadOnlyList<(RelationFile File, int RemovedBy)> Discarded { get; init; } = [];
+
+    /// <summary>The last names of the changed labels of enums that existed at the fork.</summary>
+    public IReadOnlyList<(uint Oid, string? Name)> Labels { get; init; } = [];
+
     /// <summary>The sequences that are new or have a new file or name, with the last ones.</summary>
     public IReadOnlyList<CatalogRelation> Sequences { get; init; } = [];
 

@@ -1,4 +1,5 @@
 using Primacy.RowComparison;
+using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.RowDecoding;
@@ -43,18 +44,25 @@ internal sealed class BranchCatalogBuilder(
             .Where(table => !_ignoredSchemas.Contains(table.Relation.Schema))
             .ToDictionary(table => table.Relation.Oid);
         var named = Entries.SelectMany(entry => entry.Versions).Select(version => FileOf(version.Row));
+        var toast = tables.Keys.SelectMany(ListToast).Distinct().ToList();
+        var views = Entries.Where(IsView).SelectMany(ListNewFiles).ToList();
+        var gone = changes
+            .Files.Values.Where(file => file is { IsCreated: true, RemovedAt: not null })
+            .Select(file => file.Id)
+            .Where(file => file.Database == server.Database.Oid)
+            .Except(named)
+            .ToList();
         return new()
         {
             Tables = tables,
-            Toast = [.. tables.Keys.SelectMany(ListToast).Distinct()],
-            Transient =
+            Toast = toast,
+            Transient = [.. gone.Union(views)],
+            Discarded = [.. ListRemovals(gone.Except(views).Except(toast.Select(one => one.File)))],
+            Labels =
             [
-                .. changes
-                    .Files.Values.Where(file => file is { IsCreated: true, RemovedAt: not null })
-                    .Select(file => file.Id)
-                    .Where(file => file.Database == server.Database.Oid)
-                    .Except(named)
-                    .Union(Entries.Where(IsView).SelectMany(ListNewFiles)),
+                .. from label in history.Labels
+                where !label.IsNew
+                select (label.Last.Oid, types.ReadName(label.Last, "enumlabel")),
             ],
             Sequences =
             [
@@ -77,6 +85,23 @@ internal sealed class BranchCatalogBuilder(
             && table.Columns.All(column => column.Versions.All(version => version.IsKnown))
             && table.Exported.CountBy(table.NameOf).All(name => name.Value == 1);
         return isKnown ? table : table with { Obstacle = OtherColumns };
+    }
+
+    /// <summary>The rows of a rewritten file last as long as the files that its rewrite has created.</summary>
+    IEnumerable<(RelationFile File, int RemovedBy)> ListRemovals(IEnumerable<RelationFile> gone)
+    {
+        var endOfCopies = new Dictionary<Lsn, int>();
+        foreach (var file in gone.Select(id => changes.Files[id]).OrderByDescending(file => file.RemovedBy))
+        {
+            if (file is not { RemovedAt: { } at, RemovedBy: { } remover })
+                continue;
+            var last = endOfCopies.GetValueOrDefault(at, remover);
+            if (file is { Content: FileContent.NewRelation, CreatedAt: { } created })
+                endOfCopies.TryAdd(created, last);
+            yield return (file.Id, remover);
+            if (last != remover)
+                yield return (file.Id, last);
+        }
     }
 
     (string Schema, string Name) NameOf(StoredCatalogRow row)

@@ -40,9 +40,16 @@ internal sealed record TableHistory(
     public bool IsRedefined =>
         IsNew || HasLeftFile || Columns.Any(one => one.IsAdded || one.IsRenamed || one.ChangedBy is not null);
 
-    /// <summary>The transactions after which rows would be wrong for the former definition.</summary>
-    public IEnumerable<int> IncompatibleChanges =>
-        Columns.Select(column => column.ChangedBy).OfType<int>().Union(Conversions);
+    /// <summary>The transactions after which values would be wrong for the former types.</summary>
+    public IEnumerable<int> TypeChanges =>
+        Columns
+            .Where(one => one.ChangedBy != one.DroppedBy)
+            .Select(one => one.ChangedBy)
+            .OfType<int>()
+            .Union(Conversions);
+
+    /// <summary>The transactions that have dropped columns.</summary>
+    public IEnumerable<int> ColumnDrops => Columns.Select(column => column.DroppedBy).OfType<int>().Distinct();
 
     /// <summary>The transactions that have rewritten it with other values.</summary>
     public IEnumerable<int> Conversions => Files.Where(Converts).Select(file => file.Transaction);
@@ -118,6 +125,9 @@ internal sealed record ColumnHistory(int Stored, IReadOnlyList<ColumnVersion> Ve
     public bool IsAdded => Versions[0].Transaction != CatalogVersion.AtFork;
 
     public bool IsDropped => Versions[^1].IsDropped;
+
+    /// <summary>The transaction that has dropped it since the fork.</summary>
+    public int? DroppedBy => Versions[0].IsDropped ? null : Versions.FirstOrDefault(one => one.IsDropped)?.Transaction;
 
     public bool IsRenamed => Name != Versions[0].Name;
 

@@ -29,11 +29,11 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
         await decoder.WriteAsync(side, script, _files, cancellation);
     }
 
-    /// <summary>Checks that every change of a table with one file can be decoded.</summary>
+    /// <summary>Checks that every change in the last file of a table can be decoded.</summary>
     public async Task<bool> CanDecodeAsync(TableHistory table, CancellationToken cancellation) =>
         table.Obstacle is null
         && await decoder
-            .ReadAsync(Open(table, table.Files[0]), cancellation)
+            .ReadAsync(Open(table, table.Files[^1]), cancellation)
             .AllAsync(row => row.IsComplete, cancellation);
 
     /// <summary>Counts the changed rows of all files. Those that a rewrite has only copied do not count.</summary>

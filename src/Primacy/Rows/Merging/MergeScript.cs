@@ -123,6 +123,11 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             if (!merges.IsHistory(file))
                 Hold(file, "changed a table that was created, dropped, truncated or rewritten");
         }
+        foreach (var (file, removedBy) in Migrations.Catalog.Discarded)
+        {
+            if (from.Log.Files.ContainsKey(file) && !merges.IsHistory(file))
+                Migrations.Discard(file, removedBy);
+        }
         foreach (var (number, transaction) in from.Log.Transactions.Index())
         {
             if (transaction.HasUnknownStart && transaction.Database == database.Oid)
@@ -130,7 +135,8 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         }
         // Every script lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
-        if (!_isStarted && _held.Count == 0 && !unapplied.Any(change => change.Database is not null || hasOnlyShared))
+        var mayHold = _held.Count > 0 || Migrations.HasWaiting;
+        if (!_isStarted && !mayHold && !unapplied.Any(change => change.Database is not null || hasOnlyShared))
             return;
         var defining = database
             .Relations.Where(relation => hasDefinitions && relation is { Schema: "pg_catalog", IsTable: false })
@@ -224,8 +230,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     void CopyMigrations()
     {
-        if (!Migrations.Catalog.Redefined.Any())
+        var catalog = Migrations.Catalog;
+        if (!catalog.Redefined.Any() && catalog.Labels is [] && !Migrations.HasWaiting)
             return;
+        Copy("merge_labels", catalog.Labels.Select(label => Line(label.Oid, label.Name)));
         Copy("merge_redefined", Migrations.ListColumns().Select(Line));
         Copy("merge_namesakes", Migrations.ListNamesakes().Select(Line));
         Copy("merge_waiting", Migrations.ListWaiting().Select(Line));

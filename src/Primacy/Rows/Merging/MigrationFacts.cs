@@ -8,7 +8,11 @@ namespace Primacy.Rows.Merging;
 /// <summary>Collects how the rows of a script depend on the side's migrations, for Migrations.sql.</summary>
 internal sealed class MigrationFacts(TransactionLog log)
 {
-    readonly HashSet<(int Transaction, int Cause)> _waiting = [];
+    const string ChangedType = "type";
+    const string DroppedColumn = "column";
+    const string RemovedRows = "rows";
+
+    readonly HashSet<(int Transaction, int Cause, string Kind)> _waiting = [];
     readonly Dictionary<RelationFile, (int First, int Last)> _rows = [];
 
     /// <summary>The missing values of each table as the source of its rows prints them.</summary>
@@ -18,6 +22,9 @@ internal sealed class MigrationFacts(TransactionLog log)
 
     /// <summary>The name of each table for changes, by the OID of the side's table.</summary>
     public Dictionary<uint, string> Staged { get; } = [];
+
+    /// <summary>True if <see cref="Wait"/> or <see cref="Discard"/> has added a transaction.</summary>
+    public bool HasWaiting => _waiting.Count > 0;
 
     IEnumerable<TableHistory> Tables => Catalog.Redefined.Where(table => Staged.ContainsKey(table.Relation.Oid));
 
@@ -44,7 +51,15 @@ internal sealed class MigrationFacts(TransactionLog log)
 
     /// <summary>Adds transactions that must not be applied before the definitions of another one are.</summary>
     public void Wait(IEnumerable<int> transactions, int cause) =>
-        _waiting.UnionWith(transactions.Select(transaction => (transaction, cause)));
+        _waiting.UnionWith(transactions.Select(transaction => (transaction, cause, ChangedType)));
+
+    /// <summary>Notes that the script lacks the rows of a file, which is right only if their removal stands.</summary>
+    public void Discard(RelationFile file, int removedBy) =>
+        _waiting.UnionWith(
+            from writer in ListWriters(file)
+            where writer != removedBy
+            select (writer, removedBy, RemovedRows)
+        );
 
     /// <summary>Notes the numbers of the changes of a file, and of the rewrites that follow it.</summary>
     public void AddRows(RelationFile file, int first, int last) => _rows[file] = (first, last);
@@ -52,7 +67,7 @@ internal sealed class MigrationFacts(TransactionLog log)
     /// <summary>Returns the rows of merge_waiting.</summary>
     public IEnumerable<object?[]> ListWaiting() =>
         from waiting in Tables.SelectMany(ListIncompatible).Union(_waiting)
-        select new object?[] { IdOf(waiting.Transaction), IdOf(waiting.Cause) };
+        select new object?[] { IdOf(waiting.Transaction), IdOf(waiting.Cause), waiting.Kind };
 
     /// <summary>Returns the rows of merge_namesakes.</summary>
     public IEnumerable<object?[]> ListNamesakes() =>
@@ -76,7 +91,7 @@ internal sealed class MigrationFacts(TransactionLog log)
             : "renamed",
             column.IsAdded ? atFork : column.Stored + 1,
             column.IsAdded ? _missing[table.Relation.Oid][column.Stored] ?? column.Missing : null,
-            column.IsAdded ? IdOf(column.Versions[0].Transaction) : null,
+            IdOf(column.IsAdded ? column.Versions[0].Transaction : column.DroppedBy),
         };
 
     /// <summary>Returns the rows of merge_generations.</summary>
@@ -99,12 +114,21 @@ internal sealed class MigrationFacts(TransactionLog log)
 
     static uint OidAtFork(TableHistory table) => table.IsNew ? 0 : table.Relation.Oid;
 
-    IEnumerable<(int Transaction, int Cause)> ListIncompatible(TableHistory table) =>
-        from cause in table.IncompatibleChanges
+    IEnumerable<(int Transaction, int Cause, string Kind)> ListIncompatible(TableHistory table) =>
+        ListLater(table, table.TypeChanges, ChangedType).Concat(ListLater(table, table.ColumnDrops, DroppedColumn));
+
+    IEnumerable<(int Transaction, int Cause, string Kind)> ListLater(
+        TableHistory table,
+        IEnumerable<int> causes,
+        string kind
+    ) =>
+        from cause in causes
         from file in table.Files
-        from transaction in log.Files.GetValueOrDefault(file.File)?.Transactions ?? []
+        from transaction in ListWriters(file.File)
         where transaction >= cause
-        select (transaction, cause);
+        select (transaction, cause, kind);
+
+    List<int> ListWriters(RelationFile file) => log.Files.GetValueOrDefault(file)?.Transactions ?? [];
 
     uint? IdOf(int? transaction) => transaction is { } number ? log.Transactions[number].Id : null;
 }

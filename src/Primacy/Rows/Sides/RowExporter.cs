@@ -87,6 +87,10 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";
 
+    /// <summary>Queries show all rows that are left of such a table, also of types that the decoder lacks.</summary>
+    static bool IsNewAndTruncated(TableHistory table) =>
+        table is { IsNew: true, DroppedBy: null, Obstacle: null, Files: [.., { Origin: FileOrigin.Truncated }] };
+
     async Task<bool> NeedsDecodingAsync(CatalogRelation relation, TableChanges changes) =>
         !_followed.Contains(relation.Oid)
         && changes is { Kind: TableChangeKind.Kept, Rows: not null }
@@ -103,7 +107,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         RedefinedTables decoder,
         CancellationToken cancellation
     ) =>
-        table.HasLeftFile
+        (table.HasLeftFile && (!IsNewAndTruncated(table) || await decoder.CanDecodeAsync(table, cancellation)))
         || (table.Exported.Any(column => column.IsDropped) && await decoder.CanDecodeAsync(table, cancellation))
         || side.Database.Relations.FirstOrDefault(one => one.Oid == table.Relation.Oid) is not { } present
         || !await CanQueryAsync(present);
@@ -129,6 +133,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             .Where((table, stop) => NeedsDecodingAsync(table, redefined, stop))
             .ToListAsync(cancellation);
         _followed.UnionWith(tables.Select(table => table.Relation.Oid));
+        foreach (var queried in catalog.Redefined.Where(table => !_followed.Contains(table.Relation.Oid)))
+        foreach (var former in queried.Files.SkipLast(1))
+            script.Migrations.Discard(former.File, queried.Files[^1].Transaction);
         await redefined.WriteAsync(tables, cancellation);
         return extended.Database;
     }

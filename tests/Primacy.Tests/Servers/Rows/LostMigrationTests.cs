@@ -113,6 +113,37 @@ public sealed class LostMigrationTests
     }
 
     [Fact]
+    public async Task Merge_RemovalIsSkippedOrRepetitionIsUncertain_AppliesOrHoldsEachRow()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await lab.SplitDatabasesAsync(
+            UncertainMigrationCases.All.ToDictionary(one => one.Key, one => (one.Value.Fork, "SELECT", one.Value.Kept))
+        );
+        var options = UncertainMigrationCases.All.ToDictionary(one => one.Key, _ => Applied);
+        foreach (var (database, one) in UncertainMigrationCases.All)
+        foreach (var transaction in one.Lost.Split(" | "))
+        {
+            var id = await lab.RunAsync(Lost, database, $"SELECT txid_current(); {transaction.TrimStart('-')}");
+            if (transaction[0] == '-')
+                options[database] += $" skip={id}";
+        }
+        await lab.ExportAsync();
+
+        List<string> faults = [];
+        foreach (var (database, one) in UncertainMigrationCases.All)
+        {
+            var result = await lab.TryMergeAsync(
+                database,
+                $"{options[database]} {lab.Decide(database, one.Decisions)}"
+            );
+            var rows = await lab.ListAsync(Kept, database, one.Query);
+            if (rows != one.Rows || !result.StandardOutput.Contains(one.Output, StringComparison.Ordinal))
+                faults.Add($"{database}: {rows}\n{result.StandardError}{result.StandardOutput}");
+        }
+        Assert.True(faults is [], string.Join('\n', faults));
+    }
+
+    [Fact]
     public async Task Export_RowSecurityHidesTheRowsFromQueries_DecodesThem()
     {
         const string Database = "postgres";

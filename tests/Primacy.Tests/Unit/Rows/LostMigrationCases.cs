@@ -116,6 +116,15 @@ internal static class LostMigrationCases
                 """,
                 "t(sad)"
             ),
+            ["renamed_label"] = new(
+                "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (m mood, more mood[])",
+                """
+                INSERT INTO t VALUES ('sad', '{sad}')
+                !ALTER TYPE mood RENAME VALUE 'sad' TO 'not fine'
+                INSERT INTO t VALUES ('not fine')
+                """,
+                "t(sad,) t(sad,{sad})"
+            ),
             ["truncated"] = new(
                 $"{Keyed}; CREATE TABLE log (x int)",
                 """
@@ -135,7 +144,7 @@ internal static class LostMigrationCases
                 INSERT INTO scratch VALUES (1); INSERT INTO log VALUES (2)
                 !DROP TABLE scratch
                 """,
-                "log(1) log(2) t(1,1) t(2,2) t(3,3)"
+                "log(1) t(1,1) t(2,2) t(3,3)"
             ),
             ["replaced_table"] = new(
                 Keyed,

@@ -87,6 +87,17 @@ internal static class MergeRepeatCases
             {
                 Decisions = "repeated page.path",
             },
+            ["same_key_with_other_inserts_stays_held"] = new(
+                "CREATE TABLE tag (name text PRIMARY KEY); CREATE TABLE post (tag text REFERENCES tag, title text)",
+                "INSERT INTO tag VALUES ('news'); INSERT INTO post VALUES ('news', 'Team')",
+                "INSERT INTO tag VALUES ('news'); INSERT INTO post VALUES ('news', 'Prices')",
+                "SELECT title FROM post",
+                "(Prices)",
+                "0 carried, 1 held back"
+            )
+            {
+                Decisions = "repeated tag.name",
+            },
             ["job_that_both_consumed_is_held"] = new(
                 Invoices,
                 $"{Consume("a")} | {Consume("b")} | DELETE FROM job WHERE name = 'c'",

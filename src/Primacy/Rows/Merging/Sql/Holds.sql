@@ -1,6 +1,8 @@
 -- Holds groups back, with all that depend on them.
 
 CREATE TEMP TABLE merge_dependents (g int, dependents int[]);
+-- Groups that depend on another one without referring to its rows.
+CREATE TEMP TABLE merge_prerequisites (parent_group int, g int);
 
 -- Takes a query of staged values that returns groups. A group keeps its first reason.
 CREATE FUNCTION hold(groups text, reason text, code text, root regclass = NULL) RETURNS void LANGUAGE plpgsql AS $$
@@ -54,7 +56,8 @@ BEGIN
     CALL find_mentions_of_compound_keys();
     INSERT INTO merge_dependents
     SELECT parent_group, array_agg(g)
-      FROM (SELECT parent_group, g FROM merge_matches UNION SELECT parent_group, child_group FROM merge_links) AS e
+      FROM (SELECT parent_group, g FROM merge_matches UNION SELECT parent_group, child_group FROM merge_links
+            UNION TABLE merge_prerequisites) AS e
      WHERE parent_group <> g AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = e.g) GROUP BY 1;
     ALTER TABLE merge_dependents ADD PRIMARY KEY (g);
 END $$;

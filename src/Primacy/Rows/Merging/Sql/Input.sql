@@ -39,11 +39,14 @@ CREATE TEMP TABLE merge_unapplied (change text);
 -- The columns that the loser has added, renamed or dropped (Migrations.sql). "number" is their attnum, or for an added
 -- one the highest attnum at the fork. "missing" is the value that it got in existing rows.
 CREATE TEMP TABLE merge_redefined (
-    staged text, at_fork oid, name name, change text, number int, missing text, added_by int8);
+    staged text, at_fork oid, name name, change text, number int, missing text, changed_by int8);
+-- The names that it has given to labels of enums.
+CREATE TEMP TABLE merge_labels (at_fork oid, label text);
 -- Its new tables whose name another table had at the fork.
 CREATE TEMP TABLE merge_namesakes (staged text, at_fork oid);
--- The transactions whose rows only fit the definitions that another one has changed.
-CREATE TEMP TABLE merge_waiting (transaction int8, cause int8);
+-- The transactions whose rows only fit the definitions that another one has changed. By "kind", that has changed a
+-- type, dropped a column, or removed rows that the export therefore lacks.
+CREATE TEMP TABLE merge_waiting (transaction int8, cause int8, kind text);
 -- The changes of a table up to each TRUNCATE or DROP, and after the last. "file" is that of the fork, for a TRUNCATE.
 CREATE TEMP TABLE merge_generations (
     staged text, at_fork oid, number int, first_row int, last_row int, ended_by int8, file oid);

@@ -10,7 +10,7 @@ CREATE TEMP TABLE merge_counters (seq regclass, step int8, low int8, high int8, 
 CREATE PROCEDURE select_sequences() LANGUAGE sql AS $$
     DELETE FROM merge_sequences WHERE seq IS NULL;
     DELETE FROM merge_sequences USING pg_sequence
-     WHERE seqrelid = seq AND seq NOT IN (SELECT seq FROM merge_serials)
+     WHERE seqrelid = seq AND seq NOT IN (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable)
        AND (value IS NULL OR (value::numeric - pg_sequence_last_value(seq)) * seqincrement <= 0);
 $$;
 

@@ -62,29 +62,88 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Gives renamed labels of enums the names that they still have here.
+CREATE PROCEDURE map_labels() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+BEGIN
+    FOR m IN
+        SELECT staged, c.name, label, enumlabel::text AS here, c.type = typarray AS is_array
+          FROM merge_labels JOIN pg_enum AS e ON e.oid = at_fork JOIN pg_type AS y ON y.oid = enumtypid
+          JOIN merge_columns AS c ON c.type::oid IN (y.oid, typarray)
+         WHERE is_same_system() AND label NOT IN (SELECT o.enumlabel FROM pg_enum AS o WHERE o.enumtypid = y.oid)
+    LOOP
+        EXECUTE format(CASE WHEN m.is_array
+                            THEN 'UPDATE %I SET %2$I = array_replace(%2$I::text[], $1, $2) WHERE %2$I LIKE ''{%%}'''
+                            ELSE 'UPDATE %I SET %2$I = $2 WHERE %2$I = $1' END, m.staged, m.name) USING m.label, m.here;
+    END LOOP;
+END $$;
+
 CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
 
 -- Later rows have no value for a dropped column, and have values of the new type in a converted one.
 CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
     INSERT INTO merge_held
-    SELECT g, CASE WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which stays out', cause)
+    SELECT g, CASE WHEN l.id IS NOT NULL AND kind = 'rows'
+                   THEN format('wrote rows that the export lacks, because transaction %s has dropped or truncated '
+                               'their new table; get them from a restore to just before that', cause)
+                   WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which stays out', cause)
                    ELSE 'needs a lost change of definitions; repeat that, then use '
                         || spell_option('definitions_applied', '1') END, 'definitions'
       FROM merge_options, merge_waiting AS w JOIN merge_transactions AS m ON m.id = w.transaction
       LEFT JOIN merge_left_out AS l ON l.id = cause
-     WHERE l.id IS NOT NULL OR NOT definitions_applied ORDER BY l.id ON CONFLICT DO NOTHING;
-    SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" IN (SELECT transaction FROM merge_waiting)',
-                       staged),
+     WHERE CASE WHEN l.id IS NULL THEN NOT definitions_applied ELSE kind <> 'column' END
+     ORDER BY l.id ON CONFLICT DO NOTHING;
+    SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" IN '
+                       '(SELECT transaction FROM merge_waiting WHERE cause = %L)', staged, changed_by),
                 format('has no value for the dropped column %s.%I; drop it here, too', root, name), 'definitions', root)
-      FROM merge_redefined JOIN merge_columns USING (staged, name) WHERE change = 'dropped';
+      FROM merge_redefined JOIN merge_columns USING (staged, name)
+     WHERE change = 'dropped' AND changed_by NOT IN (TABLE merge_left_out);
     -- If old rows were given values in an added column, the repeated migration may do that to later rows as well.
     SELECT hold(format('SELECT "#group" FROM %1$I WHERE EXISTS (SELECT FROM %1$I AS b WHERE "#change" = ''u'' '
                        'AND %2$s) AND "#transaction" IN (SELECT id FROM merge_transactions WHERE committed >= %3$L)',
                        t.staged, touches(t, ARRAY[r.name]), m.committed),
                 format('the column %s.%I does not exist', t.name, r.name), 'no-column', t.root)
-      FROM merge_redefined AS r JOIN merge_tables AS t USING (staged) JOIN merge_transactions AS m ON m.id = added_by
-     WHERE (r.staged, r.name) NOT IN (SELECT c.staged, c.name FROM merge_columns AS c);
+      FROM merge_redefined AS r JOIN merge_tables AS t USING (staged) JOIN merge_transactions AS m ON m.id = changed_by
+     WHERE change = 'added' AND (r.staged, r.name) NOT IN (SELECT c.staged, c.name FROM merge_columns AS c);
 $$;
+
+-- After a skipped DROP COLUMN, inserts get the column's default, and updates leave it alone. An update has also erased
+-- the value that an earlier transaction of its group may have written.
+CREATE PROCEDURE follow_skipped_column_drops() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+    expression text;
+BEGIN
+    FOR m IN
+        SELECT t, c, changed_by, committed,
+               format('"#transaction" IN (SELECT unnest(%L::int8[]))',
+                      ARRAY(SELECT transaction FROM merge_waiting WHERE cause = changed_by)) AS is_later
+          FROM merge_redefined JOIN merge_columns AS c USING (staged, name) JOIN merge_writable ON (t).staged = c.staged
+          JOIN merge_transactions ON id = changed_by
+         WHERE change = 'dropped' AND changed_by IN (TABLE merge_left_out) AND c.number > 0 AND NOT is_generated
+    LOOP
+        PERFORM hold(format('SELECT "#group" FROM %I WHERE %s AND "#change" IN (''i'', ''u'') '
+                            'AND "#group" IN (SELECT g FROM merge_transactions WHERE committed < %L)',
+                            (m.t).staged, m.is_later, m.committed),
+                     format('may have written a value of %s.%I that was erased after transaction %s; enter its rows '
+                            'by hand', (m.t).name, (m.c).name, m.changed_by), 'definitions', (m.t).root);
+        EXECUTE format('UPDATE %1$I SET "#columns" = array_remove("#columns", %2$s) WHERE %3$s; '
+                       'DELETE FROM %1$I WHERE "#columns" = ''{}''', (m.t).staged, (m.c).number, m.is_later);
+        CONTINUE WHEN NOT (m.c).has_default;
+        SELECT pg_get_expr(adbin, adrelid) INTO expression
+          FROM pg_attrdef WHERE adrelid = (m.t).rel AND names(adrelid, ARRAY[adnum]) = ARRAY[(m.c).name];
+        -- A dry run must not draw numbers.
+        IF expression !~ 'nextval' THEN
+            PERFORM run_as_owner((m.t).rel, format(
+                'UPDATE %I SET %I = %s WHERE "#change" = ''i'' AND %s', (m.t).staged, (m.c).name,
+                untyped(m.c, format('(%s)::%s', expression, (m.c).declared_type)), m.is_later));
+        ELSE
+            PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''i'' AND %s', (m.t).staged, m.is_later),
+                         format('the column %s.%I needs a value', (m.t).name, (m.c).name), 'no-value', (m.t).root);
+        END IF;
+    END LOOP;
+END $$;
 
 -- A row from before a skipped TRUNCATE does not mean the later row that has got the key of its parent.
 CREATE PROCEDURE hold_references_across_truncations() LANGUAGE sql AS $$
@@ -103,32 +162,102 @@ SELECT staged, number, ended_by, CASE WHEN g.file IS NULL THEN 'DROP' ELSE 'TRUN
        NOT EXISTS (SELECT FROM pg_class WHERE oid = at_fork AND relfilenode = coalesce(g.file, relfilenode)) AS is_seen
   FROM merge_generations AS g WHERE ended_by IS NOT NULL AND ended_by NOT IN (TABLE merge_left_out);
 
+CREATE TEMP TABLE merge_doubted_truncations (staged text, number int);
+
+-- A rewrite gives a table another file, too. But it keeps the rows of the fork and of merges, or writes them itself.
+-- There is no doubt once a merge has applied the TRUNCATE or later rows, which another one would destroy.
+CREATE PROCEDURE doubt_truncations() LANGUAGE plpgsql AS $$
+DECLARE
+    one merge_tables;
+    numbers int[];
+BEGIN
+    FOR one IN SELECT * FROM merge_tables WHERE rel IS NOT NULL AND staged IN (SELECT staged FROM merge_removals) LOOP
+        EXECUTE format($query$
+            WITH earlier AS (SELECT g, id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier')
+            SELECT array_agg(number) FROM merge_removals WHERE staged = $1 AND is_seen AND number >= ALL (
+                SELECT number + 1 FROM merge_generations WHERE staged = $1 AND ended_by IN (SELECT id FROM earlier)
+                UNION SELECT number FROM merge_generations WHERE staged = $1 AND EXISTS (
+                          SELECT FROM (SELECT "#row", "#group" FROM %I) AS b JOIN earlier ON g = "#group"
+                           WHERE "#row" BETWEEN first_row AND last_row))
+            $query$, one.staged) INTO numbers USING one.staged;
+        CONTINUE WHEN numbers IS NULL;
+        IF one.staged IN (SELECT (t).staged FROM merge_writable) THEN
+            CONTINUE WHEN NOT EXISTS (SELECT FROM ask_owner(one.rel, format(
+                'SELECT 1 FROM (SELECT xmin::text::int8 FROM ONLY %s) AS a ("#transaction") '
+                'WHERE (%s) IS NOT TRUE LIMIT 1', one.rel, is_written_since_fork(one))));
+        END IF;
+        INSERT INTO merge_doubted_truncations SELECT one.staged, unnest(numbers);
+    END LOOP;
+END $$;
+
 -- Rows before a removal are applied until it is repeated, and are left out then. Rows after it wait for it.
+-- They may live on in a copy, so they count as back only with the removal, and a DROP only with the earlier inserts
+-- into new tables.
 CREATE PROCEDURE follow_removals() LANGUAGE plpgsql AS $$
 DECLARE
     is_applied bool := (SELECT definitions_applied FROM merge_options);
     x record;
 BEGIN
     INSERT INTO merge_held
-    SELECT m.g, format('its %s of %s was not repeated', r.command, t.name), 'definitions', t.root
+    SELECT m.g, format(CASE WHEN is_seen THEN 'its %s of %s was not repeated, or a rewrite hides that'
+                            ELSE 'its %s of %s was not repeated' END, r.command, t.name), 'definitions', t.root
       FROM merge_removals AS r JOIN merge_tables AS t USING (staged) JOIN merge_transactions AS m ON m.id = ended_by
-     WHERE NOT is_seen ON CONFLICT DO NOTHING;
+     WHERE NOT is_seen OR (staged, number) IN (TABLE merge_doubted_truncations) ON CONFLICT DO NOTHING;
     FOR x IN
         SELECT DISTINCT ON (staged, g.number) t.name, t.root, r.command, r.ended_by, is_removed,
                format('FROM %I WHERE "#row" BETWEEN %s AND %s', staged, first_row, last_row) AS rows
           FROM merge_generations AS g JOIN merge_removals AS r USING (staged) JOIN merge_tables AS t USING (staged),
-               LATERAL (SELECT is_seen AND is_applied) AS s (is_removed)
+               LATERAL (SELECT is_seen AND is_applied
+                           AND (staged, r.number) NOT IN (TABLE merge_doubted_truncations)) AS s (is_removed)
          WHERE CASE WHEN g.number <= r.number THEN is_seen ELSE NOT is_removed END
          ORDER BY staged, g.number, is_removed DESC, r.number
     LOOP
         IF x.is_removed THEN
-            EXECUTE 'DELETE ' || x.rows;
+            EXECUTE format('WITH removed AS (DELETE %s RETURNING "#group") INSERT INTO merge_prerequisites '
+                           'SELECT DISTINCT g, "#group" FROM removed, merge_transactions WHERE id = $1', x.rows)
+              USING x.ended_by;
         ELSE
             PERFORM hold('SELECT "#group" ' || x.rows,
                          format('depends on the lost %s of %s; repeat that and use %s, or leave it out with %s',
                                 x.command, x.name, spell_option('definitions_applied', '1'),
                                 spell_option('skip', x.ended_by::text)), 'definitions', x.root);
         END IF;
+    END LOOP;
+    FOR x IN SELECT staged FROM merge_new_tables WHERE EXISTS (TABLE merge_prerequisites) LOOP
+        EXECUTE format($query$
+            INSERT INTO merge_prerequisites
+            SELECT DISTINCT copier.g, dropper.g FROM merge_transactions AS copier, merge_transactions AS dropper
+             WHERE copier.g IN (SELECT "#group" FROM %I WHERE "#change" = 'i') AND copier.committed < dropper.committed
+               AND dropper.id IN (SELECT ended_by FROM merge_removals WHERE command = 'DROP')
+            $query$, x.staged);
+    END LOOP;
+END $$;
+
+-- The sequences that a lost TRUNCATE may have restarted.
+CREATE TEMP VIEW merge_restartable AS
+SELECT staged, c.name AS col, seqrelid::regclass AS seq, sign(seqincrement::numeric) AS direction
+  FROM merge_tables JOIN merge_columns AS c USING (staged)
+  JOIN pg_attribute ON attrelid = ANY (ancestors) AND attname = c.name
+  JOIN pg_depend ON (refclassid, refobjid, refobjsubid) = ('pg_class'::regclass, attrelid, attnum)
+  JOIN pg_sequence ON (classid, objid) = ('pg_class'::regclass, seqrelid)
+ WHERE form = 'integer' AND staged IN (SELECT staged FROM merge_generations);
+
+-- The export has their last values, but they must also pass the earlier rows that come back. A number beyond all that
+-- the loser has logged was chosen by a client.
+CREATE PROCEDURE pass_keys_before_restarts() LANGUAGE plpgsql AS $$
+DECLARE
+    s merge_restartable;
+    furthest int8;
+BEGIN
+    FOR s IN TABLE merge_restartable LOOP
+        EXECUTE format('SELECT max(%2$I * $1) * $1 FROM %1$I WHERE "#change" = ''i'' '
+                       'AND "#group" NOT IN (SELECT g FROM merge_held) '
+                       'AND %2$I * $1 <= (SELECT max(greatest(low * $1, high * $1)) FROM merge_draws)',
+                       s.staged, s.col) INTO furthest USING s.direction;
+        CONTINUE WHEN furthest IS NULL;
+        UPDATE merge_sequences SET value = greatest(value * s.direction, furthest * s.direction) * s.direction
+         WHERE seq = s.seq;
+        UPDATE merge_serials SET is_drawn = true WHERE (staged, col) = (s.staged, s.col);
     END LOOP;
 END $$;
 
@@ -139,6 +268,11 @@ SELECT id FROM (SELECT xmin::text::int8 FROM pg_class UNION SELECT xmin::text::i
                 EXCEPT SELECT xmin::text::int8 FROM pg_type WHERE typnamespace = to_regnamespace('primacy_merge')
                ) AS x (id), first_after_fork() AS first
  WHERE without_epoch(id - first) < count_ids_from(first);
+
+-- The tables that it has created or renamed since the fork.
+CREATE TEMP VIEW merge_new_tables AS
+SELECT staged FROM merge_tables JOIN pg_type AS y ON typrelid = rel, first_after_fork() AS first
+ WHERE without_epoch(y.xmin::text::int8 - first) < count_ids_from(first);
 
 -- The columns in which two runs of a migration write the same. A tool's record also describes the run itself.
 CREATE TEMP VIEW merge_repeatable_columns AS

@@ -174,10 +174,12 @@ $$;
 CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
     INSERT INTO merge_doubts
     SELECT format('%s %s', code, names),
-           format('Both servers %s, and the lost transaction also wrote other data. Was the same work done twice?',
+           format('Both servers %s, %s. Was the same work done twice?',
                   CASE code WHEN 'equal-change' THEN equal_change(columns) || ' ' || names
                             WHEN 'shared-deletion' THEN 'deleted the same row of ' || names
-                            ELSE 'inserted an equal row with the same ' || names END),
+                            ELSE 'inserted an equal row with the same ' || names END,
+                  CASE code WHEN 'migration' THEN 'perhaps as part of the repeated migration'
+                            ELSE 'and the lost transaction also wrote other data' END),
            concat(list('transaction %s', (array_agg(concat(transaction, ', ', example) ORDER BY r))[:10], '; '),
                   CASE WHEN count(*) > 10 THEN format('; and %s more', count(*) - 10) END), array_agg(DISTINCT g), true,
            array_remove(ARRAY['Yes, leave these transactions out for good', CASE WHEN code <> 'same-key'

@@ -5,9 +5,10 @@
 --   equal-change     both sides have set "columns" of a row to the same values, or have moved its status on
 --   shared-deletion  both have deleted a row; "columns" is {NULL}
 --   same-key         both have inserted a row with the same unique key in "columns", and with the same content
+--   migration        both have inserted a row with the same content in "columns", after changing definitions
 CREATE TEMP TABLE merge_repeats (
     code text, staged text, root regclass, columns name[], r int, g int, transaction int8, example text);
--- The transactions with a row whose key has other content here. That is a conflict, and no answer leaves them out.
+-- The transactions with an inserted row that has other content here, or is missing. No answer leaves them out.
 CREATE TEMP TABLE merge_unrepeated (transaction int8);
 -- The groups with a sign that write something else, too. Only these can double anything.
 CREATE TEMP TABLE merge_effective (g int);
@@ -120,6 +121,79 @@ BEGIN
                    describe_row('b', columns), t.staged) USING t.staged, t.root, columns, rows;
 END $$;
 
+-- The content by which rows without a common key are compared. A repetition refers to its own new rows.
+CREATE FUNCTION keyless_content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
+    SELECT * FROM content_of(t)
+     WHERE NOT (type = ANY ('{timestamp,timestamptz}'::regtype[])
+                AND (has_default OR is_named_as_stamp(name) OR name ~* 'creat|insert'))
+       AND name NOT IN (SELECT unnest(child_columns) FROM merge_foreign_keys WHERE child = ANY (t.ancestors)
+                           AND oid IN (SELECT fk FROM merge_links WHERE child_group = parent_group))
+$$;
+
+-- The condition for this server's own rows changes with each commit, but ask_once needs the same query again.
+CREATE TEMP TABLE merge_recent (staged text, condition text);
+
+-- Returns the inserts of some transactions that equal a row which this server has written since the fork.
+CREATE FUNCTION find_equal_rows(t merge_tables, transactions int8[]) RETURNS SETOF int LANGUAGE plpgsql AS $$
+DECLARE
+    inserts text := format('FROM %I WHERE "#change" = ''i'' AND "#transaction" IN (SELECT unnest(%L::int8[]))',
+                           t.staged, transactions);
+    query text := (
+        SELECT format('SELECT "#row" %s AND ROW(%s)::text COLLATE "C" IN (SELECT content FROM (SELECT ROW(%s)::text, '
+                      'xmin::text::int8 FROM %s) AS a (content, "#transaction") WHERE %s)', inserts,
+                      string_agg(typed, ', '), string_agg(quote_ident(name), ', '), whole(t.root),
+                      (SELECT condition FROM merge_recent AS n WHERE n.staged = t.staged))
+          FROM keyless_content_of(t));
+BEGIN
+    IF has_rows('SELECT ' || inserts) THEN
+        RETURN QUERY SELECT ask_once(t.root, query)::int;
+    END IF;
+END $$;
+
+-- A migration may insert its rows in transactions of their own, which only a person can tell from other work.
+CREATE PROCEDURE find_repeated_seeds() LANGUAGE plpgsql AS $$
+DECLARE
+    later int8[] := ARRAY(
+        SELECT id FROM merge_transactions
+         WHERE NOT changes_definitions AND g NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
+           AND committed > (SELECT min(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
+    m record;
+BEGIN
+    IF later = '{}' THEN
+        RETURN;
+    END IF;
+    FOR m IN
+        SELECT t, ARRAY(SELECT name FROM keyless_content_of(t) ORDER BY 1) AS columns FROM merge_writable, merge_options
+         WHERE definitions_applied OR (t).staged IN (TABLE merge_new_tables)
+    LOOP
+        CONTINUE WHEN m.columns = '{}';
+        EXECUTE format('INSERT INTO merge_repeats SELECT ''migration'', $1, $2, $3, "#row", "#group", "#transaction", '
+                       '%s FROM %I AS b WHERE "#row" IN (SELECT unnest($4)) '
+                       'AND "#group" NOT IN (SELECT g FROM merge_held)', describe_row('b', m.columns), (m.t).staged)
+          USING (m.t).staged, (m.t).root, m.columns, ARRAY(SELECT find_equal_rows(m.t, later));
+    END LOOP;
+    INSERT INTO merge_effective SELECT DISTINCT g FROM merge_repeats WHERE code = 'migration';
+END $$;
+
+-- An equal row shows a repetition only if this server also has the other rows that its transaction has inserted.
+CREATE PROCEDURE compare_other_inserts() LANGUAGE plpgsql AS $$
+DECLARE
+    one merge_tables;
+    others text;
+    transactions int8[];
+BEGIN
+    FOR one IN SELECT * FROM merge_tables WHERE EXISTS (TABLE merge_repeats) LOOP
+        others := format('SELECT DISTINCT "#transaction" FROM %I AS b WHERE "#change" = ''i'' AND "#transaction" IN '
+                         '(SELECT transaction FROM merge_repeats WHERE code IN (''same-key'', ''migration'')) '
+                         'AND NOT EXISTS (SELECT FROM merge_repeats WHERE r = b."#row")', one.staged);
+        EXECUTE format('SELECT ARRAY(%s ORDER BY 1)', others) INTO transactions;
+        EXECUTE format('INSERT INTO merge_unrepeated %s '
+                       'AND NOT EXISTS (SELECT FROM unnest($1) AS e (r) WHERE e.r = b."#row")', others)
+          USING ARRAY(SELECT find_equal_rows(t, transactions) FROM merge_writable WHERE (t).staged = one.staged);
+    END LOOP;
+    DELETE FROM merge_repeats WHERE code = 'same-key' AND transaction IN (TABLE merge_unrepeated);
+END $$;
+
 CREATE FUNCTION find_effects(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format($query$
@@ -154,9 +228,11 @@ BEGIN
     PERFORM find_effects(t) FROM merge_tables AS t;
     ANALYZE merge_effective;
     INSERT INTO merge_held
-    SELECT g, format('may repeat work: both sides %s, and it wrote more', CASE code
+    SELECT g, format('may repeat work: both sides %s%s', CASE code
+                         WHEN 'migration' THEN format('inserted an equal row into %s after a migration', root)
                          WHEN 'equal-change' THEN format('%s %s (%s)', equal_change(columns), root, list('%I', columns))
-                         ELSE format('deleted the same row of %s', root) END), code, root
+                         ELSE format('deleted the same row of %s', root) END,
+                     CASE WHEN code <> 'migration' THEN ', and it wrote more' END), code, root
       FROM merge_judged_repeats WHERE code <> 'same-key' AND verb IS DISTINCT FROM 'independent' ORDER BY r
         ON CONFLICT DO NOTHING;
 END $$;

@@ -33,7 +33,8 @@ $$;
 -- Returns a condition for this server's versions (change k) that the application has written since the fork. Merges and
 -- undos are recognised by the types of their journals, and a rewrite of the table by the columns that it has changed.
 CREATE FUNCTION is_written_since_fork(t merge_tables) RETURNS text LANGUAGE sql AS $$
-    SELECT format('without_epoch("#transaction" - %1$L::int8) < %2$L::int8 AND "#transaction" <> ALL (%3$L::int8[])',
+    SELECT format('("#transaction" - %1$L::int8) & 4294967295 < %2$L::int8 '
+                  'AND "#transaction" <> ALL (%3$L::int8[])',
                   first, count_ids_from(first), ARRAY(
                       SELECT xmin::text FROM pg_type WHERE typnamespace = to_regnamespace('primacy_merge')
                       UNION SELECT xmin::text FROM pg_attribute WHERE attrelid = t.rel))

@@ -15,11 +15,15 @@ BEGIN
     CALL hold_skipped();
     CALL hold_definitions();
     CALL hold_waiting();
+    CALL follow_skipped_column_drops();
+    CALL doubt_truncations();
     CALL follow_removals();
+    CALL pass_keys_before_restarts();
     CALL hold_swapped_tables();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
     CALL omit_rows_of_repeated_migrations();
+    INSERT INTO merge_recent SELECT staged, is_written_since_fork(t) FROM merge_tables AS t;
 END $$;
 
 -- The steps that read this server's rows. A real run repeats them under its locks (Locks.sql).
@@ -50,10 +54,12 @@ BEGIN
 
     PERFORM hold_conflicts(c) FROM merge_contested;
     PERFORM find_repeats(t) FROM merge_modified WHERE EXISTS (SELECT FROM merge_disputed);
+    CALL find_repeated_seeds();
     CALL hold_repeats();
     CALL hold_mentions_of_changed_keys();
     CALL hold_published_rows();
     CALL check_constraints();
+    CALL compare_other_inserts();
     CALL skip_repeats();
     CALL list_questions();
     IF NOT has_locks() THEN
@@ -74,6 +80,7 @@ END $$;
 CALL omit_lost_history();
 CALL map_tables();
 CALL map_columns();
+CALL map_labels();
 CALL read_earlier_runs();
 CALL find_prepared_locks();
 CALL run_steps('prepare_steps');

@@ -1,0 +1,81 @@
+namespace Primacy.Tests.Rows;
+
+/// <summary>A split in a database of its own, with the rows and a part of the output after its merge.</summary>
+/// <param name="Lost">Transactions, separated by "|". One that begins with "-" is skipped, and counts as held.</param>
+internal sealed record UncertainMigration(string Fork, string Lost, string Kept, string Rows, string Output)
+{
+    public string Query { get; init; } = "TABLE t";
+
+    public string Decisions { get; init; } = "";
+}
+
+/// <summary>The cases of <see cref="LostMigrationTests"/> in which the kept side differs from the lost one.</summary>
+internal static class UncertainMigrationCases
+{
+    const string Nothing = "SELECT";
+    const string Empty = "CREATE TABLE t (id serial PRIMARY KEY, n int DEFAULT 7)";
+    const string Filled = $"{Empty}; INSERT INTO t (n) VALUES (1)";
+    const string Insert = "INSERT INTO t VALUES (2, 2)";
+    const string Widen = "ALTER TABLE t ALTER n TYPE int8";
+    const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
+    const string Swap =
+        "CREATE TABLE u (id int PRIMARY KEY, n int) | INSERT INTO u TABLE t | DROP TABLE t; ALTER TABLE u RENAME TO t";
+
+    public static Dictionary<string, UncertainMigration> All { get; } =
+        new()
+        {
+            ["skipped_restart"] = new(
+                Filled,
+                "INSERT INTO t (n) SELECT generate_series(2, 100) | -TRUNCATE t RESTART IDENTITY | "
+                    + "INSERT INTO t (n) VALUES (0)",
+                Nothing,
+                "(101,t)",
+                "2 carried, 1 held back"
+            )
+            {
+                Query = "SELECT count(*), nextval('t_id_seq') > max(id) FROM t",
+            },
+            ["only_compacted"] = new(Filled, $"{Insert} | TRUNCATE t", "VACUUM FULL t", "(1,1)", "0 carried, 2 held"),
+            ["only_converted"] = new(Filled, $"{Insert} | TRUNCATE t | {Widen}", Widen, "(1,1)", "1 carried, 2 held"),
+            ["skipped_drop_of_new_table"] = new(
+                Filled,
+                "CREATE TABLE u (n int) | INSERT INTO u VALUES (1) | ALTER TABLE u ALTER n TYPE int8 | -DROP TABLE u",
+                "CREATE TABLE u (n int8)",
+                "(1,1)",
+                "1 carried, 3 held back"
+            ),
+            ["skipped_drop_of_column"] = new(
+                $"{Filled}; ALTER TABLE t ADD m int",
+                $"{Insert} | INSERT INTO t VALUES (4, 4) | -ALTER TABLE t DROP n | INSERT INTO t VALUES (3, 3) | "
+                    + "UPDATE t SET m = 5 WHERE id = 1 | UPDATE t SET m = 5 WHERE id = 4",
+                Nothing,
+                "(1,1,5) (2,2,) (3,7,3)",
+                "3 carried, 3 held back"
+            ),
+            ["swapped_in_steps"] = new(Filled, $"{Insert} | {Swap}", Swap, "(1,1)", "1 carried, 3 held back"),
+            ["swapped_at_once"] = new(
+                Filled,
+                $"{Insert} | {Swap.Replace('|', ';')}",
+                Swap.Replace('|', ';'),
+                "(1,1)",
+                "0 carried, 2 held back"
+            ),
+            ["truncated_and_undecodable"] = new(
+                Nothing,
+                "CREATE TABLE t (words tsquery) | INSERT INTO t VALUES ('a') | TRUNCATE t | INSERT INTO t VALUES ('b')",
+                "CREATE TABLE t (words tsquery)",
+                "('b')",
+                "4 carried, 0 held back"
+            ),
+            ["seed_is_held"] = Seeded("", "(1) (2)", "2 carried, 1 held back"),
+            ["seed_is_repeated"] = Seeded("repeated t.n", "(1) (2)", "2 carried, 0 held back"),
+            ["seed_is_independent"] = Seeded("independent t.n", "(1) (1) (2)", "3 carried, 0 held back"),
+        };
+
+    static UncertainMigration Seeded(string decisions, string rows, string output) =>
+        new(Nothing, $"{Seed} | INSERT INTO t (n) VALUES (2)", Seed, rows, output)
+        {
+            Query = "SELECT n FROM t",
+            Decisions = decisions,
+        };
+}
