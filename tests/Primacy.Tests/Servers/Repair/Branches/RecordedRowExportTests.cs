@@ -135,9 +135,8 @@ public sealed class RecordedRowExportTests : IDisposable
             ["Values of public.places.at in database postgres are given as stored bytes."],
             await File.ReadAllLinesAsync(Find("not-in-json.txt")[0], Cancellation)
         );
-        // An update of things, which has no key, lacks the large values that identify its row.
         Assert.Equal(
-            ["fresh", "places", "t", "things"],
+            ["fresh", "places", "t"],
             gaps[2..].Select(gap => gap.Split("public.")[1].Split(' ', ',')[0]).Order()
         );
     }
