@@ -249,8 +249,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         // A new file begins with a value that was not drawn.
         if (SequenceRecord.Read(content.Main) is not (var value, IsCalled: true))
             return;
-        var (low, high) = file.Logged ?? (value, value);
-        file.Logged = (Math.Min(low, value), Math.Max(high, value));
+        var (first, low, high) = file.Logged ?? (value, value, value);
+        file.Logged = (first, Math.Min(low, value), Math.Max(high, value));
     }
 
     void AddStorage(in WalRecord record)

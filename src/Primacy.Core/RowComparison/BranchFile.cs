@@ -43,8 +43,8 @@ internal sealed class BranchFile(RelationFile id)
     /// <summary>The number of that transaction in the log, if it is there.</summary>
     public int? RemovedBy { get; set; }
 
-    /// <summary>The range of the values that a sequence has logged since the fork; null if there are none.</summary>
-    public (long Low, long High)? Logged { get; set; }
+    /// <summary>The values that a sequence has logged since the fork; null if there are none.</summary>
+    public (long First, long Low, long High)? Logged { get; set; }
 
     /// <summary>Number of rows that the transaction wrote that created the file.</summary>
     public int InitialRows { get; set; }

@@ -164,7 +164,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CopyMigrations();
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
-        Copy("merge_draws", ListDraws(database).Prepend(Line(0, null, null)));
+        Copy("merge_draws", ListDraws(database).Prepend(Line(0, null, null, null)));
         Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
         Copy(
             "merge_incomplete (name, key_column, low, high)",
@@ -226,7 +226,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     IEnumerable<string> ListDraws(CatalogDatabase database) =>
         from
             .Wal.Changes.Files.Values.Where(file => file.Id.Database == database.Oid && file.Logged is not null)
-            .Select(file => Line(file.IsCreated ? 0 : file.Id.Number, file.Logged?.Low, file.Logged?.High));
+            .Select(file =>
+                Line(file.IsCreated ? 0 : file.Id.Number, file.Logged?.First, file.Logged?.Low, file.Logged?.High)
+            );
 
     void CopyMigrations()
     {

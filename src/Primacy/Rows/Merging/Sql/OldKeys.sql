@@ -5,15 +5,16 @@
 CREATE TEMP TABLE merge_fork_values (seq regclass, value numeric);
 
 -- PostgreSQL logs a sequence 32 values and its cache ahead, and a promoted standby continues after the logged value.
+-- Only the first value since the fork tells that: a later one may come from setval.
 -- A file that no sequence has here may be that of any, so the furthest counts: that leads to a question. This precedes
 -- the locks, which give sequences new files.
 CREATE PROCEDURE find_fork_values() LANGUAGE sql AS $$
     INSERT INTO merge_fork_values
-    SELECT seqrelid, CASE WHEN seqincrement > 0 THEN coalesce(own.low - ahead, other.low - ahead, seqmax)
-                          ELSE coalesce(own.high - ahead, other.high - ahead, seqmin) END
+    SELECT seqrelid, CASE WHEN seqincrement > 0 THEN coalesce(own.earliest - ahead, other.low - ahead, seqmax)
+                          ELSE coalesce(own.earliest - ahead, other.high - ahead, seqmin) END
       FROM pg_sequence LEFT JOIN merge_draws AS own ON file = pg_relation_filenode(seqrelid),
            LATERAL (SELECT (32 + seqcache::numeric) * seqincrement) AS a (ahead), LATERAL (
-           SELECT max(d.low), min(d.high) FROM merge_draws AS d
+           SELECT max(d.earliest), min(d.earliest) FROM merge_draws AS d
             WHERE d.file <> 0 AND d.file NOT IN (SELECT relfilenode FROM pg_class WHERE relkind = 'S')
               AND pg_relation_filenode(seqrelid) <> seqrelid) AS other (low, high)
      WHERE seqrelid IN (SELECT seq FROM merge_serials) AND EXISTS (TABLE merge_draws) AND is_same_system()
