@@ -18,7 +18,7 @@ public sealed class RescueFallbackTests
     {
         await using var failover = await LossyFailover.StartAsync();
         var (server, instance) = (failover.Server, failover.Lab.Instances[0]);
-        await failover.ShopAsync(1, "CREATE TABLE fresh AS SELECT 1");
+        await failover.ShopAsync(1, "CREATE TABLE fresh AS SELECT 1 AS id, 'true'::jsonpath AS path");
         await using var open = new NpgsqlConnection(
             $"Host={instance.SocketDirectory};Port={instance.RealPort};Username=postgres;Database=shop;Pooling=false"
         );
@@ -47,7 +47,7 @@ public sealed class RescueFallbackTests
         await using var failover = await LossyFailover.StartAsync();
         await failover.ShopAsync(
             1,
-            "CREATE TABLE fresh AS SELECT 1",
+            "CREATE TABLE fresh AS SELECT 'true'::jsonpath AS path",
             "CREATE FUNCTION f(n int) RETURNS int IMMUTABLE RETURN n",
             "ALTER FUNCTION f OWNER TO primacy",
             "CREATE INDEX ON orders (f(id))",

@@ -293,8 +293,8 @@ public sealed class RescueTests
     {
         await using var failover = await LossyFailover.StartAsync();
         var server = failover.Server;
-        // The decoder cannot read a new table either.
-        await failover.ShopAsync(1, "CREATE TABLE fresh AS SELECT 1");
+        // The decoder cannot read this type either.
+        await failover.ShopAsync(1, "CREATE TABLE fresh AS SELECT 'true'::jsonpath AS path");
         await server.SqlAsync(1, obstacle);
 
         Assert.Contains("--accept-loss", await server.RunAsync(1, 2, 1, "--no-copy"), StringComparison.Ordinal);
