@@ -326,8 +326,11 @@ internal sealed partial class WatchHost : IAsyncDisposable
         services.AddSingleton<IPodDiscovery>(provider => provider.GetRequiredService<DiscoveryService>());
         services.AddHostedService(provider => provider.GetRequiredService<DiscoveryService>());
         services.AddSingleton<WatchedClusters>(provider =>
-            () => provider.GetRequiredService<ClusterSupervisor>().Clusters
-        );
+        {
+            // Not resolved at each call: a check in the background may still ask when the container is disposed.
+            var supervisor = provider.GetRequiredService<ClusterSupervisor>();
+            return () => supervisor.Clusters;
+        });
         WebServices.Add(services);
         services.AddMetrics();
         services.AddSingleton<RemovedClusters>();
