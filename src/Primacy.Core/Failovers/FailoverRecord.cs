@@ -42,7 +42,7 @@ internal static class FailoverRecord
     public static Incident OfSite(ClusterView view, Member successor, Loss loss)
     {
         var at = successor.LastKnown!.RoleSince;
-        var since = loss.SeenAt < at ? loss.SeenAt.Value : at;
+        var since = loss.Branch.SeenAt < at ? loss.Branch.SeenAt.Value : at;
         return Record(
             view,
             since,
@@ -85,7 +85,7 @@ internal static class FailoverRecord
     static string DescribeLoss(Loss loss) =>
         loss switch
         {
-            { WasSynchronous: true } => "it has all synchronous commits",
+            { Branch.WasSynchronous: true } => "it has all synchronous commits",
             { Fork: null } => "the loss is not known",
             { Bytes: > 0 } => $"at least {HumanReadable.Bytes(loss.Bytes)} of WAL were lost",
             _ => $"it has the WAL that {loss.Instance} had at its last answer",

@@ -65,7 +65,7 @@ internal sealed record Incident
     public Loss? Loss { get; init; }
 
     /// <summary>Distinguishes the incidents that a cluster can have at the same time.</summary>
-    public string Topic => Loss is null ? Code.Slug : $"{Code.Slug}/{Loss.Branch}";
+    public string Topic => Loss is null ? Code.Slug : $"{Code.Slug}/{Loss.Label}";
 
     /// <summary>Notes which of the primaries of a split is left in a view.</summary>
     public Incident WithKept(ClusterView view) =>

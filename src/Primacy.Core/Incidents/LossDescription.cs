@@ -34,7 +34,7 @@ internal static class LossDescription
         };
 
     public static string AmountOf(Loss loss) =>
-        loss is { RecoveryTarget: { } target, IsMerged: false }
+        loss is { Branch.RecoveryTarget: { } target, IsMerged: false }
             ? $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}"
             : LostAmountOf(loss, SourceOf(loss));
 
@@ -68,15 +68,15 @@ internal static class LossDescription
     {
         var caveat = loss switch
         {
-            { LowestSetting: CommitSetting.Off, Split: null } =>
+            { Branch.LowestSetting: CommitSetting.Off, Branch.Split: null } =>
                 "With synchronous_commit = off, the last commits before a crash are in no WAL.",
-            { WasSynchronous: true, IsCertain: true } =>
+            { Branch.WasSynchronous: true, IsCertain: true } =>
                 "A commit that still waited for its synchronous standby was not acknowledged, "
                     + "and its client may have repeated it.",
             _ => null,
         };
         var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $"{loss.Kept} took over, and {received}." : null;
-        var failure = loss.Export?.Host is null ? loss.Failure : null;
+        var failure = loss.Export?.Host is null ? loss.Copies.Failure : null;
         return string.Join(
             ' ',
             CopiesOf(loss).Prepend(ShortfallOf(loss)).Prepend(catchUp).Append(failure).Append(caveat).OfType<string>()
@@ -84,14 +84,16 @@ internal static class LossDescription
     }
 
     static string? ShortfallOf(Loss loss) =>
-        !loss.IsCountMerged && loss.Merges.Max(merge => (long?)merge.Exported) is { } merged && merged < loss.Commits
-            ? $"The loss stays open: the merged export had only {merged} of the {loss.Commits} transactions "
+        !loss.IsCountMerged
+        && loss.Merges.Max(merge => (long?)merge.Exported) is { } merged
+        && merged < loss.Count.Commits
+            ? $"The loss stays open: the merged export had only {merged} of the {loss.Count.Commits} transactions "
                 + "that were counted, or reported by a rescue."
             : null;
 
     static IEnumerable<string?> CopiesOf(Loss loss)
     {
-        var holders = HumanReadable.List(loss.Holders);
+        var holders = HumanReadable.List(loss.Copies.Holders);
         foreach (var export in new[] { loss.Export, loss.LocalExport }.OfType<LossExport>().Distinct())
             yield return $"The export in {export.Path} on {HostOf(export.Host, export.IsOnReplica)} has "
                 + HumanReadable.Count(export.Commits, "transaction")
@@ -102,23 +104,23 @@ internal static class LossDescription
                 );
         if (loss.FindUnexportedWal() is { } wal)
         {
-            var saved = loss.FetchObstacle is null ? "Its WAL" : "A part of its WAL";
+            var saved = loss.Copies.FetchObstacle is null ? "Its WAL" : "A part of its WAL";
             yield return $"{saved} is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
             yield return wal.Obstacle;
-            yield return loss.FetchObstacle;
+            yield return loss.Copies.FetchObstacle;
         }
-        else if (loss.FetchObstacle is { } obstacle)
+        else if (loss.Copies.FetchObstacle is { } obstacle)
             yield return obstacle;
-        else if (loss is { Export: null, AwaitsHook: true })
+        else if (loss is { Export: null, Copies.AwaitsHook: true })
             yield return $"The hook on {loss.Instance} saves its WAL before a rewind, and Primacy fetches it after "
                 + $"the rejoin. {PlatformAdvice.KeepData(loss.Platform, loss.Instance)}";
         else if (loss.Export is null)
-            yield return loss.Holders.Count > 0
+            yield return loss.Copies.Holders.Count > 0
                 ? $"The last copy is on {holders}, and a rewind or a new clone destroys it."
                 : "No member is known to have a copy, and no export was reported.";
-        else if (loss.Holders.Count > 0 && !IsSaved(loss))
+        else if (loss.Copies.Holders.Count > 0 && !IsSaved(loss))
             yield return $"More may be on {holders}.";
-        if (loss.HasOnlyUnknownRest && (loss.AwaitsHook || loss.Holders.Count > 0))
+        if (loss.HasOnlyUnknownRest && (loss.Copies.AwaitsHook || loss.Copies.Holders.Count > 0))
             yield return $"If the disk of {loss.Instance} is lost, dismiss this warning.";
     }
 
@@ -131,11 +133,11 @@ internal static class LossDescription
     static (string? Next, string? Command) RestOf(string cluster, Loss loss) =>
         loss switch
         {
-            { AwaitsHook: true } => (
+            { Copies.AwaitsHook: true } => (
                 $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again",
                 null
             ),
-            { Holders: [var holder, ..] } => PlatformAdvice.SaveRows(loss.Platform, cluster, holder),
+            { Copies.Holders: [var holder, ..] } => PlatformAdvice.SaveRows(loss.Platform, cluster, holder),
             _ => ($"{FindWal(loss)}, and compare with the records of the application", null),
         };
 
@@ -143,9 +145,10 @@ internal static class LossDescription
 
     /// <summary>A branch that only a history shows is named after its timeline.</summary>
     static string WriterOf(Loss loss) =>
-        loss is { Reached: null, Lineage: not null } ? "the members" : loss.Instance.Name;
+        loss is { Branch.Reached: null, Branch.Lineage: not null } ? "the members" : loss.Instance.Name;
 
-    static bool IsSaved(Loss loss) => loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Commits;
+    static bool IsSaved(Loss loss) =>
+        loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Count.Commits;
 
     /// <summary>No command contains a text that was reported.</summary>
     static (string Next, string? Command) NextOf(string cluster, string key, Loss loss)
@@ -157,31 +160,34 @@ internal static class LossDescription
         var action =
             loss.Merges.Sum(merge => merge.Held) is > 0 and var held
                 ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
-            : loss.RecoveryTarget is not null ? "Choose the transactions that stay out, and get the others back"
+            : loss.Branch.RecoveryTarget is not null ? "Choose the transactions that stay out, and get the others back"
             : "Get the rows back";
         return loss.FindSource() switch
         {
             LossSource.Service => (action, recover),
             LossSource.Replica => ($"{action} at that replica", recover),
             LossSource.Host => ($"{action} on that host", $"{recover} --from DIR"),
-            _ when loss is { HasOnlyUnknownRest: true, AwaitsHook: true } => (
+            _ when loss is { HasOnlyUnknownRest: true, Copies.AwaitsHook: true } => (
                 $"Let {loss.Instance} rejoin, so that Primacy can read the end of its WAL",
                 null
             ),
-            LossSource.None when loss is { HasOnlyUnknownRest: true, Failure: null } => (
+            LossSource.None when loss is { HasOnlyUnknownRest: true, Copies.Failure: null } => (
                 "Compare the last moments with the records of the application, and then close this warning",
                 dismiss
             ),
-            _ when loss is { FetchObstacle: not null, IsMerged: false } => (
+            _ when loss is { Copies.FetchObstacle: not null, IsMerged: false } => (
                 "Let Primacy fetch the WAL, and then get the rows back",
                 recover
             ),
-            _ when loss is { AwaitsHook: true, Merges: [] } => (
+            _ when loss is { Copies.AwaitsHook: true, Merges: [] } => (
                 $"Let {loss.Instance} rejoin, and get the rows back when its WAL is fetched",
                 recover
             ),
-            LossSource.StoppedMember => PlatformAdvice.SaveRows(loss.Platform, cluster, loss.Holders[0]),
-            _ when loss.Failure is not null => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
+            LossSource.StoppedMember => PlatformAdvice.SaveRows(loss.Platform, cluster, loss.Copies.Holders[0]),
+            _ when loss.Copies.Failure is not null => (
+                "Look for the WAL that the rescue has kept",
+                $"{recover} --from DIR"
+            ),
             _ => ($"{FindWal(loss)}. If there is none, accept the loss", dismiss),
         };
     }
@@ -190,9 +196,9 @@ internal static class LossDescription
     {
         if (loss.Fork is { } fork)
             yield return $"The branch of {loss.Instance} on {HumanReadable.Timeline(loss.Timeline)} begins at {fork}.";
-        if (loss.Reached is { } reached)
+        if (loss.Branch.Reached is { } reached)
             yield return $"It was last observed at {reached}.";
-        foreach (var table in loss.Tables.Take(TablesMax))
+        foreach (var table in loss.Count.Tables.Take(TablesMax))
             yield return $"{table.Name} in {table.Database}: "
                 + $"{table.Inserted} inserted, {table.Updated} updated, {table.Deleted} deleted.";
         foreach (var gap in loss.Export?.Gaps ?? [])
@@ -201,7 +207,7 @@ internal static class LossDescription
             yield return $"The merge in {merge.Database} has applied {merge.Carried} and held back {merge.Held}.";
         if (
             loss.Merges.Count > 0
-            && loss.Databases.Except(loss.Merges.Select(one => one.Database)).ToArray() is [_, ..] rest
+            && loss.Count.Databases.Except(loss.Merges.Select(one => one.Database)).ToArray() is [_, ..] rest
         )
             yield return $"No merge has run in {string.Join(", ", rest.Take(TablesMax))}.";
     }

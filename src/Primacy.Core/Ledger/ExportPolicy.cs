@@ -38,7 +38,7 @@ internal static class ExportPolicy
     /// <summary>Returns what may have more of a loss than its exports, and so is exported for a download.</summary>
     public static (InstanceId[] Members, string? Wal) FindSources(Loss loss, ClusterView view) =>
         (
-            [.. loss.Holders.Where(one => loss.IsReadable && view[one] is { State: not null })],
+            [.. loss.Copies.Holders.Where(one => loss.Copies.IsReadable && view[one] is { State: not null })],
             loss.FindUnexportedWal() is { Replica: null } wal ? wal.Path : null
         );
 

@@ -50,7 +50,10 @@ internal static class FencedSplit
             ledger = ledger.Add(loser);
             var isReadable = view[loser.Instance] is { State: not null };
             if (ledger.Find(loser) is { } entry)
-                ledger = ledger.Update(entry.Key, loss => loss with { Kept = kept.Id, IsReadable = isReadable });
+                ledger = ledger.Update(
+                    entry.Key,
+                    loss => loss with { Kept = kept.Id, Copies = loss.Copies with { IsReadable = isReadable } }
+                );
         }
         return ledger;
     }
@@ -63,9 +66,9 @@ internal static class FencedSplit
         var merged =
             from side in details.Sides
             from loss in ledger.Losses
-            where loss.Split == split.Key && (loss.Instance, loss.Kept) == (side.Instance, kept)
+            where loss.Branch.Split == split.Key && (loss.Instance, loss.Kept) == (side.Instance, kept)
             where loss.Outcome is null or { Kind: not LossEnding.Restored }
-            let applied = loss.IsCountMerged ? loss.Commits ?? 0 : loss.Merges.Sum(merge => merge.Carried)
+            let applied = loss.IsCountMerged ? loss.Count.Commits ?? 0 : loss.Merges.Sum(merge => merge.Carried)
             select Math.Min(applied, side.ClientCommits ?? applied);
         return change with { Incident = split with { MergedCommits = merged.Sum() } };
     }

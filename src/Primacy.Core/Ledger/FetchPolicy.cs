@@ -22,10 +22,11 @@ internal static class FetchPolicy
     public static bool IsWanted(Loss loss)
     {
         var hasRows =
-            loss.Commits == 0 || (loss.LocalExport is { HasAllRows: true } own && own.Commits >= loss.Commits);
+            loss.Count.Commits == 0
+            || (loss.LocalExport is { HasAllRows: true } own && own.Commits >= loss.Count.Commits);
         return loss is { Fork: not null, Timeline: not null }
             && loss.Outcome?.Kind is not LossEnding.Restored
-            && !(loss.IsCountedToEnd && (hasRows || loss.Outcome is not null));
+            && !(loss.Count.ReachesEnd && (hasRows || loss.Outcome is not null));
     }
 
     /// <summary>Checks whether a member works again. A standby that was ahead has a part of the branch.</summary>
@@ -39,14 +40,14 @@ internal static class FetchPolicy
     /// would double its rows.
     /// </summary>
     public static bool IsOfBranch(Lineage found, Loss loss, Lineage primary) =>
-        loss.Lineage is null
+        loss.Branch.Lineage is null
             ? found.FindFork(primary) == loss.Fork
-            : found == loss.Lineage && found.FindFork(primary) <= loss.Fork;
+            : found == loss.Branch.Lineage && found.FindFork(primary) <= loss.Fork;
 
     /// <summary>Checks that the former primary has written nothing after the WAL that was found.</summary>
     public static bool IsComplete(FoundWal found, Loss loss)
     {
-        if (found.Member != loss.Instance || found.End < loss.Reached)
+        if (found.Member != loss.Instance || found.End < loss.Branch.Reached)
             return false;
         // A copy from before the rewind has the server's own files. With a later timeline, it is from after it.
         if (!found.IsLeftover)
@@ -65,14 +66,14 @@ internal static class FetchPolicy
     /// <summary>Checks that WAL has something which neither the ledger nor the saved copies have.</summary>
     public static bool Adds(FoundWal found, Loss loss, IEnumerable<SavedCopy> copies)
     {
-        var (isComplete, counted) = (IsComplete(found, loss), loss.CountedTo ?? loss.Fork);
+        var (isComplete, counted) = (IsComplete(found, loss), loss.Count.To ?? loss.Fork);
         // A member's copy has the page images that the decoder of a recording has lacked.
         var offersImages = found is { IsLeftover: false, LastCommit: not null } && LacksRows(loss);
         if (copies.Any(Covers))
             return false;
         return loss.Outcome is null
             ? isComplete || found.LastCommit is not null || found.End > counted
-            : found.LastCommit > counted && !(found.LastCommit <= loss.LastCommit);
+            : found.LastCommit > counted && !(found.LastCommit <= loss.Count.LastCommit);
 
         bool Covers(SavedCopy copy) =>
             copy.Kind is CopyKind.Wal
@@ -101,10 +102,13 @@ internal static class FetchPolicy
         if (!goesOn || found.LastCommit is null || ledger.Find(loss) is not { } incident)
             return ledger;
         // Another copy has shown more of the branch already.
-        if (found.End < incident.Loss?.CountedTo)
+        if (found.End < incident.Loss?.Count.To)
             return ledger;
         var beyond = new Lsn(found.End.Value + 1);
-        return ledger.Update(incident.Key, one => one with { Reached = Lsn.Max(one.Reached ?? beyond, beyond) });
+        return ledger.Update(
+            incident.Key,
+            one => one with { Branch = one.Branch with { Reached = Lsn.Max(one.Branch.Reached ?? beyond, beyond) } }
+        );
     }
 
     /// <summary>
@@ -117,7 +121,7 @@ internal static class FetchPolicy
             return ledger;
         var next = ledger.Update(
             incident.Key,
-            one => one with { LastCommit = Lsn.Max(one.LastCommit ?? commit, commit) }
+            one => one with { Count = one.Count with { LastCommit = Lsn.Max(one.Count.LastCommit ?? commit, commit) } }
         );
         return next.Find(loss)?.Loss is { Outcome: null } ? next : ledger;
     }

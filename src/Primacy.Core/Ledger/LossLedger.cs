@@ -50,9 +50,12 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             return Update(known.Key, loss => loss.With(account));
         // A second promotion from the same timeline shows that timeline again, and says nothing new about it.
         var isKnown =
-            account is { Reached: null, Lineage: { } lineage, Commits: null }
+            account is { Branch.Reached: null, Branch.Lineage: { } lineage, Count.Commits: null }
             && Losses.Any(one =>
-                one.Lineage == lineage && one.IsOfSystem(account.System) && one.Fork > account.Fork && !IsRestored(one)
+                one.Branch.Lineage == lineage
+                && one.IsOfSystem(account.Branch.System)
+                && one.Fork > account.Fork
+                && !IsRestored(one)
             );
         return isKnown ? this : Open(account);
     }
@@ -137,9 +140,12 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                     ledger = ledger.Add(
                         new(wal.Instance, id, wal.Timeline, fork)
                         {
-                            System = wal.System,
-                            Lineage = wal.Lineage,
-                            Reached = wal.To,
+                            Branch = new()
+                            {
+                                System = wal.System,
+                                Lineage = wal.Lineage,
+                                Reached = wal.To,
+                            },
                         }
                     );
             }
@@ -159,7 +165,14 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 (next, entry) =>
                     next.Update(
                         entry.Incident.Key,
-                        loss => loss with { ReadingSince = isRunning ? loss.ReadingSince ?? Now : null }
+                        loss =>
+                            loss with
+                            {
+                                Copies = loss.Copies with
+                                {
+                                    ReadingSince = isRunning ? loss.Copies.ReadingSince ?? Now : null,
+                                },
+                            }
                     )
             );
 
@@ -214,16 +227,19 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     {
         if (loss.IsContinuedBy(view, primary))
             return Restore($"{primary.Id} is the primary again, and has its commits.");
-        var fork = loss.Lineage?.FindFork(Lineage.Of(view, primary));
+        var fork = loss.Branch.Lineage?.FindFork(Lineage.Of(view, primary));
         if (!(fork > loss.Fork))
             return Update(key, one => one.WithRestore(view.HistoryOf(primary)));
         var rest = new Loss(loss.Instance, primary.Id, loss.Timeline, fork)
         {
-            System = loss.System,
-            Lineage = loss.Lineage,
-            Reached = loss.Reached,
-            SeenAt = loss.SeenAt,
-            Holders = loss.Holders,
+            Branch = new()
+            {
+                System = loss.Branch.System,
+                Lineage = loss.Branch.Lineage,
+                Reached = loss.Branch.Reached,
+                SeenAt = loss.Branch.SeenAt,
+            },
+            Copies = new() { Holders = loss.Copies.Holders },
         };
         return Restore($"{primary.Id} is the primary now, and has the WAL of {loss.Instance} up to {fork}.").Add(rest);
 
@@ -248,13 +264,13 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var since = Now;
         while (Incidents.Any(one => one.Key == Incident.KeyOf(Cluster, VerdictCode.LostCommits, since)))
             since += TimeSpan.FromMilliseconds(1);
-        var isTwin = loss.IsTwin || Losses.Any(one => one.Outcome is null && one.Branch == loss.Branch);
+        var isTwin = loss.IsTwin || Losses.Any(one => one.Outcome is null && one.Label == loss.Label);
         loss = loss with
         {
             Outcome = loss.FindOutcome(),
             IsEscalated = false,
             IsTwin = isTwin,
-            ReadingSince = null,
+            Copies = loss.Copies with { ReadingSince = null },
             HasUnsentNews = false,
         };
         var opened = new Incident

@@ -24,12 +24,12 @@ internal static class LossNews
     /// <summary>Checks whether a pending loss fires.</summary>
     public static bool IsDue(Incident pending, Loss loss, DateTimeOffset now) =>
         // The alert of a split ends when its entry opens, and counted commits must not be without one.
-        loss is { Split: not null, IsCounted: true, IsCountMerged: false, Export: not null }
+        loss is { Branch.Split: not null, IsCounted: true, IsCountMerged: false, Export: not null }
         || (HasLasted(pending, loss, now) && !IsBeingRead(loss, now, AlertWaitMax));
 
     /// <summary>Checks for a known loss whose alert only waits for a reading.</summary>
     public static bool IsAlertHeld(Incident incident, DateTimeOffset now) =>
-        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true, ReadingSince: not null } loss }
+        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true, Copies.ReadingSince: not null } loss }
         && HasLasted(incident, loss, now);
 
     /// <summary>Checks whether the next state of a firing loss has something that its receivers lack.</summary>
@@ -43,7 +43,7 @@ internal static class LossNews
         (now - pending.Since).Duration() >= (loss.IsCertain ? CertainDelay : PossibleDelay);
 
     static bool IsBeingRead(Loss loss, DateTimeOffset now, TimeSpan limit) =>
-        (now - loss.ReadingSince)?.Duration() < limit;
+        (now - loss.Copies.ReadingSince)?.Duration() < limit;
 
     static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCertain;
 
@@ -54,6 +54,8 @@ internal static class LossNews
     static bool HasProgress(Loss known, Loss next) =>
         (next.HasSavedCopy() && !known.HasSavedCopy())
         || (
-            next.Split is null ? next.News != known.News : next.Export is not null && next.IsCounted && !known.IsCounted
+            next.Branch.Split is null
+                ? next.News != known.News
+                : next.Export is not null && next.IsCounted && !known.IsCounted
         );
 }

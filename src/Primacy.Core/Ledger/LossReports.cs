@@ -35,38 +35,42 @@ internal static class LossReports
         var known = ledger.Find(rescue)?.Loss;
         var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id).ToArray();
         var instance =
-            known is { Reached: not null } ? known.Instance
+            known is { Branch.Reached: not null } ? known.Instance
             : stopped is [var only] ? only
             : rescue.Instance;
-        var wasPrimary = known is { Reached: not null } || (view[instance] is { } member && view.WasPrimary(member));
+        var wasPrimary =
+            known is { Branch.Reached: not null } || (view[instance] is { } member && view.WasPrimary(member));
         var isExact =
-            rescue is { IsCountedToEnd: true, Fork: not null } && wasPrimary && stopped.All(one => one == instance);
+            rescue is { Count.ReachesEnd: true, Fork: not null } && wasPrimary && stopped.All(one => one == instance);
         // A complete rescue without commits does not indicate a loss.
-        if (rescue is { Commits: 0, IsCountedToEnd: true } && !isExact)
+        if (rescue is { Count.Commits: 0, Count.ReachesEnd: true } && !isExact)
             return ledger;
-        return ledger.Add(rescue with { Instance = instance, IsCountedToEnd = isExact });
+        return ledger.Add(rescue with { Instance = instance, Count = rescue.Count with { ReachesEnd = isExact } });
     }
 
     /// <summary>Returns a loss as other replicas get it: its copies have the name of this replica.</summary>
     public static Loss AsSharedBy(this Loss loss, string replica) =>
         loss with
         {
-            Exports =
-            [
-                .. loss
-                    .Exports.Where(one => !one.IsOnReplica)
-                    .Select(one => one with { Host = one.Host ?? replica, IsOnReplica = one.Host is null })
-                    .Select(one => one with { Gaps = [.. one.Gaps.Take(1)] }),
-            ],
-            Recording = loss.Recording is { Replica: null } wal ? wal with { Replica = replica } : null,
+            Copies = loss.Copies with
+            {
+                Exports =
+                [
+                    .. loss
+                        .Copies.Exports.Where(one => !one.IsOnReplica)
+                        .Select(one => one with { Host = one.Host ?? replica, IsOnReplica = one.Host is null })
+                        .Select(one => one with { Gaps = [.. one.Gaps.Take(1)] }),
+                ],
+                Recording = loss.Copies.Recording is { Replica: null } wal ? wal with { Replica = replica } : null,
+                // Each replica reads these from the servers, and the Lease is limited in size.
+                Holders = [],
+                IsReadable = false,
+                FetchObstacle = null,
+                ReadingSince = null,
+            },
             // Without them, a new replica would take the warning after a merge for a loss that is still to be merged.
             Merges = loss is { Outcome: null, IsMerged: true } ? loss.Merges : [],
-            // Each replica reads these from the servers, and the Lease is limited in size.
-            Holders = [],
-            Tables = [],
-            IsReadable = false,
-            FetchObstacle = null,
-            ReadingSince = null,
+            Count = loss.Count with { Tables = [] },
             HasUnsentNews = false,
         };
 
@@ -77,7 +81,7 @@ internal static class LossReports
     {
         var known =
             ledger.Find(shared)
-            ?? ledger.Incidents.LastOrDefault(one => shared.Fork is null && one.Loss?.Branch == shared.Branch);
+            ?? ledger.Incidents.LastOrDefault(one => shared.Fork is null && one.Loss?.Label == shared.Label);
         if (known is null)
             return shared.Outcome is null ? ledger.Add(shared) : ledger;
         return ledger.Update(
@@ -92,13 +96,16 @@ internal static class LossReports
                 // Replicas probe at different moments, so another position does not show that a branch has grown.
                 var account = shared with
                 {
-                    Reached = loss.Reached ?? shared.Reached,
-                    SeenAt = null,
-                    Split = null,
-                    Failure = loss.Failure ?? shared.Failure,
+                    Branch = shared.Branch with
+                    {
+                        Reached = loss.Branch.Reached ?? shared.Branch.Reached,
+                        SeenAt = null,
+                        Split = null,
+                    },
+                    Copies = shared.Copies with { Failure = loss.Copies.Failure ?? shared.Copies.Failure },
                 };
-                if (shared.SeenAt + ClockTolerance < loss.SeenAt)
-                    return loss.With(account with { IsCountedToEnd = false });
+                if (shared.Branch.SeenAt + ClockTolerance < loss.Branch.SeenAt)
+                    return loss.With(account with { Count = account.Count with { ReachesEnd = false } });
                 return loss.With(account) with { Outcome = loss.Outcome ?? (isAccepted ? shared.Outcome : null) };
             }
         );

@@ -51,7 +51,7 @@ internal static class CatchUpPolicy
 
         bool ForksAhead(Loss loss) =>
             loss.Outcome?.Kind is not LossEnding.Restored
-            && standby.IsOn(loss.System, loss.Timeline, loss.Lineage)
+            && standby.IsOn(loss.Branch.System, loss.Timeline, loss.Branch.Lineage)
             && !(loss.Fork < standby.End);
 
         // A running primary states its end itself, and a synchronous one has acknowledged only what a standby has.
@@ -110,13 +110,18 @@ internal sealed record CatchUpReceipt(WalHolder Standby, Lsn End, long Transacti
     public static Loss AddTo(Loss loss, IEnumerable<CatchUpReceipt> receipts) =>
         loss with
         {
-            CaughtUp = receipts
-                .Where(one => one.Standby.Id == loss.Kept && one.End <= loss.Fork)
-                .Where(one => one.Standby.IsOn(loss.System, loss.Timeline, loss.Lineage))
-                .Sum(one => one.Transactions),
+            Branch = loss.Branch with
+            {
+                CaughtUp = receipts
+                    .Where(one => one.Standby.Id == loss.Kept && one.End <= loss.Fork)
+                    .Where(one => one.Standby.IsOn(loss.Branch.System, loss.Timeline, loss.Branch.Lineage))
+                    .Sum(one => one.Transactions),
+            },
         };
 
     /// <summary>Returns the predicate of a sentence about the new primary; null if it has received nothing.</summary>
     public static string? Describe(Loss? loss) =>
-        loss?.CaughtUp > 0 ? $"received {HumanReadable.Count(loss.CaughtUp, "transaction")} from Primacy first" : null;
+        loss?.Branch.CaughtUp > 0
+            ? $"received {HumanReadable.Count(loss.Branch.CaughtUp, "transaction")} from Primacy first"
+            : null;
 }

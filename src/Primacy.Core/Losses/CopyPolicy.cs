@@ -61,10 +61,12 @@ internal static class CopyPolicy
     public static LossSource FindSource(this Loss loss)
     {
         if (loss.IsMerged)
-            return loss is { Holders.Count: > 0, IsCountedToEnd: false } ? LossSource.StoppedMember : LossSource.None;
+            return loss is { Copies.Holders.Count: > 0, Count.ReachesEnd: false }
+                ? LossSource.StoppedMember
+                : LossSource.None;
         if (NeedsRescue(loss))
             return LossSource.StoppedMember;
-        if (loss.Export is { } export && !loss.IsCountMerged && loss.Missing > loss.Commits - export.Commits)
+        if (loss.Export is { } export && !loss.IsCountMerged && loss.Missing > loss.Count.Commits - export.Commits)
             return export switch
             {
                 { Host: null } => LossSource.Service,
@@ -74,19 +76,19 @@ internal static class CopyPolicy
         return loss.FindUnexportedWal() switch
         {
             { Replica: null } => LossSource.Service,
-            _ when loss.IsReadable => LossSource.Service,
+            _ when loss.Copies.IsReadable => LossSource.Service,
             not null => LossSource.Replica,
             _ when loss.LocalExport is not null && loss.Merges.Any(merge => merge.Held > 0) => LossSource.Service,
-            _ => loss.Holders.Count > 0 ? LossSource.StoppedMember : LossSource.None,
+            _ => loss.Copies.Holders.Count > 0 ? LossSource.StoppedMember : LossSource.None,
         };
     }
 
     /// <summary>Returns the recording of a loss if it may have commits that are neither exported nor merged.</summary>
     public static LossRecording? FindUnexportedWal(this Loss loss) =>
-        loss.Commits is null
+        loss.Count.Commits is null
         || loss.HasUncountedCommit
-        || (!loss.IsCountMerged && loss.Commits > (loss.Export?.Commits ?? 0))
-            ? loss.Recording
+        || (!loss.IsCountMerged && loss.Count.Commits > (loss.Export?.Commits ?? 0))
+            ? loss.Copies.Recording
             : null;
 
     /// <summary>Checks for a copy that outlasts a rewind of the members.</summary>
@@ -168,7 +170,7 @@ internal static class CopyPolicy
     /// which shares most of its history. From an earlier fork, a script would repeat what that primary has.
     /// </summary>
     public static Lsn? FindFork(SavedCopy wal, IEnumerable<Loss> losses, ClusterView view) =>
-        losses.LastOrDefault(loss => loss is { Outcome: null, Lineage: not null } && wal.IsOf(loss))?.Fork
+        losses.LastOrDefault(loss => loss is { Outcome: null, Branch.Lineage: not null } && wal.IsOf(loss))?.Fork
         ?? view.Primaries.Max(one => wal.Lineage?.FindFork(Lineage.Of(view, one)));
 
     /// <summary>Returns the primary that shares most of a history, and so has the definitions of its tables.</summary>
@@ -181,8 +183,8 @@ internal static class CopyPolicy
 
     /// <summary>Checks whether all that is missing was held back from an incomplete export of the service.</summary>
     static bool NeedsRescue(Loss loss) =>
-        loss is { Holders.Count: > 0, IsReadable: false, Failure: null, Missing: > 0 }
-        && loss.Exports is [{ Host: null, HasAllRows: false, Gaps.Count: > 0 }]
+        loss is { Copies.Holders.Count: > 0, Copies.IsReadable: false, Copies.Failure: null, Missing: > 0 }
+        && loss.Copies.Exports is [{ Host: null, HasAllRows: false, Gaps.Count: > 0 }]
         && loss.Merges.Sum(merge => merge.Held) >= loss.Missing;
 
     static bool IsSameBranch(SavedCopy one, SavedCopy other) =>

@@ -10,10 +10,10 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
 {
     public Lineage? Lineage { get; init; }
 
-    /// <inheritdoc cref="Loss.Reached"/>
+    /// <inheritdoc cref="LostBranch.Reached"/>
     public Lsn? Reached { get; init; }
 
-    /// <inheritdoc cref="Loss.SeenAt"/>
+    /// <inheritdoc cref="LostBranch.SeenAt"/>
     public DateTimeOffset? SeenAt { get; init; }
 
     /// <summary>The start time of its last postmaster.</summary>
@@ -22,7 +22,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     /// <summary>True if this process has observed it, so that no failover was missed since.</summary>
     public bool IsWatched { get; init; }
 
-    /// <inheritdoc cref="Loss.WasSeenToStop"/>
+    /// <inheritdoc cref="LostBranch.WasSeenToStop"/>
     public bool WasSeenToStop { get; init; }
 
     public SynchronousCommits? Synchronous { get; init; }
@@ -84,14 +84,18 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
         var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id);
         var loss = new Loss(Instance, primary.Id, Timeline, fork)
         {
-            Lineage = fork is not null && fork == ofHistories ? Lineage : null,
-            System = System,
+            Branch = new()
+            {
+                Lineage = fork is not null && fork == ofHistories ? Lineage : null,
+                System = System,
+                Reached = Reached,
+                SeenAt = SeenAt,
+                WasSeenToStop = WasSeenToStop,
+                WasSynchronous =
+                    Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
+            },
             Platform = view.Platform,
-            Reached = Reached,
-            SeenAt = SeenAt,
-            WasSeenToStop = WasSeenToStop,
-            Holders = Reached is null ? [.. stopped] : [Instance],
-            WasSynchronous = Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
+            Copies = new() { Holders = Reached is null ? [.. stopped] : [Instance] },
         };
         return Split?.AddTo(loss) ?? loss;
     }
@@ -148,7 +152,7 @@ internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<
     {
         if (!Primaries.Contains(loss.Kept))
             return loss;
-        loss = loss with { Split = Key };
+        loss = loss with { Branch = loss.Branch with { Split = Key } };
         if (
             (loss.Fork is not null && loss.Fork != Side.Fork)
             || (Side.NothingLost ? 0 : Side.ClientCommits) is not { } commits
@@ -156,10 +160,10 @@ internal sealed record BranchInSplit(string Key, SplitSide Side, EquatableArray<
             return loss;
         var isFinal = Side is { AcceptsWrites: false, IsCountBehind: false };
         // A server that has outlasted the analysis may have had clients since.
-        if (commits == 0 && !isFinal && Side.Lsn < loss.Reached)
+        if (commits == 0 && !isFinal && Side.Lsn < loss.Branch.Reached)
             return loss;
         var to = isFinal ? Side.Lsn : CountedTo ?? Side.Fork;
-        var isExact = isFinal && Side.Lsn >= loss.Reached;
+        var isExact = isFinal && Side.Lsn >= loss.Branch.Reached;
         return LastCommit is { } last
             ? loss.WithEstimate(commits, last, isExact, to)
             : loss.WithCount(commits, isExact, to: to);

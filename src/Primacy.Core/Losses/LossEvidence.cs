@@ -17,10 +17,10 @@ internal static class LossEvidence
         var proof = loss switch
         {
             { IsCounted: true } or { HasUncountedCommit: true } => null,
-            { MayBeSwitchover: true, IsShutdownAtFork: true } =>
+            { MayBeSwitchover: true, Branch.IsShutdownAtFork: true } =>
                 $"{loss.Kept} has all WAL up to the shutdown of {loss.Instance}",
             { IsExact: true } => $"{loss.Instance} has no commit after the fork",
-            { WasSynchronous: true, LowestSetting: CommitSetting.Remote } =>
+            { Branch.WasSynchronous: true, Branch.LowestSetting: CommitSetting.Remote } =>
                 $"commits on {loss.Instance} were synchronous",
             _ => null,
         };
@@ -34,8 +34,8 @@ internal static class LossEvidence
         var rest = loss switch
         {
             { IsExact: true } => "",
-            { Holders.Count: > 0, AwaitsHook: false } =>
-                $" More may be on {HumanReadable.List(loss.Holders)}: rescue its rows before a rewind.",
+            { Copies.Holders.Count: > 0, Copies.AwaitsHook: false } =>
+                $" More may be on {HumanReadable.List(loss.Copies.Holders)}: rescue its rows before a rewind.",
             _ => " Commits that the export lacks cannot be ruled out.",
         };
         var skipped = loss.Merges.Sum(merge => merge.Skipped) is > 0 and var count
@@ -49,7 +49,7 @@ internal static class LossEvidence
         ofPrimary?.Switches?.FirstOrDefault(one => one.IsAtTarget && one.At == loss.Fork) is { } left
             ? loss with
             {
-                RecoveryTarget = left.Reason,
+                Branch = loss.Branch with { RecoveryTarget = left.Reason },
             }
             : loss;
 
@@ -57,48 +57,58 @@ internal static class LossEvidence
     public static Loss With(this Loss loss, Loss other)
     {
         // A server that has returned as a primary may have written more since it was counted.
-        var hasContinued = other.Reached > loss.Reached && !(other.Reached <= loss.CountedTo);
-        var isOutdated = loss.Reached > other.Reached && !(loss.Reached <= other.CountedTo);
-        var named = loss.Reached is null && other.Reached is not null ? other : loss;
+        var hasContinued = other.Branch.Reached > loss.Branch.Reached && !(other.Branch.Reached <= loss.Count.To);
+        var isOutdated = loss.Branch.Reached > other.Branch.Reached && !(loss.Branch.Reached <= other.Count.To);
+        var named = loss.Branch.Reached is null && other.Branch.Reached is not null ? other : loss;
         var combined = loss with
         {
             Instance = named.Instance,
             Kept = named.Kept,
-            System = loss.System ?? other.System,
+            Branch = loss.Branch with
+            {
+                System = loss.Branch.System ?? other.Branch.System,
+                Lineage = loss.Branch.Lineage ?? other.Branch.Lineage,
+                Reached = Later(loss.Branch.Reached, other.Branch.Reached),
+                SeenAt = other.Branch.SeenAt ?? loss.Branch.SeenAt,
+                Split = other.Branch.Split ?? loss.Branch.Split,
+                WasSynchronous = hasContinued ? other.Branch.WasSynchronous : named.Branch.WasSynchronous,
+                WasSeenToStop = hasContinued ? other.Branch.WasSeenToStop : named.Branch.WasSeenToStop,
+                CaughtUp = Math.Max(loss.Branch.CaughtUp, other.Branch.CaughtUp),
+            },
             Fork = loss.Fork ?? other.Fork,
-            Lineage = loss.Lineage ?? other.Lineage,
-            Reached = Later(loss.Reached, other.Reached),
-            SeenAt = other.SeenAt ?? loss.SeenAt,
-            Split = other.Split ?? loss.Split,
-            WasSynchronous = hasContinued ? other.WasSynchronous : named.WasSynchronous,
-            WasSeenToStop = hasContinued ? other.WasSeenToStop : named.WasSeenToStop,
-            IsCountedToEnd = loss.IsCountedToEnd && !hasContinued,
-            LastCommit = Later(loss.LastCommit, other.LastCommit),
-            Holders = [.. loss.Holders.Union(other.Holders)],
-            Exports = BestOfEachHost(loss.Exports.Concat(other.Exports)),
-            Recording = loss.Recording ?? other.Recording,
-            CaughtUp = Math.Max(loss.CaughtUp, other.CaughtUp),
-            Failure = other.Failure ?? loss.Failure,
+            Count = loss.Count with
+            {
+                ReachesEnd = loss.Count.ReachesEnd && !hasContinued,
+                LastCommit = Later(loss.Count.LastCommit, other.Count.LastCommit),
+            },
+            Copies = loss.Copies with
+            {
+                Holders = [.. loss.Copies.Holders.Union(other.Copies.Holders)],
+                Exports = BestOfEachHost(loss.Copies.Exports.Concat(other.Copies.Exports)),
+                Recording = loss.Copies.Recording ?? other.Copies.Recording,
+                Failure = other.Copies.Failure ?? loss.Copies.Failure,
+            },
             UndoneDismissals = Math.Max(loss.UndoneDismissals, other.UndoneDismissals),
         };
-        if (other.Commits is not { } commits)
+        if (other.Count.Commits is not { } commits)
             return combined;
-        var isExact = other.IsCountedToEnd && !isOutdated;
-        return other.Estimate is { } estimate
+        var isExact = other.Count.ReachesEnd && !isOutdated;
+        return other.Count.Estimate is { } estimate
             ? combined
-                .WithCount(estimate.Confirmed, isExact: false, other.Tables)
-                .WithEstimate(commits, estimate.LastCommit, isExact, other.CountedTo)
-            : combined.WithCount(commits, isExact, other.Tables, other.Databases, other.CountedTo);
+                .WithCount(estimate.Confirmed, isExact: false, other.Count.Tables)
+                .WithEstimate(commits, estimate.LastCommit, isExact, other.Count.To)
+            : combined.WithCount(commits, isExact, other.Count.Tables, other.Count.Databases, other.Count.To);
     }
 
     /// <summary>Adds a count that errs upwards, as <see cref="LossEstimate"/> describes.</summary>
     public static Loss WithEstimate(this Loss loss, long commits, Lsn lastCommit, bool isExact, Lsn? to)
     {
-        var known = loss.Commits ?? 0;
-        if (loss is { Estimate: null, Databases.Count: > 0 } && loss.CountedTo >= lastCommit)
+        var known = loss.Count.Commits ?? 0;
+        if (loss is { Count.Estimate: null, Count.Databases.Count: > 0 } && loss.Count.To >= lastCommit)
             commits = Math.Min(commits, known);
-        var estimate = commits > known ? new(lastCommit, loss.Estimate?.Confirmed ?? known) : loss.Estimate;
-        return Raise(loss, commits, isExact, to) with { Estimate = estimate };
+        var estimate = commits > known ? new(lastCommit, loss.Count.Estimate?.Confirmed ?? known) : loss.Count.Estimate;
+        var raised = Raise(loss, commits, isExact, to);
+        return raised with { Count = raised.Count with { Estimate = estimate } };
     }
 
     /// <param name="isExact">True if the count has reached the end of the branch.</param>
@@ -113,12 +123,18 @@ internal static class LossEvidence
         Lsn? to = null
     )
     {
-        if (loss.Estimate is { } estimate && commits >= estimate.Confirmed)
+        if (loss.Count.Estimate is { } estimate && commits >= estimate.Confirmed)
         {
             // Without a commit there is no merge, which would advance the sequences.
-            if (commits > 0 && databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Commits)
-                loss = loss with { Commits = commits };
-            loss = loss with { Estimate = commits < loss.Commits ? estimate with { Confirmed = commits } : null };
+            if (commits > 0 && databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Count.Commits)
+                loss = loss with { Count = loss.Count with { Commits = commits } };
+            loss = loss with
+            {
+                Count = loss.Count with
+                {
+                    Estimate = commits < loss.Count.Commits ? estimate with { Confirmed = commits } : null,
+                },
+            };
         }
         return Raise(loss, commits, isExact, to, tables, databases);
     }
@@ -132,16 +148,24 @@ internal static class LossEvidence
         EquatableArray<string> databases = default
     )
     {
-        if (commits < loss.Commits || (commits == 0 && !isExact && to is null))
-            return loss is { Tables: [], Merges: [] } ? loss with { Tables = tables } : loss;
-        var isSame = commits == loss.Commits;
+        if (commits < loss.Count.Commits || (commits == 0 && !isExact && to is null))
+            return loss is { Count.Tables: [], Merges: [] }
+                ? loss with
+                {
+                    Count = loss.Count with { Tables = tables },
+                }
+                : loss;
+        var isSame = commits == loss.Count.Commits;
         return loss with
         {
-            Commits = commits,
-            CountedTo = Later(loss.CountedTo, to < loss.Fork ? loss.Fork : to),
-            IsCountedToEnd = isExact || (loss.IsCountedToEnd && (isSame || to <= loss.CountedTo)),
-            Tables = tables.Count > (isSame ? loss.Tables.Count : 0) ? tables : loss.Tables,
-            Databases = isSame && databases.Count == 0 ? loss.Databases : databases,
+            Count = loss.Count with
+            {
+                Commits = commits,
+                To = Later(loss.Count.To, to < loss.Fork ? loss.Fork : to),
+                ReachesEnd = isExact || (loss.Count.ReachesEnd && (isSame || to <= loss.Count.To)),
+                Tables = tables.Count > (isSame ? loss.Count.Tables.Count : 0) ? tables : loss.Count.Tables,
+                Databases = isSame && databases.Count == 0 ? loss.Count.Databases : databases,
+            },
         };
     }
 
@@ -164,18 +188,21 @@ internal static class LossEvidence
         var own = copies.Where(copy => copy.IsOf(loss)).ToLookup(copy => copy.Kind is CopyKind.Wal);
         var recordings = own[true].OrderBy(wal => wal.To ?? new(ulong.MaxValue)).ToList();
         var counted = recordings.Aggregate(own[false].Aggregate(loss, WithCountOf), WithWal);
-        var exports = loss.Exports.Where(one => one.Host is not null);
+        var exports = loss.Copies.Exports.Where(one => one.Host is not null);
         if (counted.IsCounted && CopyPolicy.FindBest(own[false]) is { } best)
             exports = exports.Append(best.ToExport());
         var withCommits = recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork));
-        var onReplica = loss.Recording is { Replica: not null } ? loss.Recording : null;
+        var onReplica = loss.Copies.Recording is { Replica: not null } ? loss.Copies.Recording : null;
         return counted with
         {
-            Exports = BestOfEachHost(exports),
-            Recording = (withCommits ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss)))
-                is { } last
-                ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle.Text : null)
-                : onReplica,
+            Copies = counted.Copies with
+            {
+                Exports = BestOfEachHost(exports),
+                Recording = (withCommits ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss)))
+                    is { } last
+                    ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle.Text : null)
+                    : onReplica,
+            },
         };
     }
 
@@ -183,9 +210,13 @@ internal static class LossEvidence
     public static Loss WithCountOf(this Loss loss, SavedCopy copy)
     {
         // Only the count of a split recognises the roles and definitions that an operator writes on a new primary.
-        if (loss is { Split: not null, Commits: 0 } && copy is { Tables: [], Commits: > 0 } && !loss.HasUncountedCommit)
+        if (
+            loss is { Branch.Split: not null, Count.Commits: 0 }
+            && copy is { Tables: [], Commits: > 0 }
+            && !loss.HasUncountedCommit
+        )
             return loss;
-        var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Reached;
+        var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Branch.Reached;
         return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To);
     }
 
@@ -200,7 +231,12 @@ internal static class LossEvidence
         foreach (var merge in merges)
             merged = merged.WithCount(merge.Exported, isExact: false, to: merge.End is { } end ? Lsn.Parse(end) : null);
         // The tables of a smaller count may lack a database that is still to be merged.
-        return merged.Commits > loss.Commits ? merged with { Tables = [] } : merged;
+        return merged.Count.Commits > loss.Count.Commits
+            ? merged with
+            {
+                Count = merged.Count with { Tables = [] },
+            }
+            : merged;
     }
 
     /// <summary>
@@ -228,12 +264,12 @@ internal static class LossEvidence
     /// <summary>WAL without a further commit extends the count, if it begins where that has ended.</summary>
     static Loss WithWal(Loss loss, SavedCopy wal)
     {
-        if (wal.LastCommit is not { } last || (loss.CountedTo ?? loss.Fork) is not { } counted)
+        if (wal.LastCommit is not { } last || (loss.Count.To ?? loss.Fork) is not { } counted)
             return loss;
         if (last > counted)
-            return loss with { LastCommit = Later(loss.LastCommit, last) };
-        var isExact = wal.ReachesEnd && wal.To >= loss.Reached && wal.To >= counted;
-        return wal.From <= counted ? Raise(loss, loss.Commits ?? 0, isExact, wal.To) : loss;
+            return loss with { Count = loss.Count with { LastCommit = Later(loss.Count.LastCommit, last) } };
+        var isExact = wal.ReachesEnd && wal.To >= loss.Branch.Reached && wal.To >= counted;
+        return wal.From <= counted ? Raise(loss, loss.Count.Commits ?? 0, isExact, wal.To) : loss;
     }
 
     static EquatableArray<LossExport> BestOfEachHost(IEnumerable<LossExport> exports) =>

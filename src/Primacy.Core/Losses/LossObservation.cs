@@ -14,20 +14,26 @@ internal static class LossObservation
             .DivergedMembers.Where(one => one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept)
             .Where(one => view[one.Instance] is { } member && !HasOtherHistory(loss, view, member))
             .ToArray();
-        var remaining = loss.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
+        var remaining = loss.Copies.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
             // An HA manager shows only on servers that answer.
             Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform : loss.Platform,
-            // With a position, a report would no longer be recognised as the branch that the tracker finds later.
-            Reached = diverged
-                .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one))
-                .Select(one => (Lsn?)one.ReachedLsn)
-                .Append(loss.Reached)
-                .Max(),
-            Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
-            IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
+            Branch = loss.Branch with
+            {
+                // With a position, a report would no longer be recognised as the branch that the tracker finds later.
+                Reached = diverged
+                    .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one))
+                    .Select(one => (Lsn?)one.ReachedLsn)
+                    .Append(loss.Branch.Reached)
+                    .Max(),
+            },
+            Copies = loss.Copies with
+            {
+                Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
+                IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
+            },
         };
     }
 
@@ -35,8 +41,8 @@ internal static class LossObservation
     public static bool IsContinuedBy(this Loss loss, ClusterView view, Member primary) =>
         IsOnBranch(loss, primary)
         && (
-            loss.Lineage is { } lineage
-                ? lineage == Lineage.Of(view, primary) && (primary.Id == loss.Instance || loss.SeenAt is null)
+            loss.Branch.Lineage is { } lineage
+                ? lineage == Lineage.Of(view, primary) && (primary.Id == loss.Instance || loss.Branch.SeenAt is null)
                 : primary.Id == loss.Instance && primary.Id != loss.Kept
         );
 
@@ -44,7 +50,7 @@ internal static class LossObservation
     static Lsn? FindFork(Loss loss, ClusterView view)
     {
         if (
-            loss is not { Split: null, Timeline: { } timeline }
+            loss is not { Branch.Split: null, Timeline: { } timeline }
             || view[loss.Kept] is not { } kept
             || view.HistoryOf(kept) is not { } history
         )
@@ -64,10 +70,10 @@ internal static class LossObservation
         || (known.Timeline == diverged.Timeline && !(view.At - known.LsnAdvancedAt < SwitchTime));
 
     static bool HasOtherHistory(Loss loss, ClusterView view, Member member) =>
-        loss.Lineage is not null && member.State is not null && Lineage.Of(view, member) != loss.Lineage;
+        loss.Branch.Lineage is not null && member.State is not null && Lineage.Of(view, member) != loss.Branch.Lineage;
 
     static bool IsOnBranch(Loss loss, Member member) =>
-        member.State is { } state && state.Timeline == loss.Timeline && !(state.Lsn < loss.Reached);
+        member.State is { } state && state.Timeline == loss.Timeline && !(state.Lsn < loss.Branch.Reached);
 
     static bool HasRejoined(Loss loss, Member member) =>
         member.State is { Upstream.IsStreaming: true }

@@ -9,7 +9,7 @@ namespace Primacy.Losses;
 /// <param name="From">The start of saved WAL, and otherwise the fork.</param>
 internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path, Lsn From)
 {
-    /// <inheritdoc cref="Loss.System"/>
+    /// <inheritdoc cref="LostBranch.System"/>
     public SystemIdentifier? System { get; init; }
 
     /// <summary>The timeline of the branch; null in exports before version 0.4.</summary>
@@ -45,7 +45,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>The changed tables, without bookkeeping.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 
-    /// <inheritdoc cref="Loss.Databases"/>
+    /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
     /// <summary>The parts that it lacks, or for saved WAL why it has no script.</summary>
@@ -72,7 +72,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         && loss.IsOfSystem(System)
         && From <= loss.Fork
         && LastCommit > loss.Fork
-        && Lineage?.FindFork(loss.Lineage) > loss.Fork;
+        && Lineage?.FindFork(loss.Branch.Lineage) > loss.Fork;
 
     public LossExport ToExport() =>
         new(null, Path, Commits, Gap.Describe(Gaps)) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
@@ -82,11 +82,14 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// </summary>
     public bool IsOf(Loss loss)
     {
-        if (!loss.IsOfSystem(System) || (Lineage is not null && loss.Lineage is not null && Lineage != loss.Lineage))
+        if (
+            !loss.IsOfSystem(System)
+            || (Lineage is not null && loss.Branch.Lineage is not null && Lineage != loss.Branch.Lineage)
+        )
             return false;
         var isOfWriter = Timeline is null
-            ? Instance == loss.Instance || loss.Holders.Contains(Instance)
-            : Timeline == loss.Timeline && (Instance == loss.Instance || IsOfStandby || loss.Reached is null);
+            ? Instance == loss.Instance || loss.Copies.Holders.Contains(Instance)
+            : Timeline == loss.Timeline && (Instance == loss.Instance || IsOfStandby || loss.Branch.Reached is null);
         return isOfWriter && (Kind is CopyKind.Wal ? !(To < loss.Fork) : From == loss.Fork);
     }
 }

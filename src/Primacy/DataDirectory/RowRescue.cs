@@ -80,7 +80,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
 /// <param name="Gaps">Everything that the export lacks.</param>
 internal sealed record RescueResult(Lsn Fork, long Commits, EquatableArray<LostTable> Tables, EquatableArray<Gap> Gaps)
 {
-    /// <inheritdoc cref="Loss.Databases"/>
+    /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;

@@ -89,13 +89,13 @@ internal sealed class LossEvidenceReader(
                 continue;
             using var deadline = new Deadline(Timeout, time, cancellation);
             Update(one => counts.Where(count => count.IsOf(one)).Aggregate(one, LossEvidence.WithCountOf));
-            if (loss is { LowestSetting: CommitSetting.Unknown, Split: null })
+            if (loss is { Branch.LowestSetting: CommitSetting.Unknown, Branch.Split: null })
             {
                 var lowest = await ReadSettingAsync(settings, deadline.Token);
-                Update(one => one with { LowestSetting = lowest });
+                Update(one => one with { Branch = one.Branch with { LowestSetting = lowest } });
             }
             if (await ReadShutdownAsync(loss, view, primary, deadline.Token) is { } isShutdown)
-                Update(one => one with { IsShutdownAtFork = isShutdown });
+                Update(one => one with { Branch = one.Branch with { IsShutdownAtFork = isShutdown } });
             if (await ReadRecoveryPointAsync(loss, view, deadline.Token) is { } point)
                 Update(one => one.WithRecoveryPoint(point.Timeline, point.At));
             if (loss.IsCertain || loss.IsMerged || incident.FiredAt is { })
@@ -133,7 +133,7 @@ internal sealed class LossEvidenceReader(
         loss switch
         {
             { Outcome: not null } => [.. loss.Merges.Select(merge => merge.Database)],
-            { IsExact: true } => [.. loss.Databases],
+            { IsExact: true } => [.. loss.Count.Databases],
             _ => [],
         };
 
@@ -166,7 +166,7 @@ internal sealed class LossEvidenceReader(
     /// <summary>Returns null if the record before the fork does not matter, or cannot be read.</summary>
     async Task<bool?> ReadShutdownAsync(Loss loss, ClusterView view, Member primary, CancellationToken stop)
     {
-        if (loss is not { Outcome: null, MayBeSwitchover: true, IsShutdownAtFork: null, Fork: { } fork })
+        if (loss is not { Outcome: null, MayBeSwitchover: true, Branch.IsShutdownAtFork: null, Fork: { } fork })
             return null;
         // The primary's record is the last one of the branch only if its history leaves that very timeline there.
         if (
@@ -193,7 +193,7 @@ internal sealed class LossEvidenceReader(
         );
 
     async Task<RecoveryPoint?> ReadRecoveryPointAsync(Loss loss, ClusterView view, CancellationToken stop) =>
-        loss is { Outcome: null, MayBeIdleCrash: true, IsCountedToEnd: false }
+        loss is { Outcome: null, MayBeIdleCrash: true, Count.ReachesEnd: false }
         && view[loss.Instance] is { State.Upstream.IsStreaming: true }
         && FindConnection(view, loss.Instance) is { } former
             ? await RecoveryPoint.ReadAsync(former, time, stop)

@@ -89,7 +89,7 @@ internal sealed partial class LossWorker(
         if (isIdle && time.GetElapsedTime(reading.EndedAt) >= reading.Pause)
             reading.Run = Task.Run(() => ReadAsync(snapshot, newest, reading, stop), CancellationToken.None);
         // Notifications wait for the end of a fetch, so that is noticed without a pause.
-        else if (isIdle && entries.Any(one => one is { Outcome: null, ReadingSince: not null }))
+        else if (isIdle && entries.Any(one => one is { Outcome: null, Copies.ReadingSince: not null }))
             reading.Run = Task.Run(() => TryAsync(() => ReadCopies(snapshot), stop), CancellationToken.None);
     }
 

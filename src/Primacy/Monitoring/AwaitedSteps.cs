@@ -16,7 +16,7 @@ internal static class AwaitedSteps
         if (snapshot.View.Primaries.Count != 1)
             return null;
         var open = losses.Select(one => one.Loss).OfType<Loss>().Where(one => one.Outcome is null).ToList();
-        if (open.Exists(one => one.ReadingSince is not null))
+        if (open.Exists(one => one.Copies.ReadingSince is not null))
             return AwaitedStep.Fetch;
         var lacksLossOfSplit = snapshot.FindSplit() is not null && open.TrueForAll(one => one.IsMerged);
         if (lacksLossOfSplit || snapshot.Branches.WaitingSince is not null)
@@ -25,7 +25,7 @@ internal static class AwaitedSteps
     }
 
     static bool AwaitsRejoin(Loss loss, ClusterSnapshot snapshot) =>
-        loss is { AwaitsHook: true, Merges: [] }
+        loss is { Copies.AwaitsHook: true, Merges: [] }
         && loss.FindSource() is LossSource.None or LossSource.StoppedMember
         && snapshot.View[loss.Instance] is { } former
         && !FetchPolicy.MayAsk(loss, former);

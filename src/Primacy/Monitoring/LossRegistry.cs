@@ -98,7 +98,10 @@ internal sealed partial class LossRegistry(
     {
         try
         {
-            branch = branch with { Recording = branch.WithCopies(ListCopies(cluster)).Recording };
+            branch = branch with
+            {
+                Copies = branch.Copies with { Recording = branch.WithCopies(ListCopies(cluster)).Copies.Recording },
+            };
         }
         // Whatever has failed, the branch needs its entry.
         catch (Exception fault)

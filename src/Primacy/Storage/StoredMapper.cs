@@ -29,12 +29,16 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(Verdict.LazyEvidence))]
     public static partial Verdict ToVerdict(this StoredVerdict stored);
 
+    [MapNestedProperties(nameof(Loss.Branch))]
+    [MapNestedProperties(nameof(Loss.Count))]
+    [MapNestedProperties(nameof(Loss.Copies))]
     [MapperIgnoreTarget(nameof(StoredLoss.OnlyExport))]
     public static partial StoredLoss ToStored(this Loss loss);
 
     [MapPropertyFromSource(nameof(Loss.Outcome), Use = nameof(OutcomeOf))]
-    [MapPropertyFromSource(nameof(Loss.Exports), Use = nameof(ExportsOf))]
-    [MapperIgnoreTarget(nameof(Loss.ReadingSince))]
+    [MapPropertyFromSource(nameof(Loss.Branch))]
+    [MapPropertyFromSource(nameof(Loss.Count))]
+    [MapPropertyFromSource(nameof(Loss.Copies))]
     public static partial Loss ToLoss(this StoredLoss stored);
 
     public static partial StoredBranchTracker ToStored(this BranchTracker tracker);
@@ -195,6 +199,10 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(LiveBranch.Synchronous))]
     [MapperIgnoreTarget(nameof(LiveBranch.Split))]
     private static partial LiveBranch ToBranch(StoredLiveBranch stored);
+
+    [MapPropertyFromSource(nameof(LossCopies.Exports), Use = nameof(ExportsOf))]
+    [MapperIgnoreTarget(nameof(LossCopies.ReadingSince))]
+    private static partial LossCopies ToCopies(StoredLoss stored);
 
     private static partial LossExport ToExport(StoredLossExport stored);
 

@@ -115,7 +115,7 @@ public sealed class CatchUpPolicyTests
             new(_standby with { Lineage = Lineage.Parse("1") }, new(9), 16),
         ];
 
-        Assert.Equal(3, CatchUpReceipt.AddTo(_loss, receipts).CaughtUp);
+        Assert.Equal(3, CatchUpReceipt.AddTo(_loss, receipts).Branch.CaughtUp);
     }
 
     static WalHolder Holder(string name, ulong end) => new(new(name), new(7), Lineage.Parse(History), new(end), true);

@@ -34,7 +34,10 @@ public sealed class ContinuedBranchTests
 
     /// <summary>The last probe was before the last commits.</summary>
     static Loss LossOf(SavedCopy copy) =>
-        new(copy.Instance, new("b"), copy.Timeline, Fork) { Lineage = copy.Lineage, Reached = Lsn.Parse("0/5080") };
+        new(copy.Instance, new("b"), copy.Timeline, Fork)
+        {
+            Branch = new() { Lineage = copy.Lineage, Reached = Lsn.Parse("0/5080") },
+        };
 
     static SavedCopy Export(string member, string history, string end, int commits, bool isWhole) =>
         new(CopyKind.Export, new(member), history, Fork)

@@ -7,8 +7,14 @@ namespace Primacy.Ledger;
 /// <summary>What a dismissal has to confirm, and how it is taken back.</summary>
 public sealed class DismissalTests
 {
-    static readonly Loss Unknown = new(new("a"), new("b"), new(3), new(0x5000)) { Reached = new(0x5000) };
-    static readonly Loss Saved = Unknown.WithCount(40, isExact: true) with { Exports = [new(null, "rows", 40, [])] };
+    static readonly Loss Unknown = new(new("a"), new("b"), new(3), new(0x5000))
+    {
+        Branch = new() { Reached = new(0x5000) },
+    };
+    static readonly Loss Saved = Unknown.WithCount(40, isExact: true) with
+    {
+        Copies = Unknown.Copies with { Exports = [new(null, "rows", 40, [])] },
+    };
 
     [Fact]
     public void Dismissal_NeedsACount_OnceMoreIsKnownThanAWarningShowed()
@@ -17,7 +23,10 @@ public sealed class DismissalTests
 
         Assert.Null(Unknown.FindCountToConfirm());
         Assert.Equal(0, (Unknown with { IsEscalated = true }).FindCountToConfirm());
-        Assert.Equal(0, (Unknown with { LastCommit = new(0x5100) }).FindCountToConfirm());
+        Assert.Equal(
+            0,
+            (Unknown with { Count = Unknown.Count with { LastCommit = new(0x5100) } }).FindCountToConfirm()
+        );
         Assert.Equal(40, Saved.FindCountToConfirm());
         Assert.Equal(10, merged.FindCountToConfirm());
     }
@@ -26,7 +35,9 @@ public sealed class DismissalTests
     public void Advice_ForCountedCommitsWithoutACopy_StatesTheirNumber() =>
         Assert.Equal(
             "primacy dismiss key --comment TEXT --transactions 40",
-            LossDescription.StatusOf("orders", "key", Saved with { Exports = [] }).Command
+            LossDescription
+                .StatusOf("orders", "key", Saved with { Copies = Saved.Copies with { Exports = [] } })
+                .Command
         );
 
     [Theory]
@@ -34,7 +45,7 @@ public sealed class DismissalTests
     [InlineData(false)]
     public void Undo_OpensTheLoss_OnlyWhileACopyExists(bool hasCopy)
     {
-        var ledger = Undo(Dismiss(Open(hasCopy ? Saved : Saved with { Exports = [] })));
+        var ledger = Undo(Dismiss(Open(hasCopy ? Saved : Saved with { Copies = Saved.Copies with { Exports = [] } })));
 
         Assert.Equal(hasCopy, Assert.Single(ledger.Losses).Outcome is null);
     }

@@ -96,7 +96,7 @@ public sealed class FetchNotificationTests
         Wait(30);
         Fetch();
 
-        Update(loss => loss with { Recording = new(null, "wal", "The disk is full.") });
+        Update(loss => loss with { Copies = loss.Copies with { Recording = new(null, "wal", "The disk is full.") } });
         _cluster.Apply(_cluster.Ledger.WithReading(false));
 
         Assert.Equal(2, Notified.Length);
@@ -130,21 +130,26 @@ public sealed class FetchNotificationTests
     public void Position_AtTheEndOfASegment_IsNotAnAmount() =>
         Assert.Equal(
             "A part of the WAL of a is missing on b.",
-            LossDescription.AmountOf(Newest.Loss! with { Reached = new Lsn(0x100_0000) })
+            LossDescription.AmountOf(
+                Newest.Loss! with
+                {
+                    Branch = Newest.Loss!.Branch with { Reached = new Lsn(0x100_0000) },
+                }
+            )
         );
 
     [Fact]
     public void Loss_OfThePresentPrimary_IsNamedByItsTimeline() =>
         Assert.Equal(
             "At least 6 transactions of timeline 2 are missing on a.",
-            LossDescription.AmountOf(new(new("a"), new("a"), new(2), new(0x5000)) { Commits = 6 })
+            LossDescription.AmountOf(new(new("a"), new("a"), new(2), new(0x5000)) { Count = new() { Commits = 6 } })
         );
 
     void Fetch()
     {
         _cluster.Apply(_cluster.Ledger.WithReading(true));
-        Update(loss => loss with { Recording = new(null, "wal", null) });
-        Update(loss => loss with { LastCommit = new(0x5200) });
+        Update(loss => loss with { Copies = loss.Copies with { Recording = new(null, "wal", null) } });
+        Update(loss => loss with { Count = loss.Count with { LastCommit = new(0x5200) } });
     }
 
     void Decode(int commits)
@@ -152,7 +157,7 @@ public sealed class FetchNotificationTests
         Update(loss =>
             loss.WithCount(commits, isExact: true, to: new(0x5200)) with
             {
-                Exports = [new(null, "rows", commits, [])],
+                Copies = loss.Copies with { Exports = [new(null, "rows", commits, [])] },
             }
         );
         _cluster.Apply(_cluster.Ledger.WithReading(false));

@@ -14,7 +14,14 @@ public sealed class FetchPolicyTests
     [Fact]
     public void Loss_WhoseHookIsAwaited_AdvisesNoDismissal()
     {
-        var status = Incidents.LossDescription.StatusOf("orders", "key", _loss with { AwaitsHook = true });
+        var status = Incidents.LossDescription.StatusOf(
+            "orders",
+            "key",
+            _loss with
+            {
+                Copies = _loss.Copies with { AwaitsHook = true },
+            }
+        );
 
         Assert.Equal("primacy recover orders", status.Command);
         Assert.StartsWith("The hook on db1 saves its WAL", status.Detail, StringComparison.Ordinal);
@@ -57,7 +64,9 @@ public sealed class FetchPolicyTests
         Assert.False(FetchPolicy.IsComplete(_kept with { Member = new("db3") }, _loss));
         Assert.False(FetchPolicy.IsComplete(_kept with { HasLaterTimeline = true }, _loss));
         Assert.False(FetchPolicy.IsComplete(_kept with { Ending = BranchEnding.EndOfFile }, _loss));
-        Assert.False(FetchPolicy.IsComplete(_kept, _loss with { Reached = new Lsn(0x908) }));
+        Assert.False(
+            FetchPolicy.IsComplete(_kept, _loss with { Branch = _loss.Branch with { Reached = new Lsn(0x908) } })
+        );
     }
 
     [Fact]
@@ -79,7 +88,7 @@ public sealed class FetchPolicyTests
     {
         var (lost, primary) = (Lineage.Parse("1@0/600 2"), Lineage.Parse("1@0/500 2"));
 
-        foreach (var loss in (Loss[])[_loss, _loss with { Lineage = lost }])
+        foreach (var loss in (Loss[])[_loss, _loss with { Branch = _loss.Branch with { Lineage = lost } }])
             Assert.Equal(
                 (true, false),
                 (FetchPolicy.IsOfBranch(lost, loss, primary), FetchPolicy.IsOfBranch(primary, loss, primary))
@@ -95,16 +104,23 @@ public sealed class FetchPolicyTests
             Timeline = _loss.Timeline,
             To = found.End,
         };
-        var merged = _loss with { Outcome = new(LossEnding.Merged, ""), CountedTo = new Lsn(0x700) };
+        var merged = _loss with
+        {
+            Outcome = new(LossEnding.Merged, ""),
+            Count = _loss.Count with { To = new Lsn(0x700) },
+        };
 
         Assert.True(FetchPolicy.Adds(found, _loss, [recording]));
         Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true }]));
         Assert.False(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true, IntactFrom = _loss.Fork }]));
         Assert.True(FetchPolicy.Adds(found, _loss, [recording with { ReachesEnd = true, IntactFrom = found.End }]));
-        var lacking = _loss with { Exports = [new(null, "rows", 1, ["A row was not decoded."])] };
+        var lacking = _loss with
+        {
+            Copies = _loss.Copies with { Exports = [new(null, "rows", 1, ["A row was not decoded."])] },
+        };
         Assert.True(FetchPolicy.Adds(found, lacking, [recording with { ReachesEnd = true }]));
         Assert.False(FetchPolicy.Adds(found, lacking, [recording with { ReachesEnd = true, HasEarlierWal = true }]));
         Assert.True(FetchPolicy.Adds(found, merged, []));
-        Assert.False(FetchPolicy.Adds(found, merged with { CountedTo = found.LastCommit }, []));
+        Assert.False(FetchPolicy.Adds(found, merged with { Count = merged.Count with { To = found.LastCommit } }, []));
     }
 }

@@ -27,12 +27,12 @@ static class LedgerChecks
                     loss
                 );
             var twins = entries.Count(one => (one.Loss.Fork, one.Loss.Timeline) == (loss.Fork, loss.Timeline));
-            Require(history, loss.Lineage is not null || twins == 1, "1: a report has a second entry", loss);
+            Require(history, loss.Branch.Lineage is not null || twins == 1, "1: a report has a second entry", loss);
             var commits = abandoned.Count(one => one.Kind is RecordKind.Commit && Contains(history, loss, one));
             if (loss.Outcome?.Kind is not LossEnding.Restored)
                 Require(
                     history,
-                    loss.IsExact ? loss.Commits == commits : !(loss.Commits > commits),
+                    loss.IsExact ? loss.Count.Commits == commits : !(loss.Count.Commits > commits),
                     "2: a wrong count",
                     loss
                 );
@@ -87,7 +87,7 @@ static class LedgerChecks
                 loss.Outcome is null
                 && Contains(history, loss, commit)
                 && loss.FindSource() is LossSource.Service or LossSource.Replica or LossSource.Host
-                && paths.Overlaps([loss.Export?.Path, loss.Recording?.Path])
+                && paths.Overlaps([loss.Export?.Path, loss.Copies.Recording?.Path])
             );
             Require(history, isAdvised, $"6: {replica.Name} does not name the copy", commit);
         }
@@ -96,7 +96,8 @@ static class LedgerChecks
     /// <summary>The report of a rescue has no history, but the model knows it.</summary>
     static bool Contains(LedgerHistory history, Loss loss, ModelRecord record) =>
         record.End > loss.Fork
-        && (loss.Lineage ?? history.Operator.Reported.GetValueOrDefault((loss.Fork, loss.Timeline))) is { } lineage
+        && (loss.Branch.Lineage ?? history.Operator.Reported.GetValueOrDefault((loss.Fork, loss.Timeline)))
+            is { } lineage
         && (
             lineage == record.Lineage
             || lineage.Switches.Any(left => record.End <= left.At && lineage.Before(left) == record.Lineage)
@@ -109,7 +110,7 @@ static class LedgerChecks
         var entries =
             from replica in history.Replicas
             from entry in replica.Service.Ledger.Entries
-            select $"{replica.Name} {entry.Incident.Phase} [{entry.Loss.Lineage}] {entry.Loss.Fork} to {entry.Loss.Reached}: {entry.Incident.Verdict.Summary}";
+            select $"{replica.Name} {entry.Incident.Phase} [{entry.Loss.Branch.Lineage}] {entry.Loss.Fork} to {entry.Loss.Branch.Reached}: {entry.Incident.Verdict.Summary}";
         Assert.Fail($"Rule {rule}: {subject}\n{string.Join('\n', history.Log.Concat(entries))}");
     }
 }

@@ -9,18 +9,48 @@ namespace Primacy.Ledger;
 public sealed class LossEvidenceTests
 {
     static readonly Loss Unknown = new(new("a"), new("b"), new(3), null);
-    static readonly Loss Observed = Unknown with { Fork = new(0x5000), Reached = new(0x5200) };
+    static readonly Loss Observed = Unknown with
+    {
+        Fork = new(0x5000),
+        Branch = Unknown.Branch with { Reached = new(0x5200) },
+    };
     static readonly LostTable Orders = new("shop", "public.orders", 7, 0, 0);
 
     [Fact]
     public void TwoAccounts_InEitherOrder_KeepWhatEachKnows()
     {
-        var one = Unknown with { Fork = new(0x5000), Reached = new(0x5200), Holders = [new("a")], Split = "split" };
-        var other = Unknown with { Reached = new(0x5100), Holders = [new("c")], Commits = 7, Failure = "No space." };
-        var expected = one with { Commits = 7, Failure = "No space." };
+        var one = Unknown with
+        {
+            Fork = new(0x5000),
+            Branch = Unknown.Branch with { Reached = new(0x5200), Split = "split" },
+            Copies = Unknown.Copies with { Holders = [new("a")] },
+        };
+        var other = Unknown with
+        {
+            Branch = Unknown.Branch with { Reached = new(0x5100) },
+            Copies = Unknown.Copies with { Holders = [new("c")], Failure = "No space." },
+            Count = Unknown.Count with { Commits = 7 },
+        };
+        var expected = one with
+        {
+            Count = one.Count with { Commits = 7 },
+            Copies = one.Copies with { Failure = "No space." },
+        };
 
-        Assert.Equal(expected with { Holders = [new("a"), new("c")] }, one.With(other));
-        Assert.Equal(expected with { Holders = [new("c"), new("a")] }, other.With(one));
+        Assert.Equal(
+            expected with
+            {
+                Copies = expected.Copies with { Holders = [new("a"), new("c")] },
+            },
+            one.With(other)
+        );
+        Assert.Equal(
+            expected with
+            {
+                Copies = expected.Copies with { Holders = [new("c"), new("a")] },
+            },
+            other.With(one)
+        );
     }
 
     [Theory]
@@ -28,7 +58,9 @@ public sealed class LossEvidenceTests
     [InlineData(7, false)]
     public void AccountThatFindsNothing_ClosesNoCountedLoss(int commits, bool isClosed)
     {
-        var combined = (Unknown with { Commits = commits }).With(Unknown.WithCount(0, isExact: true));
+        var combined = (Unknown with { Count = Unknown.Count with { Commits = commits } }).With(
+            Unknown.WithCount(0, isExact: true)
+        );
 
         Assert.Equal(isClosed, combined.FindOutcome() is not null);
     }
@@ -49,7 +81,13 @@ public sealed class LossEvidenceTests
     {
         var loss = Unknown.WithCount(7, wasExact, [Orders]).WithCount(count, isExact);
 
-        Assert.Equal(Unknown with { Commits = total, IsCountedToEnd = endsExact, Tables = [Orders] }, loss);
+        Assert.Equal(
+            Unknown with
+            {
+                Count = Unknown.Count with { Commits = total, ReachesEnd = endsExact, Tables = [Orders] },
+            },
+            loss
+        );
     }
 
     [Theory]
@@ -81,7 +119,12 @@ public sealed class LossEvidenceTests
 
     [Fact]
     public void ExactCount_IsALowerBoundAgain_AfterTheServerHasReturnedAsAPrimary() =>
-        Assert.False(Observed.WithCount(7, isExact: true).With(Observed with { Reached = new(0x5300) }).IsExact);
+        Assert.False(
+            Observed
+                .WithCount(7, isExact: true)
+                .With(Observed with { Branch = Observed.Branch with { Reached = new(0x5300) } })
+                .IsExact
+        );
 
     [Theory]
     [InlineData(true, true, "")]
@@ -89,7 +132,10 @@ public sealed class LossEvidenceTests
     [InlineData(false, false, " Commits that the export lacks cannot be ruled out.")]
     public void Merge_EndsWithItsLastDatabase_AndClosesOnlyAnExactLoss(bool isExact, bool hasCopy, string rest)
     {
-        var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };
+        var loss = Unknown.WithCount(7, isExact) with
+        {
+            Copies = Unknown.Copies with { Holders = hasCopy ? [new("a")] : [] },
+        };
         LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, Carried: 4, Held: 0, Exported: 7);
 
         var merged = loss.WithMerges([shop, shop with { Database = "billing", Carried = 3 }]);
@@ -131,7 +177,10 @@ public sealed class LossEvidenceTests
     [InlineData(false, false, "Compare the last moments with the records of the application")]
     public void Merge_OfALowerBound_StillHasANextStep(bool isExact, bool hasCopy, string next)
     {
-        var loss = Unknown.WithCount(7, isExact) with { Holders = hasCopy ? [new("a")] : [] };
+        var loss = Unknown.WithCount(7, isExact) with
+        {
+            Copies = Unknown.Copies with { Holders = hasCopy ? [new("a")] : [] },
+        };
 
         var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 7, Held: 0, Exported: 7)]);
 
@@ -154,7 +203,13 @@ public sealed class LossEvidenceTests
     {
         var recorded = Observed.WithCopies([Export("a", 3)]);
 
-        var rescued = recorded.With(Observed with { Commits = 9, Exports = [new("host", "$(x)", 9, [])] });
+        var rescued = recorded.With(
+            Observed with
+            {
+                Count = Observed.Count with { Commits = 9 },
+                Copies = Observed.Copies with { Exports = [new("host", "$(x)", 9, [])] },
+            }
+        );
 
         Assert.NotEqual(recorded.News, rescued.News);
         Assert.Equal(("$(x)", "rows"), (rescued.Export?.Path, rescued.LocalExport?.Path));
@@ -165,13 +220,14 @@ public sealed class LossEvidenceTests
     public void IncompleteExport_IsMergedAndAMemberHasTheRest_AdvisesARescue()
     {
         var export = Export("a", 3) with { Commits = 3, Databases = [], Gaps = [Gap.Unknown("A table is new.")] };
-        var loss = Observed.WithCopies([export]) with { Holders = [new("a")] };
+        var saved = Observed.WithCopies([export]);
+        var loss = saved with { Copies = saved.Copies with { Holders = [new("a")] } };
 
         var merged = loss.WithMerges([new("shop", DateTimeOffset.UnixEpoch, Carried: 2, Held: 1, 3)]);
 
         Assert.Equal(LossSource.Service, loss.FindSource());
         Assert.Equal(LossSource.StoppedMember, merged.FindSource());
-        Assert.Equal(LossSource.Service, (merged with { Holders = [] }).FindSource());
+        Assert.Equal(LossSource.Service, (merged with { Copies = merged.Copies with { Holders = [] } }).FindSource());
     }
 
     [Fact]
@@ -205,7 +261,11 @@ public sealed class LossEvidenceTests
 
     [Fact]
     public void SynchronousCommitOff_MakesEveryCountALowerBound() =>
-        Assert.Null((Observed with { LowestSetting = CommitSetting.Off }).WithCount(0, isExact: true).FindOutcome());
+        Assert.Null(
+            (Observed with { Branch = Observed.Branch with { LowestSetting = CommitSetting.Off } })
+                .WithCount(0, isExact: true)
+                .FindOutcome()
+        );
 
     [Fact]
     public void SharedExport_IsMerged_OnlyWhenEachLostSideIs()

@@ -102,8 +102,15 @@ public sealed class LossLedgerTests
     {
         FailOver(Old);
 
-        Assert.Null((Newest with { IsShutdownAtFork = true }).FindOutcome());
-        Assert.NotNull((Newest with { Reached = new(0x4F88), IsShutdownAtFork = true }).FindOutcome());
+        Assert.Null((Newest with { Branch = Newest.Branch with { IsShutdownAtFork = true } }).FindOutcome());
+        Assert.NotNull(
+            (
+                Newest with
+                {
+                    Branch = Newest.Branch with { Reached = new(0x4F88), IsShutdownAtFork = true },
+                }
+            ).FindOutcome()
+        );
     }
 
     [Theory]
@@ -213,7 +220,7 @@ public sealed class LossLedgerTests
         Wait(30);
 
         Assert.StartsWith("Fired: ", Assert.Single(Notified), StringComparison.Ordinal);
-        Assert.Equal(("a", "b", new Lsn(0x5200)), (Newest.Instance.Name, Newest.Kept.Name, Newest.Reached));
+        Assert.Equal(("a", "b", new Lsn(0x5200)), (Newest.Instance.Name, Newest.Kept.Name, Newest.Branch.Reached));
     }
 
     [Theory]
@@ -222,7 +229,13 @@ public sealed class LossLedgerTests
     public void Branch_IsAbandonedAgain_IsANewLossOnlyIfItHasGrown(ulong reached, bool hasGrown)
     {
         FailOver(Ahead);
-        var (first, again) = (Newest.WithCount(7, isExact: true), Newest with { Reached = new(reached) });
+        var (first, again) = (
+            Newest.WithCount(7, isExact: true),
+            Newest with
+            {
+                Branch = Newest.Branch with { Reached = new(reached) },
+            }
+        );
         Dismiss();
 
         Assert.Equal(hasGrown, _cluster.Ledger.Add(again).Incidents.Count == 2);
@@ -262,7 +275,7 @@ public sealed class LossLedgerTests
 
         Poll("a refused", Promoted, History);
 
-        Assert.Equal(isProven, Newest.WasSynchronous);
+        Assert.Equal(isProven, Newest.Branch.WasSynchronous);
     }
 
     /// <summary>A volume that is restored from a snapshot has the same files and times.</summary>
@@ -297,8 +310,8 @@ public sealed class LossLedgerTests
         var loss = Newest.WithRecoveryPoint(new(timeline), new(point));
 
         Assert.Equal(isProven, loss.FindOutcome() is not null);
-        Assert.Null((loss with { LastCommit = new(0x5100) }).FindOutcome());
-        Assert.Null((loss with { LowestSetting = CommitSetting.Off }).FindOutcome());
+        Assert.Null((loss with { Count = loss.Count with { LastCommit = new(0x5100) } }).FindOutcome());
+        Assert.Null((loss with { Branch = loss.Branch with { LowestSetting = CommitSetting.Off } }).FindOutcome());
     }
 
     [Fact]
@@ -320,10 +333,23 @@ public sealed class LossLedgerTests
     {
         FailOver(Ahead);
         var key = Incidents[0].Key;
-        _cluster.Apply(_cluster.Ledger.Update(key, loss => loss with { Recording = new(null, "wal", obstacle) }));
+        _cluster.Apply(
+            _cluster.Ledger.Update(
+                key,
+                loss => loss with { Copies = loss.Copies with { Recording = new(null, "wal", obstacle) } }
+            )
+        );
         Wait(3);
 
-        var ledger = _cluster.Ledger.Update(key, loss => loss with { Commits = 3, Exports = [new(null, "x", 3, [])] });
+        var ledger = _cluster.Ledger.Update(
+            key,
+            loss =>
+                loss with
+                {
+                    Count = loss.Count with { Commits = 3 },
+                    Copies = loss.Copies with { Exports = [new(null, "x", 3, [])] },
+                }
+        );
 
         Assert.Equal(IncidentEventKind.Changed, Assert.Single(ledger.Changes).Kind);
     }
@@ -362,8 +388,11 @@ public sealed class LossLedgerTests
     public void Reports_WithoutAKnownFork_CloseNothing_AndOpenOneAlertAtMost()
     {
         FailOver(Old);
-        var empty = new Loss(new("host"), new("b"), new(3), null) { Commits = 0, IsCountedToEnd = true };
-        var invented = empty with { Timeline = new(77), Commits = 1 };
+        var empty = new Loss(new("host"), new("b"), new(3), null)
+        {
+            Count = new() { Commits = 0, ReachesEnd = true },
+        };
+        var invented = empty with { Timeline = new(77), Count = empty.Count with { Commits = 1 } };
 
         var ledger = _cluster.Ledger.AddRescue(empty, _cluster.View).AddRescue(invented, _cluster.View);
 
@@ -380,7 +409,7 @@ public sealed class LossLedgerTests
         for (var i = 0; i < 80; i++)
             Poll("a refused");
 
-        Assert.Equal(0, Newest.Commits);
+        Assert.Equal(0, Newest.Count.Commits);
         Assert.Equal(Severity.Warning, Assert.Single(_cluster.Notified).Incident.Verdict.Severity);
     }
 
@@ -410,7 +439,10 @@ public sealed class LossLedgerTests
         FailOver(Old);
         Dismiss();
 
-        var ledger = _cluster.Ledger.Update(Incidents[0].Key, loss => loss with { LastCommit = new(0x5100) });
+        var ledger = _cluster.Ledger.Update(
+            Incidents[0].Key,
+            loss => loss with { Count = loss.Count with { LastCommit = new(0x5100) } }
+        );
 
         Assert.Null(Assert.Single(ledger.AddShared(Newest.AsSharedBy("r1")).Losses).Outcome);
     }
@@ -424,8 +456,19 @@ public sealed class LossLedgerTests
         Wait(3);
 
         var ledger = _cluster
-            .Ledger.Update(Incidents[0].Key, loss => loss with { Split = split, IsReadable = true })
-            .Update(Incidents[0].Key, loss => loss with { Recording = new(null, "wal", null) });
+            .Ledger.Update(
+                Incidents[0].Key,
+                loss =>
+                    loss with
+                    {
+                        Branch = loss.Branch with { Split = split },
+                        Copies = loss.Copies with { IsReadable = true },
+                    }
+            )
+            .Update(
+                Incidents[0].Key,
+                loss => loss with { Copies = loss.Copies with { Recording = new(null, "wal", null) } }
+            );
 
         Assert.Equal([null, IncidentEventKind.Changed], ledger.Changes.Select(one => one.Kind));
     }
@@ -495,7 +538,10 @@ public sealed class LossLedgerTests
         Poll(last, "b standby lsn=0/5000", "c standby lsn=0/5000");
         Poll("a refused", Promoted, other, History);
         _cluster.Apply(
-            _cluster.Ledger.Update(Incidents[^1].Key, loss => loss with { LowestSetting = CommitSetting.Remote })
+            _cluster.Ledger.Update(
+                Incidents[^1].Key,
+                loss => loss with { Branch = loss.Branch with { LowestSetting = CommitSetting.Remote } }
+            )
         );
     }
 
@@ -517,10 +563,13 @@ public sealed class LossLedgerTests
     {
         var rescue = new Loss(new("host"), new("b"), new TimelineId(3), new Lsn(0x5000))
         {
-            Commits = commits,
-            IsCountedToEnd = true,
-            Tables = [Orders],
-            Databases = [Orders.Database],
+            Count = new()
+            {
+                Commits = commits,
+                ReachesEnd = true,
+                Tables = [Orders],
+                Databases = [Orders.Database],
+            },
         };
         _cluster.Apply(_cluster.Ledger.AddRescue(rescue, _cluster.View));
     }

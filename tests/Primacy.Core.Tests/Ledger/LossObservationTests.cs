@@ -25,7 +25,10 @@ public sealed class LossObservationTests
         };
         var view = cluster.PolledAt(SplitCluster.Noon.AddSeconds(seconds)).View.With([seen]);
 
-        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)) { Reached = new(0x5000) }.WithView(view);
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000))
+        {
+            Branch = new() { Reached = new(0x5000) },
+        }.WithView(view);
 
         Assert.Equal(bytes, loss.Bytes);
     }

@@ -29,10 +29,9 @@ sealed class ModelOperator(LedgerHistory history)
         var fork = server.Lineage.FindFork(history.Primary.Lineage);
         var report = new Loss(new("host"), new(history.Primary.Name), server.Lineage.Timeline, fork)
         {
-            System = view.System,
-            Commits = commits.Length,
-            IsCountedToEnd = true,
-            Exports = commits is [] ? [] : [new(server.Name, path, commits.Length, [])],
+            Branch = new() { System = view.System },
+            Count = new() { Commits = commits.Length, ReachesEnd = true },
+            Copies = new() { Exports = commits is [] ? [] : [new(server.Name, path, commits.Length, [])] },
         };
         if (!replica.IsRunning || !replica.Service.Ledger.Admits(report, view))
             return;
@@ -41,7 +40,7 @@ sealed class ModelOperator(LedgerHistory history)
         Rescues[path] = (server.End, commits);
         history.Saved.UnionWith(commits);
         replica.Seen.UnionWith(commits);
-        if (Accepted.RemoveAll(one => one.IsSameBranch(report) && commits.Length > (one.Commits ?? 0)) > 0)
+        if (Accepted.RemoveAll(one => one.IsSameBranch(report) && commits.Length > (one.Count.Commits ?? 0)) > 0)
             history.Log.Add("more commits than dismissed");
         replica.Service.Apply(replica.Service.Ledger.AddRescue(report, view));
     }
@@ -52,7 +51,7 @@ sealed class ModelOperator(LedgerHistory history)
         if (firing is [] || !replica.IsRunning)
             return;
         var (incident, loss) = history.Pick(firing);
-        history.Log.AddRange("dismissal", $"{replica.Name} dismisses {loss.Lineage} after {loss.Fork}");
+        history.Log.AddRange("dismissal", $"{replica.Name} dismisses {loss.Branch.Lineage} after {loss.Fork}");
         Accepted.Add(loss);
         replica.Service.Apply(replica.Service.Ledger.Dismiss(incident.Key, "Dismissed."));
     }
@@ -91,7 +90,7 @@ sealed class ModelOperator(LedgerHistory history)
 
     void Merge(Loss loss, Lsn? end, ModelRecord[] commits)
     {
-        history.Log.AddRange("merge", $"{commits.Length} of {loss.Lineage} up to {end} are merged");
+        history.Log.AddRange("merge", $"{commits.Length} of {loss.Branch.Lineage} up to {end} are merged");
         LedgerChecks.CheckScript(history, commits);
         var (branch, count) = ((loss.Fork, loss.Timeline), commits.Length);
         if (!(Merges.GetValueOrDefault(branch).Result?.Exported > count))

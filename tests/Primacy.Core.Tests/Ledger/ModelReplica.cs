@@ -112,8 +112,11 @@ sealed class ModelReplica(string name)
         var last = primary.Wal.Find(one => one.End == loss.Fork && one.Lineage.Timeline == loss.Timeline);
         loss = loss with
         {
-            LowestSetting = history.LowestSetting,
-            IsShutdownAtFork = last?.Kind is RecordKind.Shutdown,
+            Branch = loss.Branch with
+            {
+                LowestSetting = history.LowestSetting,
+                IsShutdownAtFork = last?.Kind is RecordKind.Shutdown,
+            },
         };
         if (Array.Find(history.Servers, one => one.Name == loss.Instance.Name) is { Upstream: not null } former)
             loss = loss.WithRecoveryPoint(former.RecoveryPoint.Timeline, former.RecoveryPoint.At);

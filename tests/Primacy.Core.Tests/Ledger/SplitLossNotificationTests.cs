@@ -10,13 +10,28 @@ public sealed class SplitLossNotificationTests
     [Fact]
     public void Loss_SavedAfterItsAlert_NotifiesTheNewCommandOnce()
     {
-        var unsaved = new Loss(new("a"), new("b"), new(1), null) { Split = "split", Commits = 3 };
+        var unsaved = new Loss(new("a"), new("b"), new(1), null)
+        {
+            Branch = new() { Split = "split" },
+            Count = new() { Commits = 3 },
+        };
         var opened = new LossLedger("orders", [], SplitFixture.Noon).Add(unsaved).Incidents[0];
         var firing = new LossLedger("orders", [opened with { Phase = IncidentPhase.Firing }], SplitFixture.Noon);
 
         var saved = firing
-            .Update(opened.Key, loss => loss with { Exports = [new(null, "first", 3, [])] })
-            .Update(opened.Key, loss => loss with { Commits = 4, Exports = [new(null, "second", 4, [])] });
+            .Update(
+                opened.Key,
+                loss => loss with { Copies = loss.Copies with { Exports = [new(null, "first", 3, [])] } }
+            )
+            .Update(
+                opened.Key,
+                loss =>
+                    loss with
+                    {
+                        Count = loss.Count with { Commits = 4 },
+                        Copies = loss.Copies with { Exports = [new(null, "second", 4, [])] },
+                    }
+            );
 
         var sent = Assert.Single(saved.Changes, change => change.Kind is not null);
         Assert.Equal("primacy recover orders", IncidentStatus.Of(sent.Incident).Command);

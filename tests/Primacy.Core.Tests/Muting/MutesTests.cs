@@ -134,7 +134,14 @@ public sealed class MutesTests
         };
 
         Assert.NotNull(mutes.ActiveFor(possible));
-        Assert.Null(mutes.ActiveFor(possible with { Loss = possible.Loss with { Commits = 1 } }));
+        Assert.Null(
+            mutes.ActiveFor(
+                possible with
+                {
+                    Loss = possible.Loss with { Count = possible.Loss.Count with { Commits = 1 } },
+                }
+            )
+        );
     }
 
     [Theory]

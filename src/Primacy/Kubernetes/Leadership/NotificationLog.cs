@@ -233,7 +233,7 @@ internal static class NotificationFingerprint
                 : string.Join(',', verdict.Divergences.Select(one => one.State)),
             .. incident.Repair is { } repair ? (string[])[repair.Summary] : [],
             .. incident.Loss is { } loss ? (string[])[$"{loss.News}"] : [],
-            .. incident.Loss is { Export: null, Recording: not null } ? (string[])["recorded"] : [],
+            .. incident.Loss is { Export: null, Copies.Recording: not null } ? (string[])["recorded"] : [],
         ];
         // While most of a cluster is unreachable, its visible members keep changing, which is not worth a notification.
         var text = verdict.Code == VerdictCode.Blind ? "" : string.Join('\n', parts);

@@ -135,7 +135,7 @@ internal sealed class SavedData(
                 // What fitted here is merged, and the client may have room for the rest.
                 var best
                     when RecordedBranch.HasLackedRoom(best.Path)
-                        && FindLoss() is { Merges.Count: > 0, Recording: { Replica: null } wal } => ListWal(wal),
+                        && FindLoss() is { Merges.Count: > 0, Copies.Recording: { Replica: null } wal } => ListWal(wal),
                 var best => ListExports(best, CopyPolicy.FindAbler(best, copies)),
             };
             if (files.Count > 0)

@@ -74,7 +74,8 @@ internal sealed partial class WalFetcher(
     }
 
     /// <summary>
-    /// Sets <see cref="Loss.AwaitsHook"/> and <see cref="Loss.FetchObstacle"/>. They outlast the checks that the member
+    /// Sets <see cref="LossCopies.AwaitsHook"/> and <see cref="LossCopies.FetchObstacle"/>.
+    /// They outlast the checks that the member
     /// cannot answer.
     /// </summary>
     public void MarkAwaited(ClusterSnapshot snapshot)
@@ -83,21 +84,25 @@ internal sealed partial class WalFetcher(
         {
             var hook = snapshot.Protection?.Hooks.FirstOrDefault(one => one.Instance == loss.Instance)?.Rewind;
             var awaits =
-                (loss.AwaitsHook || (loss.Outcome is null && hook is HookState.Installed))
+                (loss.Copies.AwaitsHook || (loss.Outcome is null && hook is HookState.Installed))
                 && saving(snapshot.Cluster).HasBudget
                 && FetchPolicy.IsWanted(loss)
                 && !HasAnswered(snapshot.Cluster, loss);
             var obstacle = FetchPolicy.IsWanted(loss) ? FindObstacle(snapshot.Cluster, loss) : null;
-            if (awaits != loss.AwaitsHook || obstacle != loss.FetchObstacle)
+            if (awaits != loss.Copies.AwaitsHook || obstacle != loss.Copies.FetchObstacle)
                 losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, Mark));
 
-            Loss Mark(Loss one) => one with { AwaitsHook = awaits, FetchObstacle = obstacle };
+            Loss Mark(Loss one) =>
+                one with
+                {
+                    Copies = one.Copies with { AwaitsHook = awaits, FetchObstacle = obstacle },
+                };
         }
     }
 
     string? FindObstacle(string cluster, Loss loss) =>
         _unsaved
-            .Where(one => one.Key.Cluster == cluster && one.Key.Branch == loss.Branch && one.Key.Fork == loss.Fork)
+            .Where(one => one.Key.Cluster == cluster && one.Key.Branch == loss.Label && one.Key.Fork == loss.Fork)
             .Select(one => $"{one.Key.Member} still has WAL of this loss, which Primacy could not fetch: {one.Value}")
             .FirstOrDefault()
         ?? (
@@ -109,14 +114,14 @@ internal sealed partial class WalFetcher(
     /// <summary>Any member may have written a branch that was never observed.</summary>
     IEnumerable<Loss> ListPending(string cluster) =>
         from one in ListRequests(cluster)
-        where one.Loss.Outcome is null && (one.Member == one.Loss.Instance || one.Loss.Reached is null)
+        where one.Loss.Outcome is null && (one.Member == one.Loss.Instance || one.Loss.Branch.Reached is null)
         where !_attempts.ContainsKey(one.Question)
         select one.Loss;
 
     bool HasAnswered(string cluster, Loss loss) =>
         _attempts.Any(one =>
             one.Value.Pause == TimeSpan.MaxValue
-            && (one.Key.Cluster, one.Key.Branch, one.Key.Member) == (cluster, loss.Branch, loss.Instance)
+            && (one.Key.Cluster, one.Key.Branch, one.Key.Member) == (cluster, loss.Label, loss.Instance)
             && one.Key.Fork == loss.Fork
         );
 
@@ -152,7 +157,7 @@ internal sealed partial class WalFetcher(
             await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, cancellation);
             if (files is null)
                 return request.Loss.Outcome is null ? MemberFiles.DescribeNoAccess(cluster.Policy.InPods) : null;
-            var key = (request.Cluster, request.Loss.Branch, request.Loss.Fork, request.Member);
+            var key = (request.Cluster, request.Loss.Label, request.Loss.Fork, request.Member);
             var (all, longest) = await FindLongestAsync(files, request);
             var lackOfRows = await SaveRowsAsync(request, files, all);
             if (longest is var (_, wal))
@@ -365,7 +370,7 @@ internal sealed partial class WalFetcher(
         public TimelineId Timeline => Loss.Timeline.GetValueOrDefault();
 
         public Question Question =>
-            new(Cluster, Loss.Branch, Fork, Member, State.StartedAt, FetchPolicy.LacksRows(Loss));
+            new(Cluster, Loss.Label, Fork, Member, State.StartedAt, FetchPolicy.LacksRows(Loss));
     }
 
     /// <summary>The identity of a request.</summary>

@@ -272,5 +272,5 @@ internal sealed partial class WebhookJson : JsonSerializerContext;
 internal sealed record WebhookLabels(string Alertname, string Cluster, string Severity, string? Branch = null)
 {
     public static WebhookLabels Of(Incident incident) =>
-        new(incident.Code.AlertName, incident.Cluster, incident.Verdict.SeverityLabel, incident.Loss?.Branch);
+        new(incident.Code.AlertName, incident.Cluster, incident.Verdict.SeverityLabel, incident.Loss?.Label);
 }

@@ -66,7 +66,7 @@ internal sealed class ClusterStatusReader(
     /// <summary>The rows of a split are no longer asked for once they are merged or dismissed.</summary>
     IncidentStatus WithOutcome(IncidentStatus status, Incident split)
     {
-        var own = losses.Of(split.Cluster).Where(one => one.Loss?.Split == split.Key).ToArray();
+        var own = losses.Of(split.Cluster).Where(one => one.Loss?.Branch.Split == split.Key).ToArray();
         var open = own.Where(one => one.ResolvedAt is null).ToArray();
         if (status.Action is not NextAction.Recover || own is [] || open.Any(one => one.Loss is { IsMerged: false }))
             return status;
@@ -91,7 +91,7 @@ internal sealed class ClusterStatusReader(
                     && run is { State: not RepairRunState.Running }
                     && (
                         snapshot.Incidents.Any(one => one.Since > end && one.Since > run.EndedAt)
-                        || snapshot.ShownLosses.Any(one => one.Loss?.Split != split.Key)
+                        || snapshot.ShownLosses.Any(one => one.Loss?.Branch.Split != split.Key)
                     ) => null,
             _ => run is null ? null : split,
         };

@@ -100,7 +100,11 @@ internal sealed class LossRoutes(
         if (feed.Newest.GetValueOrDefault(cluster)?.View is { } view)
             losses.Change(
                 cluster,
-                ledger => ledger.Update(key, loss => loss with { Holders = loss.WithView(view).Holders })
+                ledger =>
+                    ledger.Update(
+                        key,
+                        loss => loss with { Copies = loss.Copies with { Holders = loss.WithView(view).Copies.Holders } }
+                    )
             );
     }
 
@@ -174,18 +178,18 @@ internal sealed record LossReport(
                 loss.Instance.Name,
                 loss.Kept.Name,
                 loss.Fork?.ToString(),
-                loss.Commits,
+                loss.Count.Commits,
                 loss.IsExact,
                 loss.Bytes,
-                [.. loss.Holders.Select(one => one.Name)],
+                [.. loss.Copies.Holders.Select(one => one.Name)],
                 loss.Export?.Host,
                 loss.Export?.Path,
-                [.. loss.Tables],
+                [.. loss.Count.Tables],
                 [.. loss.Merges],
                 StateReport.From(IncidentStatus.Of(incident)),
                 loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
-                loss.Recording?.Replica,
-                loss.Recording?.Path,
+                loss.Copies.Recording?.Replica,
+                loss.Copies.Recording?.Path,
                 loss.IsMerged,
                 loss.FindCountToConfirm()
             );

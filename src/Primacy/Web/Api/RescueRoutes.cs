@@ -43,14 +43,17 @@ internal sealed class RescueRoutes(
         view = feed.AcrossSites.Newest.GetValueOrDefault(view.Cluster)?.View ?? view;
         if (view.Primaries is [var primary])
             rescue = rescue with { Kept = primary.Id };
-        var result = rescue.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Commits}.";
+        var result = rescue.Copies.Failure ?? $"Commits after the fork on {rescue.Instance}: {rescue.Count.Commits}.";
         if (!losses.LedgerOf(view.Cluster).Admits(rescue, view))
             throw new RequestException(
                 409,
                 $"No history of {view.Cluster} has this fork, and another such report is open."
             );
         // The ledger keeps the report even if the journal is full, because it is not repeated.
-        losses.Change(view.Cluster, ledger => ledger.AddRescue(rescue with { System = view.System }, view));
+        losses.Change(
+            view.Cluster,
+            ledger => ledger.AddRescue(rescue with { Branch = rescue.Branch with { System = view.System } }, view)
+        );
         audit.Save(new AuditEntry(time.GetUtcNow(), request.Actor, "loss.rescue", view.Cluster, result), null);
         return LossReport.Of(losses.Of(view.Cluster).Where(one => one.ResolvedAt is null));
     }
@@ -82,14 +85,20 @@ internal sealed class RescueRoutes(
         EquatableArray<string> gaps = [.. (body.Gaps ?? []).Take(GapsMax).Select(Clean)];
         return new(new(host), new("the primary"), new((uint)timeline), ReadFork(body.Fork))
         {
-            Commits = body.Commits,
-            IsCountedToEnd = body.Error is null && gaps.Count == 0,
-            Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
-            Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
-            Exports = body.Commits is > 0 and var commits ? [new(host, Clean(body.Path), commits, gaps)] : [],
-            Failure = body.Error is null
-                ? null
-                : $"The rescue on {host} failed: {Clean(body.Error).TrimEnd('.')}.{kept}",
+            Count = new()
+            {
+                Commits = body.Commits,
+                ReachesEnd = body.Error is null && gaps.Count == 0,
+                Tables = [.. (body.Tables ?? []).Take(TablesMax).Select(ReadTable)],
+                Databases = body.Databases is { Count: <= TablesMax } all ? [.. all.Select(Clean)] : [],
+            },
+            Copies = new()
+            {
+                Exports = body.Commits is > 0 and var commits ? [new(host, Clean(body.Path), commits, gaps)] : [],
+                Failure = body.Error is null
+                    ? null
+                    : $"The rescue on {host} failed: {Clean(body.Error).TrimEnd('.')}.{kept}",
+            },
         };
     }
 

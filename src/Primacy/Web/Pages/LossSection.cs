@@ -33,9 +33,9 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
 
     /// <summary>The tables with the most changed rows.</summary>
     public IEnumerable<LostTable> Tables =>
-        Loss.Tables.OrderByDescending(table => table.Inserted + table.Updated + table.Deleted).Take(RowsMax);
+        Loss.Count.Tables.OrderByDescending(table => table.Inserted + table.Updated + table.Deleted).Take(RowsMax);
 
-    public int OmittedTables => Math.Max(0, Loss.Tables.Count - RowsMax);
+    public int OmittedTables => Math.Max(0, Loss.Count.Tables.Count - RowsMax);
 
     public IEnumerable<LossMerge> Merges => Loss.Merges.OrderByDescending(merge => merge.Held).Take(RowsMax);
 
@@ -61,7 +61,9 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
         IsOpen
         && (
             Loss.IsMerged
-            || (Loss is { AwaitsHook: false, FetchObstacle: null } && Loss.FindSource() is LossSource.None)
+            || (
+                Loss is { Copies.AwaitsHook: false, Copies.FetchObstacle: null } && Loss.FindSource() is LossSource.None
+            )
         );
 
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
@@ -71,7 +73,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
         Loss switch
         {
             { Export: not null } or { Merges.Count: > 0 } => RepairStepState.Done,
-            { Failure: not null } => RepairStepState.Failed,
+            { Copies.Failure: not null } => RepairStepState.Failed,
             _ => RepairStepState.Waiting,
         };
 

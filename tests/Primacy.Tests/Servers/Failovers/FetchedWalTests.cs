@@ -96,7 +96,11 @@ public sealed class FetchedWalTests : IAsyncLifetime
             .Services.GetRequiredService<LossRegistry>()
             .Change(
                 "orders",
-                ledger => ledger.Update(ledger.Incidents[0].Key, loss => loss with { AwaitsHook = true })
+                ledger =>
+                    ledger.Update(
+                        ledger.Incidents[0].Key,
+                        loss => loss with { Copies = loss.Copies with { AwaitsHook = true } }
+                    )
             );
         await Service.PageShowsAsync("/api/v1/clusters", "\"awaits\":\"rejoin\"");
 

@@ -55,7 +55,7 @@ public sealed class WebhookMessageTests
         var key = ledger.Incidents[0].Key;
         ledger = (ledger with { Now = ledger.Now.AddMinutes(1) })
             .Fire(BranchTracker.None)
-            .Update(key, loss => loss with { Commits = 3 })
+            .Update(key, loss => loss with { Count = loss.Count with { Commits = 3 } })
             .Dismiss(key, "Dismissed.");
 
         var sent =

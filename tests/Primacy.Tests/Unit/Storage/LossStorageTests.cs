@@ -15,9 +15,9 @@ public sealed class LossStorageTests : IDisposable
 {
     static readonly Loss Saved = new(new("db1"), new("db2"), new(2), new(0x5000))
     {
-        Lineage = Lineage.Parse("1@0/4000 2"),
-        Commits = 5,
-        Exports = [new(null, "/rows", 5, [])],
+        Branch = new() { Lineage = Lineage.Parse("1@0/4000 2") },
+        Count = new() { Commits = 5 },
+        Copies = new() { Exports = [new(null, "/rows", 5, [])] },
     };
 
     readonly TemporaryDirectory _files = new();
@@ -81,7 +81,7 @@ public sealed class LossStorageTests : IDisposable
     {
         var losses = Open(_first);
         var ancestors = string.Concat(Enumerable.Range(1, 900).Select(number => $"{number}@AB/{number}0000 "));
-        var late = Saved with { Lineage = Lineage.Parse($"{ancestors}901") };
+        var late = Saved with { Branch = Saved.Branch with { Lineage = Lineage.Parse($"{ancestors}901") } };
         for (var number = 0; number < 20; number++)
             losses.AddAbandoned($"cluster{number}", late);
 
@@ -92,12 +92,23 @@ public sealed class LossStorageTests : IDisposable
     public void Split_EndsWhileItsFailoverIsAWarning_AdvisesRecoverAtOnce_AndOnlyOnce()
     {
         var losses = Open(_first);
-        var possible = Saved with { Commits = null, Exports = [], Holders = [Saved.Instance] };
+        var possible = Saved with
+        {
+            Count = Saved.Count with { Commits = null },
+            Copies = Saved.Copies with { Exports = [], Holders = [Saved.Instance] },
+        };
         losses.AddAbandoned("orders", possible);
         losses.Change("orders", ledger => (ledger with { Now = ledger.Now.AddMinutes(1) }).Fire(BranchTracker.None));
         losses.ListCopies = _ => [new(CopyKind.Wal, Saved.Instance, "/wal", default) { Timeline = Saved.Timeline }];
 
-        losses.AddAbandoned("orders", possible with { Split = "split", Commits = 5 });
+        losses.AddAbandoned(
+            "orders",
+            possible with
+            {
+                Branch = possible.Branch with { Split = "split" },
+                Count = possible.Count with { Commits = 5 },
+            }
+        );
 
         Assert.Equal("primacy recover orders", IncidentStatus.Of(Assert.Single(losses.FiringOf("orders"))).Command);
         Assert.Null(Assert.Single(losses.Change("orders", ledger => ledger.Add(Saved)).Changes).Kind);
@@ -119,7 +130,7 @@ public sealed class LossStorageTests : IDisposable
     {
         var branch = new LiveBranch(new("db1"), new(7), new(2))
         {
-            Lineage = Saved.Lineage,
+            Lineage = Saved.Branch.Lineage,
             Reached = Saved.Fork,
             StartedAt = TestIncidents.Start,
         };
@@ -127,7 +138,7 @@ public sealed class LossStorageTests : IDisposable
         {
             Branches = [branch],
             FirstTimeline = new(1),
-            Histories = [Saved.Lineage!],
+            Histories = [Saved.Branch.Lineage!],
         };
 
         _first.SaveBranches("orders", tracker);
@@ -139,7 +150,7 @@ public sealed class LossStorageTests : IDisposable
     public void Merge_KeepsItsPlaceInTheHistory()
     {
         var merged = Saved.WithMerges([
-            new("shop", TestIncidents.Start, 4, 1, 5) { Lineage = Saved.Lineage, CommittedBefore = new(0x6000) },
+            new("shop", TestIncidents.Start, 4, 1, 5) { Lineage = Saved.Branch.Lineage, CommittedBefore = new(0x6000) },
         ]);
 
         Open(_first).AddAbandoned("orders", merged);
@@ -150,7 +161,11 @@ public sealed class LossStorageTests : IDisposable
     [Fact]
     public void Losses_OnTwinTimelines_KeepDifferentLabels()
     {
-        var twin = Saved with { Fork = new(0x7000), Lineage = Lineage.Parse("1@0/7000 2") };
+        var twin = Saved with
+        {
+            Fork = new(0x7000),
+            Branch = Saved.Branch with { Lineage = Lineage.Parse("1@0/7000 2") },
+        };
 
         Open(_first).Change("orders", ledger => ledger.Add(Saved).Add(twin));
 
@@ -162,9 +177,19 @@ public sealed class LossStorageTests : IDisposable
     {
         var store = new FullStore();
         var losses = Open(store);
-        losses.AddAbandoned("orders", Saved with { Exports = [], Holders = [Saved.Instance] });
+        losses.AddAbandoned(
+            "orders",
+            Saved with
+            {
+                Copies = Saved.Copies with { Exports = [], Holders = [Saved.Instance] },
+            }
+        );
         losses.Change("orders", ledger => (ledger with { Now = ledger.Now.AddMinutes(1) }).Fire(BranchTracker.None));
-        losses.Change("orders", ledger => ledger.Update(ledger.Incidents[0].Key, loss => loss with { Holders = [] }));
+        losses.Change(
+            "orders",
+            ledger =>
+                ledger.Update(ledger.Incidents[0].Key, loss => loss with { Copies = loss.Copies with { Holders = [] } })
+        );
 
         store.IsFull = false;
         losses.Synchronize();

@@ -54,7 +54,7 @@ public sealed class StoredFormatTests
 
         var read = StoredIncident.Read(json[..start] + json[(json.IndexOf(']', start) + 1)..]);
 
-        Assert.Empty(Assert.IsType<Loss>(read.Loss).Databases);
+        Assert.Empty(Assert.IsType<Loss>(read.Loss).Count.Databases);
     }
 
     /// <summary>Creates objects whose values depend only on the path of their property.</summary>

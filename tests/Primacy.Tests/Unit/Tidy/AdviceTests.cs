@@ -110,15 +110,15 @@ public sealed partial class AdviceTests
         var platform = Enum.Parse<ClusterPlatform>(name);
         Func<Loss, Loss>[] facts =
         [
-            loss => loss with { Reached = new(0x5200) },
+            loss => loss with { Branch = loss.Branch with { Reached = new(0x5200) } },
             loss => loss.WithCount(7, isExact: false, to: new(0x5200)),
-            loss => loss with { IsCountedToEnd = true },
-            loss => loss with { Holders = [loss.Instance] },
-            loss => loss with { IsReadable = true },
-            loss => loss with { AwaitsHook = true },
-            loss => loss with { FetchObstacle = "It does not fit." },
-            loss => loss with { Exports = [new(null, "rows", 7, [])] },
-            loss => loss with { Recording = new(null, "wal", null) },
+            loss => loss with { Count = loss.Count with { ReachesEnd = true } },
+            loss => loss with { Copies = loss.Copies with { Holders = [loss.Instance] } },
+            loss => loss with { Copies = loss.Copies with { IsReadable = true } },
+            loss => loss with { Copies = loss.Copies with { AwaitsHook = true } },
+            loss => loss with { Copies = loss.Copies with { FetchObstacle = "It does not fit." } },
+            loss => loss with { Copies = loss.Copies with { Exports = [new(null, "rows", 7, [])] } },
+            loss => loss with { Copies = loss.Copies with { Recording = new(null, "wal", null) } },
             loss => loss.WithMerges([new("shop", default, Carried: 7, Held: 0, Exported: 7, End: "0/5200")]),
             loss => loss with { Outcome = loss.IsMerged ? loss.ToMergeOutcome() : null },
         ];

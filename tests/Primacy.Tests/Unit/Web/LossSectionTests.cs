@@ -13,7 +13,10 @@ public sealed class LossSectionTests
     [InlineData(false)]
     public void Dismissal_IsOfferedOnlyWithoutACopy(bool hasCopy)
     {
-        var loss = new Loss(new("a"), new("b"), new(3), null) { Recording = hasCopy ? new(null, "wal", null) : null };
+        var loss = new Loss(new("a"), new("b"), new(3), null)
+        {
+            Copies = new() { Recording = hasCopy ? new(null, "wal", null) : null },
+        };
 
         var section = LossSection.Of(new LossLedger("orders", [], DateTimeOffset.UnixEpoch).Add(loss).Incidents[0]);
 

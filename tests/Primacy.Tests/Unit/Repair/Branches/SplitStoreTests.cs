@@ -221,7 +221,7 @@ public sealed class SplitStoreTests : IDisposable
             Record("spare", isSpare: true),
             Record("unmerged", isSpare: false),
         ];
-        _losses.Add(new(new("open"), new("db2"), new(1), new(0)) { Reached = new(1) });
+        _losses.Add(new(new("open"), new("db2"), new(1), new(0)) { Branch = new() { Reached = new(1) } });
 
         Array.ForEach(entries, entry => _store.Prune(entry, isForced, isDry));
 

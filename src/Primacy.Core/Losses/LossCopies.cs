@@ -1,0 +1,53 @@
+using Primacy.Topology;
+
+namespace Primacy.Losses;
+
+/// <summary>The places that have the commits of an abandoned branch, and the state of their saving.</summary>
+internal sealed record LossCopies
+{
+    /// <summary>The members that had the branch, and were not seen to be rewound or rebuilt since.</summary>
+    public EquatableArray<InstanceId> Holders { get; init; }
+
+    /// <summary>True if one of the holders answers, so that its rows can be exported over the network.</summary>
+    public bool IsReadable { get; init; }
+
+    /// <summary>True if the former primary has the rewind hook, and its WAL is still to be fetched.</summary>
+    public bool AwaitsHook { get; init; }
+
+    /// <summary>The reason why WAL that was found on a member is not saved, in sentences; null if none is.</summary>
+    public string? FetchObstacle { get; init; }
+
+    /// <summary>
+    /// The start of a reading that may still add to it: a fetch, a decoding, or the first questions to the servers.
+    /// Null if none is running. It is not stored.
+    /// </summary>
+    public DateTimeOffset? ReadingSince { get; init; }
+
+    /// <summary>The best export on each host.</summary>
+    public EquatableArray<LossExport> Exports { get; init; }
+
+    /// <summary>The saved WAL that reaches furthest; null if none has a commit of the branch.</summary>
+    public LossRecording? Recording { get; init; }
+
+    /// <summary>The reason why a rescue has failed, as a sentence; null if none has.</summary>
+    public string? Failure { get; init; }
+}
+
+/// <summary>A directory with the merge scripts of a loss.</summary>
+/// <param name="Host">The host of a rescue, or another replica of Primacy; null if this service has it.</param>
+/// <param name="Gaps">The parts that it lacks, one sentence each.</param>
+internal sealed record LossExport(string? Host, string Path, long Commits, EquatableArray<string> Gaps)
+{
+    /// <summary>The name in the scripts of the lost side, merge.NAME.sql; null if unknown.</summary>
+    public string? Side { get; init; }
+
+    /// <summary>True if its only gap, if any, is what was committed after the end of its recording.</summary>
+    public bool HasAllRows { get; init; }
+
+    public bool IsOnReplica { get; init; }
+}
+
+/// <summary>A directory with WAL of a loss.</summary>
+/// <param name="Replica">The replica of Primacy that has it; null for this one.</param>
+/// <param name="Obstacle">The reason why it has yielded no script, as a sentence; null if none is known.</param>
+internal sealed record LossRecording(string? Replica, string Path, string? Obstacle);
