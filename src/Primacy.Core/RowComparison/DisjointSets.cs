@@ -21,11 +21,4 @@ internal sealed class DisjointSets
         (one, other) = (Find(one), Find(other));
         _lower[Math.Max(one, other)] = Math.Min(one, other);
     }
-
-    public DisjointSets Copy()
-    {
-        var copy = new DisjointSets();
-        copy._lower.AddRange(_lower);
-        return copy;
-    }
 }

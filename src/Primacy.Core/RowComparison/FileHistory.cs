@@ -18,8 +18,14 @@ internal sealed class FileHistory
     /// <summary>The deleted rows of the fork, by their position there.</summary>
     public Dictionary<RowPosition, RowHistory> Deleted { get; } = [];
 
-    /// <summary>The intermediate versions of rows of the fork, oldest first, by their position there.</summary>
-    public Dictionary<RowPosition, List<ReplacedVersion>> Replaced { get; } = [];
+    /// <summary>The rows that were inserted and deleted again.</summary>
+    public List<RowHistory> Transient { get; } = [];
+
+    /// <summary>The intermediate versions of all rows. Their numbers begin with 1.</summary>
+    public List<ReplacedVersion> Replaced { get; } = [];
+
+    /// <summary>True if there was no room for some of them.</summary>
+    public bool LacksVersions { get; set; }
 
     /// <summary>Set for the catalogs of relations and columns.</summary>
     public RowRevisions? Revisions { get; init; }
@@ -39,6 +45,21 @@ internal sealed class FileHistory
 
     public RowHistory? Find(RowPosition at) => _present.TryGetValue(at, out var row) ? row : null;
 
+    /// <summary>Returns the intermediate versions of a row, oldest first; none unless they show all its changes.</summary>
+    public List<ReplacedVersion> ListVersions(RowHistory row)
+    {
+        List<ReplacedVersion> versions = [];
+        // The change of an omitted transaction looks like a deletion, and a later one like an insert.
+        if (Replaced is [] || CopiedUntil != default || IsIncomplete(row.Transaction))
+            return versions;
+        for (var number = row.Previous; number > 0; number = versions[^1].Previous)
+            versions.Add(Replaced[number - 1]);
+        versions.Reverse();
+        return versions is [var first, ..] && IsIncomplete(first.Writer) ? [] : versions;
+
+        bool IsIncomplete(int transaction) => Incomplete.BinarySearch(transaction) >= 0;
+    }
+
     public void Add(RowPosition at, RowHistory row)
     {
         if (!_present.TryAdd(at, row))
@@ -57,6 +78,7 @@ internal sealed class FileHistory
     {
         _present.Clear();
         _covered.Clear();
+        Transient.Clear();
     }
 
     /// <summary>Returns the inserts of a rewrite that has filled the file up to a record.</summary>

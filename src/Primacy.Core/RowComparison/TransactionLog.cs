@@ -4,20 +4,20 @@ using Primacy.Wal;
 namespace Primacy.RowComparison;
 
 /// <summary>
-/// The committed transactions of a branch, and the rows that each has changed. Only the last value of a row can be
-/// read, so transactions that changed the same row form a group.
+/// The committed transactions of a branch, and the rows that each has changed. The writers of a row whose versions
+/// are not known form a group, which can only be applied as a whole.
 /// </summary>
 /// <param name="countMax">The number of transactions that may be kept in memory.</param>
 internal sealed class TransactionLog(int countMax)
 {
     /// <summary>Limits the memory of <see cref="FileHistory.Replaced"/>.</summary>
-    const int ReplacedVersionsMax = 200_000;
+    const int ReplacedVersionsMax = 1_000_000;
+
+    /// <summary>Rows that never outlived their transaction matter little, and must leave room for the others.</summary>
+    const int ScratchRowsMax = 10_000;
 
     readonly List<CommittedTransaction> _transactions = [];
     readonly DisjointSets _groups = new();
-
-    /// <summary>The groups without the ties that <see cref="FileHistory.Replaced"/> lists.</summary>
-    readonly DisjointSets _subgroups = new();
 
     /// <summary>The updates of rows that another transaction wrote to a catalog, in the order of commits.</summary>
     readonly List<(int Earlier, int Later)> _redefinitions = [];
@@ -27,6 +27,7 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>A bit for each committed ID, in words of 64 consecutive IDs.</summary>
     readonly Dictionary<uint, ulong> _ids = [];
     int _replacedVersions;
+    int _scratchRows;
 
     /// <summary>The transactions in the order of their commits. Their index is their number.</summary>
     public IReadOnlyList<CommittedTransaction> Transactions => _transactions;
@@ -72,7 +73,6 @@ internal sealed class TransactionLog(int countMax)
             new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld, hasUnknownStart)
         );
         _groups.Add();
-        _subgroups.Add();
         AddRows(transaction, number);
     }
 
@@ -103,12 +103,8 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>Returns the number of the first transaction of a transaction's group.</summary>
     public int FindGroup(int number) => _groups.Find(number);
 
-    /// <summary>Puts two transactions into one group, because they have changed a row in different files.</summary>
-    public void Join(int one, int other)
-    {
-        _groups.Join(one, other);
-        _subgroups.Join(one, other);
-    }
+    /// <summary>Puts two transactions into one group, because only their net change of a row is known.</summary>
+    public void Join(int one, int other) => _groups.Join(one, other);
 
     /// <summary>Adds the transactions whose rows of catalogs some others have updated.</summary>
     public HashSet<int> WithEarlierDefiners(IEnumerable<int> numbers)
@@ -122,19 +118,24 @@ internal sealed class TransactionLog(int countMax)
         return all;
     }
 
-    /// <summary>Returns the groups that the transactions would form if some rows of the fork did not count.</summary>
-    public DisjointSets GroupWithout(IReadOnlySet<(RelationFile File, RowPosition Origin)> rows)
+    /// <summary>Joins the writers of each row of a file, unless an export has all versions of that row.</summary>
+    /// <param name="exported">The <see cref="RowHistory.Previous"/> of those rows.</param>
+    /// <returns>True if it has the versions of all rows.</returns>
+    public bool JoinWriters(FileHistory file, IEnumerable<int> exported)
     {
-        var groups = _subgroups.Copy();
-        var ties =
-            from file in _files
-            from row in file.Value.Replaced
-            where !rows.Contains((file.Key, row.Key))
-            from version in row.Value
-            select version;
-        foreach (var version in ties)
-            groups.Join(version.Writer, version.Successor);
-        return groups;
+        var isExported = new bool[file.Replaced.Count + 1];
+        foreach (var number in exported)
+            isExported[number] = true;
+        var isComplete = !file.LacksVersions;
+        for (var number = file.Replaced.Count; number > 0; number--)
+        {
+            var version = file.Replaced[number - 1];
+            isExported[version.Previous] = isExported[number];
+            isComplete &= isExported[number];
+            if (!isExported[number])
+                Join(version.Writer, version.Successor);
+        }
+        return isComplete;
     }
 
     /// <summary>TRUNCATE keeps a file that its own transaction has created.</summary>
@@ -159,20 +160,25 @@ internal sealed class TransactionLog(int countMax)
             Revisions = InitialNumberOf(file.Id) is CatalogFiles.Relations or CatalogFiles.Columns ? new() : null,
         };
 
-    void Join(FileHistory file, RowHistory former, RowPosition at, int number)
+    /// <summary>Keeps the last version of each writer. Returns the new <see cref="RowHistory.Previous"/>.</summary>
+    int KeepVersion(FileHistory file, RowHistory former, in RowChange change, int number)
     {
-        if (former.Transaction == number || former.Last < file.CopiedUntil)
-            return;
-        _groups.Join(former.Transaction, number);
-        if (former.Origin == default || _replacedVersions == ReplacedVersionsMax)
+        var isOwn = former.Transaction == number;
+        var isScratch = isOwn && change.To == default && former is { Origin.Value: 0, Previous: 0 };
+        if (isOwn && !isScratch)
+            return former.Previous;
+        if (former.Last < file.CopiedUntil)
+            return 0;
+        if (_replacedVersions == ReplacedVersionsMax || (isScratch && _scratchRows == ScratchRowsMax))
         {
-            _subgroups.Join(former.Transaction, number);
-            return;
+            Join(former.Transaction, number);
+            file.LacksVersions = true;
+            return 0;
         }
         _replacedVersions++;
-        if (!file.Replaced.TryGetValue(former.Origin, out var versions))
-            file.Replaced[former.Origin] = versions = [];
-        versions.Add(new(former.Transaction, number, at, former.Last));
+        _scratchRows += isScratch ? 1 : 0;
+        file.Replaced.Add(new(former.Transaction, number, change.From, former.Last, former.Previous));
+        return file.Replaced.Count;
     }
 
     void Add(FileHistory file, in RowChange change, int number)
@@ -182,7 +188,7 @@ internal sealed class TransactionLog(int countMax)
         {
             // Catalog rows would join all transactions that use temporary tables.
             if (!CatalogFiles.IsInitial(InitialNumberOf(change.File.Id)))
-                Join(file, former, change.From, number);
+                row = row with { Previous = KeepVersion(file, former, change, number) };
             else if (change.To != default && former.Transaction != number)
                 _redefinitions.Add((former.Transaction, number));
             file.AddReplacement(former, change, number);
@@ -197,6 +203,8 @@ internal sealed class TransactionLog(int countMax)
                 file.Deleted[row.Origin] = row with { IsMoved = isMoved };
             else if (file.ReplacedInitialRows.ContainsKey(row.First))
                 file.DeletedInitialRows.Add(row with { IsMoved = isMoved });
+            if (row is { Origin.Value: 0, Previous: > 0 })
+                file.Transient.Add(row with { IsMoved = isMoved });
         }
     }
 }
@@ -221,8 +229,23 @@ internal readonly record struct CommittedTransaction(
 /// <param name="First">The end of the record of its first change.</param>
 /// <param name="Last">The end of the record of its last change.</param>
 /// <param name="IsMoved">True if it was deleted because it belongs to another partition now.</param>
-internal readonly record struct RowHistory(int Transaction, RowPosition Origin, Lsn First, Lsn Last, bool IsMoved);
+/// <param name="Previous">The number of its last version in <see cref="FileHistory.Replaced"/>; 0 for none.</param>
+internal readonly record struct RowHistory(
+    int Transaction,
+    RowPosition Origin,
+    Lsn First,
+    Lsn Last,
+    bool IsMoved,
+    int Previous = 0
+);
 
 /// <summary>A version of a row that one transaction has written, and another one has replaced or deleted.</summary>
 /// <param name="Written">The end of the record that wrote it.</param>
-internal readonly record struct ReplacedVersion(int Writer, int Successor, RowPosition At, Lsn Written);
+/// <param name="Previous">The number of the version before it; 0 for none.</param>
+internal readonly record struct ReplacedVersion(
+    int Writer,
+    int Successor,
+    RowPosition At,
+    Lsn Written,
+    int Previous = 0
+);

@@ -45,9 +45,14 @@ internal sealed class SpaceShare(long bytesMax)
     }
 
     /// <summary>Takes space for the keys of a row that did not fit, from no more than half of the reserve.</summary>
-    public bool TryTakeForKeys(long bytes)
+    public bool TryTakeForKeys(long bytes) => TryTakeUpTo(bytesMax / 4 * 3, bytes);
+
+    /// <summary>Takes space for the versions of a row, which an export can do without.</summary>
+    public bool TryTakeForVersions(long bytes) => TryTakeUpTo(bytesMax / 4, bytes);
+
+    bool TryTakeUpTo(long limit, long bytes)
     {
-        var fits = _taken + bytes <= bytesMax / 4 * 3;
+        var fits = _taken + bytes <= limit;
         _taken += fits ? bytes : 0;
         return fits;
     }

@@ -55,6 +55,9 @@ internal sealed record MergeResult(string Database)
     /// <summary>The rows that both sides have changed.</summary>
     public IReadOnlyList<OverlappingRow> Overlaps { get; init; } = [];
 
+    /// <summary>The effects of applying only some transactions of a row.</summary>
+    public IReadOnlyList<MergeCaveat> Caveats { get; init; } = [];
+
     /// <summary>The open questions. The first one holds back the most transactions.</summary>
     public IReadOnlyList<MergeQuestion> Questions { get; init; } = [];
 
@@ -98,6 +101,10 @@ internal sealed record NewKey(string Table, string Column, long Old, long New);
 /// <param name="Kept">The change of the current primary.</param>
 internal sealed record OverlappingRow(string Table, string Key, string Lost, string Kept, string Result);
 
+/// <param name="Code">unfinished if held transactions changed applied rows; tainted if these follow a skip.</param>
+/// <param name="Transactions">The held transactions in the first case, and the applied ones in the second.</param>
+internal sealed record MergeCaveat(string Code, string Table, string Text, IReadOnlyList<long> Transactions);
+
 /// <param name="Subject">Identifies the question in every run.</param>
 /// <param name="Transactions">The number of transactions that it holds back.</param>
 internal sealed record MergeQuestion(
@@ -114,7 +121,6 @@ internal sealed record MergeChoice(string Label, string Line);
 /// <summary>A decision that follows from the primary's existing rows.</summary>
 internal sealed record MergeInference(string Line, string Reason);
 
-/// <param name="Transaction">The last transaction that changed the row.</param>
 internal sealed record ChangedRow(string Table, string Change, bool Held, string Values, long Transaction);
 
 /// <param name="State">ready, held, skipped or earlier.</param>

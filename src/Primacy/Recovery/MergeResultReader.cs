@@ -59,6 +59,10 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 """SELECT "table", key, loser, kept, result FROM merge_overlap_report ORDER BY 1, 2""",
                 row => new OverlappingRow(row[0], row[1], row[2], row[3], row[4])
             ),
+            Caveats = await session.ListAsync(
+                """SELECT code, "table", caveat, array_to_string(transactions, ',') FROM merge_caveat_report""",
+                row => new MergeCaveat(row[0], row[1], row[2], [.. row[3].Split(',').Select(Number)])
+            ),
             Questions = await ReadQuestionsAsync(),
             Inferences = await session.ListAsync(
                 "SELECT line, reason FROM merge_inferences ORDER BY 1",

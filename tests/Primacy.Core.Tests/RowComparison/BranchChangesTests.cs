@@ -110,11 +110,12 @@ public sealed class BranchChangesTests
 
         Assert.Equal(1, changes.Files[File].Rows.InsertedCount);
         Assert.Equal(0, changes.Log!.Files[File].Find(changes.Files[File].Rows.Present.Single().At)?.Transaction);
+        changes.Log.JoinWriters(changes.Log.Files[File], []);
         Assert.Equal(1, changes.Log.FindGroup(1));
     }
 
     [Fact]
-    public void Transactions_that_share_rows_form_a_group()
+    public void Transactions_that_share_rows_without_exported_versions_form_a_group()
     {
         foreach (var id in (uint[])[10, 11, 12])
         {
@@ -128,6 +129,9 @@ public sealed class BranchChangesTests
         var log = Read().Log!;
 
         Assert.Equal([10u, 11u, 12u, 13u], log.Transactions.Select(transaction => transaction.Id));
+        Assert.True(log.JoinWriters(log.Files[File], log.Files[File].Transient.Select(row => row.Previous)));
+        Assert.Equal([0, 1, 2, 3], Enumerable.Range(0, 4).Select(log.FindGroup));
+        Assert.False(log.JoinWriters(log.Files[File], []));
         Assert.Equal([0, 1, 0, 0], Enumerable.Range(0, 4).Select(log.FindGroup));
     }
 

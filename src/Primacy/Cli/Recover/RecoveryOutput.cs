@@ -89,7 +89,8 @@ internal sealed class RecoveryOutput(CommandCall call)
             );
         if (result.Omitted is { } omitted)
             WriteSentence($"Omitted by a decision: {omitted}");
-        _screen.Section("Held back:", [.. result.HeldBack.Select(Describe)]);
+        _screen.Section("Held back:", [.. result.HeldBack.Select(one => Describe(one.Transactions, one.Reason))]);
+        _screen.Section("Check afterwards:", [.. result.Caveats.Select(one => Describe(one.Transactions, one.Text))]);
     }
 
     /// <summary>States what a merge cannot detect.</summary>
@@ -263,11 +264,11 @@ internal sealed class RecoveryOutput(CommandCall call)
                 : [.. lines.Take(LinesShown), $"and {lines.Count - LinesShown} more, which --show prints"]
         );
 
-    static string Describe(HeldTransactions held)
+    string Describe(IReadOnlyList<long> transactions, string text)
     {
-        var ids = string.Join(", ", held.Transactions.Take(TransactionsShown));
-        var more = held.Transactions.Count > TransactionsShown ? ", …" : "";
-        return $"{Transactions(held.Transactions.Count)} ({ids}{more}): {held.Reason}";
+        var shown = ShowsAll ? transactions.Count : TransactionsShown;
+        var more = transactions.Count > shown ? ", …" : "";
+        return $"{Transactions(transactions.Count)} ({string.Join(", ", transactions.Take(shown))}{more}): {text}";
     }
 
     static string Transactions(long count) => HumanReadable.Count(count, "transaction");

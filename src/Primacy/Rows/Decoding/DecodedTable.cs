@@ -12,6 +12,7 @@ internal sealed class DecodedTable(
     ForkTable table,
     MergeScript script,
     ForkValues values,
+    RowVersions versions,
     KeptRows? kept,
     SpaceShare space
 ) : IDisposable
@@ -21,7 +22,7 @@ internal sealed class DecodedTable(
 
     const int BytesPerLine = 32;
 
-    readonly MergeTable _merge = new(script, table.Own, table.Increments);
+    readonly MergeTable _merge = new(script, table.Own, versions) { Space = space };
     readonly ChangeDecoder _decoder = new(table, values, kept);
     readonly CatalogRelation _relation = table.Own.Changes.Relation!;
     int _undecoded;
@@ -66,6 +67,8 @@ internal sealed class DecodedTable(
         if (fits || TryShorten(row, old))
             Write(history, old, row, isNew: origin is null);
     }
+
+    public void WriteTransient(RowHistory row) => _merge.InsertAndDelete(row);
 
     public void Dispose()
     {
@@ -123,7 +126,10 @@ internal sealed class DecodedTable(
             ? $"wrote more to {Name} than the decoder had room for"
             : $"changed a row of {Name} that could not be decoded from the recorded WAL";
         if (history is { } known)
+        {
             script.Hold(known, reason);
+            versions.Forget(File, known);
+        }
         else
             script.Hold(File, reason);
     }

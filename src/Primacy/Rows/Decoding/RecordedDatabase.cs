@@ -101,9 +101,13 @@ internal sealed class RecordedDatabase(
         foreach (var relation in catalog.Replaced.Where(relation => relation is { IsTable: true, IsOfRepmgr: false }))
             Hold(relation, "may have been dropped, truncated or rewritten");
         var tables = new List<ExportedTable>();
+        var transient = side.ListTransientTables()
+            .Where(table => MayRead(table) && !MayHaveOtherColumns(table))
+            .ToHashSet();
         foreach (var relation in side.Database.Relations.Where(IsPlainTable).Except(catalog.Replaced))
         {
-            if (relation.IsOfRepmgr || FindRows(relation) is not { } rows)
+            var rows = FindRows(relation);
+            if (relation.IsOfRepmgr || (rows is null && !transient.Contains(relation)))
                 continue;
             if (!MayRead(relation))
                 Hold(relation, "Primacy's role may not read");

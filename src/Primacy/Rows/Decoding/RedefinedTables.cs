@@ -14,7 +14,6 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
     readonly List<ExportedTable> _files = [];
     readonly List<(ExportedTable Table, RewrittenRows Rows)> _rewritten = [];
 
-    /// <summary>Must precede all other rows of the script, since it joins groups of transactions.</summary>
     public async Task WriteAsync(IEnumerable<TableHistory> tables, CancellationToken cancellation)
     {
         foreach (var table in tables.Where(table => ListWriters(table).Any()))
@@ -118,7 +117,7 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
 
     void Write(ExportedTable table, RewrittenRows rows)
     {
-        using var merge = new MergeTable(script, table, increments: null);
+        using var merge = new MergeTable(script, table, versions: null);
         foreach (var change in rows.Changes)
         {
             if (change is { Old: { } old, New: { } row })

@@ -25,8 +25,15 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
     /// <summary>The memory for the rows of one batch.</summary>
     public long BytesMax => limits.BatchBytes;
 
+    /// <summary>The intermediate versions of the rows that are being written. Set by <see cref="Use"/>.</summary>
+    public RowVersions Versions { get; private set; } = null!;
+
     /// <summary>Sets the types of the database whose tables follow.</summary>
-    public void Use(ExportedSide side, ValuePrinter printer) => _values.Use(side, printer);
+    public void Use(ExportedSide side, ValuePrinter printer)
+    {
+        _values.Use(side, printer);
+        Versions = new(printer);
+    }
 
     /// <summary>Returns the changes of a file whose columns are certain, for <see cref="RewrittenRows"/>.</summary>
     public async IAsyncEnumerable<DecodedChange> ReadAsync(
@@ -54,22 +61,28 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
         DecodedTable? open = null;
         try
         {
-            await foreach (var batch in ReadBatchesAsync(side, tables.SelectMany(ListRows), kept, cancellation))
+            await foreach (
+                var batch in ReadBatchesAsync(side, tables.SelectMany(ListRowsWithVersions), kept, cancellation)
+            )
             foreach (var row in batch)
             {
                 cancellation.ThrowIfCancellationRequested();
                 if (open is null || open.File != row.Table.File)
                 {
                     Close(ref open);
-                    open = new(Narrow(row.Table, batch), script, _values, kept, _space);
+                    open = new(Narrow(row.Table, batch), script, _values, Versions, kept, _space);
                 }
-                open.Write(row.At, row.Origin);
+                if (row is { At: null, Origin: null })
+                    open.WriteTransient(row.History);
+                else
+                    open.Write(row.At, row.Origin);
             }
         }
         finally
         {
             Close(ref open);
             _values.Clear();
+            Versions.Clear();
         }
     }
 
@@ -80,6 +93,27 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
                 .Present.Select(row => new Row(table, row.At, row.Origin))
                 .Concat(rows.DeletedRows.Select(origin => new Row(table, null, origin)))
             : [];
+
+    static IEnumerable<Row> ListRowsWithVersions(ExportedTable table)
+    {
+        if (table.History is not { Replaced: not [] } file)
+            return ListRows(table);
+        return ListRows(table)
+            .Select(row => row with { History = FindHistory(row) ?? default })
+            .Concat(file.Transient.Select(row => new Row(table, null, null, row)))
+            .Select(row => row with { Weight = 1 + file.ListVersions(row.History).Count });
+
+        RowHistory? FindHistory(Row row) => row.At is { } at ? file.Find(at) : table.FindHistory(row.Origin!.Value);
+    }
+
+    /// <summary>Returns the first row, and further ones up to a weight.</summary>
+    static ArraySegment<Row> Take(ArraySegment<Row> rows, int weightMax)
+    {
+        var count = 1;
+        for (var weight = rows[0].Weight; count < rows.Count && weight + rows[count].Weight <= weightMax; count++)
+            weight += rows[count].Weight;
+        return rows[..count];
+    }
 
     /// <summary>
     /// Leaves out the columns that the kept primary has added. A row proves the columns that it stores, but not the
@@ -117,15 +151,15 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
     )
     {
         const double Margin = 0.9;
-        var count = limits.BatchRows;
+        var weight = limits.BatchRows;
         foreach (var rows in all.Chunk(limits.BatchRows))
         {
             for (var rest = new ArraySegment<Row>(rows); rest.Count > 0; )
             {
-                var batch = rest[..Math.Min(count, rest.Count)];
+                var batch = Take(rest, weight);
                 await ReadAsync(side, batch, kept, cancellation);
-                var load = (double)Math.Max(_values.NeededBytes, 1) / _values.BytesMax;
-                count = (int)Math.Clamp(Margin * batch.Count / load, 1, limits.BatchRows);
+                var load = (double)Math.Max(_values.NeededBytes + Versions.NeededBytes, 1) / _values.BytesMax;
+                weight = (int)Math.Clamp(Margin * batch.Sum(row => row.Weight) / load, 1, limits.BatchRows);
                 if (load > 1 && batch.Count > 1)
                     continue;
                 yield return batch;
@@ -137,6 +171,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
     async Task ReadAsync(ExportedSide side, ArraySegment<Row> batch, KeptRows? kept, CancellationToken cancellation)
     {
         _values.Clear();
+        Versions.Clear();
         var olds = batch
             .Where(row => row.Origin is not null)
             .Select(row => (row.Table, Origin: row.Origin!.Value))
@@ -152,6 +187,10 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
             [.. batch.Where(row => row.At is not null).Select(row => (row.Table, row.At!.Value))],
             cancellation
         );
+        var versioned = batch
+            .Where(row => row.Weight > 1)
+            .Select(row => new VersionedRow(row.Table, row.At, row.History));
+        await Versions.ReadAsync(side, versioned, BytesMax - _values.NeededBytes, _values.Supplied, cancellation);
     }
 
     /// <summary>Without a primary key, all values identify a row.</summary>
@@ -160,5 +199,13 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
         || (table.Rows is { HasPrimaryKey: false } && _values.LacksUnchangedValue(table, origin));
 
     /// <summary>A changed row, with its positions now and at the fork.</summary>
-    readonly record struct Row(ExportedTable Table, RowPosition? At, RowPosition? Origin);
+    /// <param name="History">Set if its versions are needed.</param>
+    /// <param name="Weight">The number of its changes.</param>
+    readonly record struct Row(
+        ExportedTable Table,
+        RowPosition? At,
+        RowPosition? Origin,
+        RowHistory History = default,
+        int Weight = 1
+    );
 }

@@ -16,6 +16,15 @@ internal sealed record ExportedSide(BranchReader Wal, DatabaseSession Session, C
     /// <summary>Returns the subject of a gap in one of its tables.</summary>
     public string SubjectOf(string table) => $"{Name}/{Database.Name}/{table}";
 
+    /// <summary>Returns the tables whose changed rows were all inserted and deleted again, as in a queue.</summary>
+    public IEnumerable<CatalogRelation> ListTransientTables() =>
+        from table in Database.Relations
+        where table is { IsTable: true, IsOfRepmgr: false, Schema: not "pg_catalog" }
+        where
+            Log.Files.GetValueOrDefault(table.File) is { Transient: not [], Deleted.Count: 0 } file
+            && !file.Present.Any()
+        select table;
+
     public Branch ToBranch() => new(Wal.Instance, Wal.Changes, Database);
 
     public async Task<ExportedTable> OpenAsync(TableChanges changes) =>
@@ -36,17 +45,16 @@ internal sealed record ExportedTable(ExportedSide Side, TableChanges Changes, Ro
 
     public bool HasChangedRows => Rows is { } && Changes.Inserted + Changes.Updated + Changes.Deleted > 0;
 
-    /// <summary>The rows of the fork that several transactions have updated, in a table that can have sums.</summary>
-    public IEnumerable<RowPosition> SharedRows =>
-        History?.Replaced.Keys.Where(origin => FindReplaced(origin).Count > 0) ?? [];
+    /// <summary>The rows that were inserted and deleted again.</summary>
+    public IReadOnlyList<RowHistory> TransientRows => History?.Transient ?? [];
 
-    /// <summary>Returns the intermediate versions of one of <see cref="SharedRows"/>; none for another row.</summary>
-    public IReadOnlyList<ReplacedVersion> FindReplaced(RowPosition origin) =>
-        History?.Replaced.GetValueOrDefault(origin) is { } versions
-        && Rows is { HasPrimaryKey: true }
-        && Rows.Columns.Any(column => !column.IsKey && Rows.Storage[column.Stored].Type.IsExactNumber)
-        && FindPosition(origin) is not null
-            ? versions
+    /// <summary>Returns the rows that have intermediate versions.</summary>
+    public IEnumerable<VersionedRow> ListVersionedRows() =>
+        History is { Replaced: not [] } file
+            ? file
+                .Present.Select(row => new VersionedRow(this, row.Key, row.Value))
+                .Concat(file.Deleted.Values.Concat(file.Transient).Select(row => new VersionedRow(this, null, row)))
+                .Where(row => row.History.Previous > 0)
             : [];
 
     /// <summary>Returns the present position of a changed row of the fork; null if it was removed.</summary>

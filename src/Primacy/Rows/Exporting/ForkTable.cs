@@ -19,8 +19,6 @@ internal sealed class ForkTable(ExportedTable own, RowSource rows, ForkValues va
 
     public RowSource Rows => rows;
 
-    public IncrementReader Increments => new(own, rows, values);
-
     /// <summary>The table on the other side; null if there is none.</summary>
     public RowSource? Counterpart { get; private set; }
 

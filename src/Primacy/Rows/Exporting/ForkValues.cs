@@ -18,21 +18,16 @@ internal sealed class ForkValues
     /// <summary>The most memory that the rows of one page take in a <see cref="RowDecoder"/>.</summary>
     const int BytesPerPage = 32 << 10;
 
-    static readonly long ReplacedBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 16;
-
     /// <summary>The rows of the fork, which either side's WAL may have.</summary>
     readonly Dictionary<(RelationFile, RowPosition), byte[]> _atFork = [];
     readonly Dictionary<(string Side, RowVersion), byte[]> _present = [];
-    readonly Dictionary<(string Side, RowVersion), byte[]> _replaced = [];
 
     /// <summary>The parts of the large values that the rows of the fork point to.</summary>
     readonly Dictionary<(uint Table, uint Value, int Number), byte[]> _chunks = [];
     readonly Dictionary<string, ValuePrinter> _printers = [];
 
-    readonly Dictionary<Lsn, SuppliedRow> _supplied = [];
-
-    /// <summary>Intermediate versions have their own memory, since an export is complete without them.</summary>
-    long _replacedBytes;
+    /// <inheritdoc cref="RowReplay.Supplied"/>
+    public Dictionary<Lsn, SuppliedRow> Supplied { get; } = [];
 
     /// <summary>When this memory is used up, further rows stay unknown.</summary>
     public long BytesMax { get; init; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4;
@@ -50,10 +45,9 @@ internal sealed class ForkValues
     {
         _atFork.Clear();
         _present.Clear();
-        _replaced.Clear();
         _chunks.Clear();
-        _supplied.Clear();
-        (NeededBytes, _replacedBytes) = (0, 0);
+        Supplied.Clear();
+        NeededBytes = 0;
     }
 
     public bool HasFound(ExportedTable table, RowPosition origin) => _atFork.ContainsKey((table.File, origin));
@@ -62,7 +56,7 @@ internal sealed class ForkValues
     public void Supply(ExportedTable table, RowPosition origin, byte[] row)
     {
         if (table.FindHistory(origin) is { } history && TryReserve(row.Length))
-            _supplied[history.First] = new(table.File, origin, row);
+            Supplied[history.First] = new(table.File, origin, row);
     }
 
     /// <summary>Counts the memory of a row. Returns false if it does not fit.</summary>
@@ -90,25 +84,20 @@ internal sealed class ForkValues
             )
                 wanted.Add(version);
         }
-        var replaced = rows.SelectMany(row => ListReplaced(row.Table, row.Origin))
-            .Where(version => !_replaced.ContainsKey((side.Name, version)))
-            .ToHashSet();
         wanted.UnionWith(olds);
-        wanted.UnionWith(replaced);
-        await ReplayAsync(side, wanted, Add, _supplied, cancellation);
+        await ReplayAsync(side, wanted, Add, Supplied, cancellation);
         // Replacing a large value deletes its chunks, so WAL has their pages, too.
         await ReadChunksAsync(
             side,
             [.. rows.SelectMany(row => FindReplacedValues(row.Table, row.Origin))],
             file => ListDeleted(side, file).Concat(ListReplacedCopies(side, file)),
+            (chunk, content) => Keep(_chunks, chunk, content),
             cancellation
         );
 
         void Add(RowVersion version, StoredRow row)
         {
-            if (replaced.Contains(version))
-                KeepReplaced(side, version, row.Bytes);
-            else if (!olds.Contains(version))
+            if (!olds.Contains(version))
                 Keep(_present, (side.Name, version), row.Bytes);
             // A row that a transaction wrote before the oldest WAL, and committed after the fork, did not exist there.
             else if (side.Wal.Changes.CommitsWithUnknownStart == 0 || !side.Log.Contains(row.Writer))
@@ -135,6 +124,7 @@ internal sealed class ForkValues
             side,
             [.. values],
             file => ListPresent(side, file).Concat(ListReplacedCopies(side, file)),
+            (chunk, content) => Keep(_chunks, chunk, content),
             cancellation
         );
     }
@@ -146,24 +136,6 @@ internal sealed class ForkValues
         && _present.TryGetValue((table.Side.Name, version), out var row)
             ? StoredRow.TrySplit(row, source.Storage.Select(column => column.Type)) ?? []
             : [];
-
-    /// <summary>Returns the stored values of all versions of a row since the fork; null if one is unknown.</summary>
-    public List<List<ReadOnlyMemory<byte>>>? SplitVersions(ExportedTable table, RowPosition origin)
-    {
-        if (table.Rows is not { } source || Split(table, origin) is not { Present.Count: > 0 } stored)
-            return null;
-        List<List<ReadOnlyMemory<byte>>> versions = [stored.AtFork];
-        foreach (var version in ListReplaced(table, origin))
-        {
-            if (
-                !_replaced.TryGetValue((table.Side.Name, version), out var row)
-                || StoredRow.TrySplit(row, source.Storage.Select(column => column.Type)) is not { } values
-            )
-                return null;
-            versions.Add(values);
-        }
-        return [.. versions, stored.Present];
-    }
 
     /// <summary>Returns whether a row of the fork still has the same bytes in a column.</summary>
     public bool IsUnchanged(ExportedTable table, RowPosition origin, RowColumn column) =>
@@ -218,7 +190,7 @@ internal sealed class ForkValues
         CancellationToken cancellation
     ) => ReplayAsync(side, wanted, add, [], cancellation);
 
-    static async Task ReplayAsync(
+    public static async Task ReplayAsync(
         ExportedSide side,
         HashSet<RowVersion> wanted,
         Action<RowVersion, StoredRow> add,
@@ -247,9 +219,6 @@ internal sealed class ForkValues
         }
     }
 
-    static IEnumerable<RowVersion> ListReplaced(ExportedTable table, RowPosition origin) =>
-        table.FindReplaced(origin).Select(version => new RowVersion(table.File, version.At, version.Written));
-
     static IEnumerable<RowVersion> ListDeleted(ExportedSide side, RelationFile file) =>
         (side.Log.Files.GetValueOrDefault(file)?.Deleted ?? []).Select(row => new RowVersion(
             file,
@@ -273,10 +242,11 @@ internal sealed class ForkValues
         ));
 
     /// <param name="listChunks">Returns the rows of a TOAST table that may belong to the values.</param>
-    Task ReadChunksAsync(
+    public static Task ReadChunksAsync(
         ExportedSide side,
         HashSet<(uint Table, uint Value)> values,
         Func<RelationFile, IEnumerable<RowVersion>> listChunks,
+        Action<(uint Table, uint Value, int Number), byte[]> keep,
         CancellationToken cancellation
     )
     {
@@ -290,7 +260,7 @@ internal sealed class ForkValues
         {
             var (value, number, content) = StoredRow.ReadChunk(row.Bytes);
             if (values.Contains((tables[version.File], value)))
-                Keep(_chunks, (tables[version.File], value, number), content);
+                keep((tables[version.File], value, number), content);
         }
     }
 
@@ -301,7 +271,7 @@ internal sealed class ForkValues
             : [];
 
     /// <summary>Returns the large ones of a row's stored values, up to the limit of a row.</summary>
-    static IEnumerable<(uint Table, uint Value)> FindPointers(
+    public static IEnumerable<(uint Table, uint Value)> FindPointers(
         ExportedTable table,
         IEnumerable<(int Index, ReadOnlyMemory<byte> Value)> values
     )
@@ -325,12 +295,6 @@ internal sealed class ForkValues
     {
         if (!store.ContainsKey(key) && TryReserve(bytes.Length))
             store[key] = bytes;
-    }
-
-    void KeepReplaced(ExportedSide side, RowVersion version, byte[] bytes)
-    {
-        if (_replacedBytes < ReplacedBytesMax && _replaced.TryAdd((side.Name, version), bytes))
-            _replacedBytes += bytes.Length + BytesPerEntry;
     }
 
     StoredVersions? Split(ExportedTable table, RowPosition origin)

@@ -33,7 +33,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     /// <summary>Why a transaction cannot be carried, whatever the other side writes. It holds back its group.</summary>
     readonly Dictionary<int, string> _held = [];
     readonly List<(string Name, KeyRange? Keys)> _incomplete = [];
-    readonly Dictionary<(RelationFile, RowPosition), SharedRow> _shared = [];
+
+    /// <summary>The rows whose steps the script has, by <see cref="RowHistory.Previous"/>.</summary>
+    readonly List<(RelationFile File, int Previous)> _versioned = [];
     bool _isStarted;
     bool _isFinished;
 
@@ -53,9 +55,16 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 File.ReadLines(file.FullName).FirstOrDefault("").StartsWith($"-- {Title}", StringComparison.Ordinal)
             );
 
-    /// <summary>Returns the first fields of a new change.</summary>
-    public NumberedChange NumberRow(RowHistory row) =>
-        new(++RowCount, from.Log.FindGroup(row.Transaction), from.Log.Transactions[row.Transaction].Id);
+    /// <summary>Returns the first fields of a new change. Groups are known only at the end, in merge_ties.</summary>
+    public NumberedChange NumberRow(int transaction, int? net = null) =>
+        new(++RowCount, net, transaction, from.Log.Transactions[transaction].Id);
+
+    /// <summary>Returns those of the net change of a row whose steps follow, with the group of Nets.sql.</summary>
+    public NumberedChange NumberNet(RelationFile file, RowHistory row)
+    {
+        _versioned.Add((file, row.Previous));
+        return new(++RowCount, null, -1 - RowCount, null);
+    }
 
     public void Hold(RowHistory row, string reason) => Hold(row.Transaction, reason);
 
@@ -92,9 +101,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             $"The script of database {from.Database.Name} lacks {name}, which {reason}."
         );
     }
-
-    /// <summary>Adds a row that need not tie its transactions together, if its columns are decided as sums.</summary>
-    public void Share(RelationFile file, RowPosition origin, SharedRow row) => _shared[(file, origin)] = row;
 
     public void WriteLine(string line)
     {
@@ -143,6 +149,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             .SelectMany(catalog => from.Log.Files.GetValueOrDefault(catalog.File)?.Transactions ?? [])
             .Where(catalogs.Defining.Contains)
             .ToHashSet();
+        CopyTies(database, merges);
         Copy(
             "merge_transactions",
             from.Log.Transactions.Index()
@@ -160,7 +167,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 )
         );
         CopyLostMerges(merges);
-        CopyIncrements(database);
         CopyMigrations();
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
@@ -252,18 +258,30 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             commits.Select(one => Line([transaction, one.Transaction, TimePrinter.PrintTimestamp(one.At), .. more]));
     }
 
-    void CopyIncrements(CatalogDatabase database)
+    /// <summary>Joins the writers of each row that has only its net change, and each undo with its merge.</summary>
+    void CopyTies(CatalogDatabase database, LostMerges merges)
     {
-        if (_shared.Count == 0)
-            return;
-        Copy("merge_increments", _shared.Values.SelectMany(ListIncrements));
-        var subgroups = from.Log.GroupWithout(_shared.Keys.ToHashSet());
-        Copy(
-            "merge_subgroups",
-            from.Log.Transactions.Index()
-                .Where(one => one.Item.Database == database.Oid)
-                .Select(one => Line(one.Item.Id, subgroups.Find(one.Index)))
-        );
+        var (log, isComplete) = (from.Log, true);
+        var versioned = _versioned.ToLookup(row => row.File, row => row.Previous);
+        foreach (var table in database.Relations.Where(relation => relation.IsTable))
+        {
+            if (log.Files.TryGetValue(table.File, out var file))
+                isComplete &= log.JoinWriters(file, versioned[table.File]);
+        }
+        var own = Enumerable
+            .Range(0, log.Transactions.Count)
+            .Where(one => log.Transactions[one].Database == database.Oid);
+        foreach (var (undo, (merge, _)) in merges.Undos)
+        {
+            if (
+                own.Where(one => log.Transactions[one].Id == undo || log.Transactions[one].Id == merge).ToArray()
+                is [var first, var second]
+            )
+                log.Join(first, second);
+        }
+        var tied = own.Where(one => log.FindGroup(one) != one);
+        Copy("merge_ties", tied.Select(one => Line(one, log.FindGroup(one))));
+        Copy("merge_log", [Line(isComplete && !tied.Any())]);
     }
 
     void Copy(string table, IEnumerable<string> lines)
@@ -274,23 +292,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         WriteLine(EndOfData);
     }
 
-    static IEnumerable<string> ListIncrements(SharedRow row) =>
-        row
-            .Increments.GroupBy(one => one.Column)
-            .Select(column =>
-                Line(
-                    row.Table,
-                    row.Number,
-                    column.Key,
-                    List(column.Select(one => one.Transaction)),
-                    column.All(one => one.Difference is not null) ? List(column.Select(one => one.Difference)) : null,
-                    column.All(one => one.IsStamp)
-                )
-            );
-
-    static string List<T>(IEnumerable<T> numbers) =>
-        $"{{{string.Join(',', numbers.Select(one => Convert.ToString(one, CultureInfo.InvariantCulture)))}}}";
-
     static string Line(params object?[] values) =>
         string.Join(
             '\t',
@@ -300,8 +301,5 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         );
 }
 
-/// <summary>The number of a changed row in its script, its group, and the ID of its last transaction.</summary>
-internal readonly record struct NumberedChange(int Number, int Group, uint Transaction);
-
-/// <summary>A row that several transactions have updated, with its staged table and its number in the script.</summary>
-internal sealed record SharedRow(string Table, int Number, IReadOnlyList<Increment> Increments);
+/// <summary>The fields #row, #net, #group and #transaction of a staged change.</summary>
+internal readonly record struct NumberedChange(int Number, int? Net, int Group, uint? Transaction);

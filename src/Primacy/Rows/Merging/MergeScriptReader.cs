@@ -26,7 +26,11 @@ internal static partial class MergeScriptReader
             // Up to release 0.4, that table had only these columns.
             if (sql is "COPY merge_held FROM STDIN;")
                 sql = "COPY merge_held (g, reason) FROM STDIN;";
-            yield return new(isOld ? Upgrade(sql) : sql, isCopy ? ReadData(reader, path) : null);
+            // Releases 0.4 and 0.5 listed the shares of sums. Their rows are merged as net changes, like all others.
+            if (sql is "COPY merge_increments FROM STDIN;" or "COPY merge_subgroups FROM STDIN;")
+                _ = ReadData(reader, path).Count();
+            else
+                yield return new(isOld ? Upgrade(sql) : sql, isCopy ? ReadData(reader, path) : null);
         }
         if (isOld)
             yield return new("CALL convert_old_rows()");

@@ -1,6 +1,7 @@
 using System.Text;
 using Primacy.Postgres;
 using Primacy.RowComparison;
+using Primacy.RowDecoding;
 using Primacy.Rows.Exporting;
 
 namespace Primacy.Rows.Merging;
@@ -11,9 +12,14 @@ internal sealed class MergeTable : IDisposable
     /// <summary>Unchanged values up to this length are exported, to show what the other side has changed.</summary>
     const int ComparedLengthMax = 200;
 
+    /// <summary>A step repeats unchanged values up to this length, which may be parts of its references.</summary>
+    const int ContextLengthMax = 64;
+
+    const int BytesPerStep = 96;
+
     readonly MergeScript _script;
     readonly ExportedTable _from;
-    readonly IncrementReader? _increments;
+    readonly RowVersions? _versions;
     readonly int _firstRow;
     readonly string _name;
     readonly string _staged;
@@ -23,44 +29,50 @@ internal sealed class MergeTable : IDisposable
     readonly int[] _matched;
     readonly StringBuilder _line = new();
 
-    public MergeTable(MergeScript script, ExportedTable from, IncrementReader? increments)
+    /// <param name="versions">Supplies each transaction's own changes; null to write only net changes.</param>
+    public MergeTable(MergeScript script, ExportedTable from, RowVersions? versions)
     {
         if (from is not { Rows: { } source, Changes.Relation: { } table })
             throw new ArgumentException("The side does not have the table.", nameof(from));
         (_script, _from, _name) = (script, from, $"{table.Schema}.{table.Name}");
         _columns = [.. Enumerable.Range(0, source.Columns.Count)];
         _matched = source.HasPrimaryKey ? [.. _columns.Where(i => source.Columns[i].IsKey)] : _columns;
-        (_firstRow, _increments) = (script.RowCount + 1, increments);
+        (_firstRow, _versions) = (script.RowCount + 1, versions);
         var names = source.Columns.Select(column => column.Name).ToArray();
         _staged = script.Migrations.Staged.GetValueOrDefault(table.Oid) ?? Stage(table, names);
-        string[] all = ["#row", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];
+        string[] all = ["#row", "#net", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];
         script.WriteLine($"COPY {_staged} ({string.Join(", ", all.Select(SqlText.QuoteIdentifier))}) FROM STDIN;");
     }
 
+    /// <summary>Limits the steps; null for any space.</summary>
+    public SpaceShare? Space { get; init; }
+
     public void Insert(RowHistory? history, string?[] row)
     {
-        if (Require(history) is { } known)
-            Write(_script.NumberRow(known), "i\t\\N\t\\N", row);
+        if (Require(history) is { } known && !TryWriteSteps(known, null, row))
+            Write(_script.NumberRow(known.Transaction), Kind('i'), row);
     }
 
     public void Delete(RowHistory? history, ForkRow old)
     {
-        if (Require(history) is { } known && IsIdentified(known, old))
-            Write(_script.NumberRow(known), $"{(known.IsMoved ? 'm' : 'd')}\t\\N\t{ListUnknown(old)}", old.Values);
+        if (Require(history) is { } known && IsIdentified(known, old) && !TryWriteSteps(known, old, null))
+            Write(_script.NumberRow(known.Transaction), Kind(RemovalOf(known), null, ListUnknown(old)), old.Values);
     }
 
     public void Update(RowHistory? history, ForkRow old, string?[] row)
     {
-        var changed = Array.FindAll(_columns, i => !old.IsKnown(i) || old.Values[i] != row[i]);
-        if (Require(history) is not { } known || !IsIdentified(known, old) || changed.Length == 0)
+        if (Require(history) is not { } known || !IsIdentified(known, old) || TryWriteSteps(known, old, row))
             return;
-        var (start, numbers) = (_script.NumberRow(known), List(changed));
-        var compared = _columns.Where(i => old.Values[i]?.Length <= ComparedLengthMax);
-        Write(start, $"o\t{numbers}\t{ListUnknown(old)}", old.Values, [.. _matched, .. changed, .. compared]);
-        Write(start, $"u\t{numbers}\t\\N", row, changed);
-        if (_increments?.Read(known) is [_, ..] increments)
-            _script.Share(_from.File, known.Origin, new SharedRow(_staged, start.Number, increments));
+        var changed = Array.FindAll(_columns, i => !old.IsKnown(i) || old.Values[i] != row[i]);
+        if (changed.Length == 0)
+            return;
+        var start = _script.NumberRow(known.Transaction);
+        Write(start, Kind('o', changed, ListUnknown(old)), old.Values, Widen(changed, old.Values, ComparedLengthMax));
+        Write(start, Kind('u', changed), row, changed);
     }
+
+    /// <summary>Writes a row that was inserted and deleted again. Without its versions, it is no change.</summary>
+    public void InsertAndDelete(RowHistory history) => _ = TryWriteSteps(history, null, null);
 
     public void Dispose()
     {
@@ -68,9 +80,15 @@ internal sealed class MergeTable : IDisposable
         _script.Migrations.AddRows(_from.File, _firstRow, _script.RowCount);
     }
 
-    /// <summary>Returns the numbers of columns as an array for COPY, which is null if there are none.</summary>
-    static string List(int[] columns) =>
-        columns.Length == 0 ? @"\N" : $"{{{string.Join(',', columns.Select(index => index + 1))}}}";
+    static char RemovalOf(RowHistory row) => row.IsMoved ? 'm' : 'd';
+
+    /// <summary>Returns the fields #change, #columns and #unknown.</summary>
+    static string Kind(char change, int[]? columns = null, int[]? unknown = null) =>
+        $"{change}\t{List(columns)}\t{List(unknown)}";
+
+    /// <summary>Returns the numbers of columns as an array for COPY.</summary>
+    static string List(int[]? columns) =>
+        columns is null ? @"\N" : $"{{{string.Join(',', columns.Select(index => index + 1))}}}";
 
     /// <summary>Creates the table for the changes, which all files of a table share. Returns its name.</summary>
     string Stage(CatalogRelation table, string[] names)
@@ -87,7 +105,75 @@ internal sealed class MergeTable : IDisposable
         return staged;
     }
 
-    string ListUnknown(ForkRow old) => List(Array.FindAll(_columns, i => !old.IsKnown(i)));
+    int[]? ListUnknown(ForkRow old) =>
+        Array.FindAll(_columns, i => !old.IsKnown(i)) is [_, ..] unknown ? unknown : null;
+
+    int[] ListChanged(string?[] old, string?[] row) => Array.FindAll(_columns, i => old[i] != row[i]);
+
+    /// <summary>Adds the columns that identify a row, and those with short values.</summary>
+    int[] Widen(int[] changed, string?[] row, int lengthMax) =>
+        [.. _matched, .. changed, .. _columns.Where(i => row[i]?.Length <= lengthMax)];
+
+    /// <summary>Writes each transaction's own change of a row that has several. False if a version is unknown.</summary>
+    bool TryWriteSteps(RowHistory history, ForkRow? old, string?[]? row)
+    {
+        if (history.Previous == 0 || _versions is null || old is { Unknown: not null })
+            return false;
+        // The versions are printed twice, because their texts may not fit into memory together.
+        var versions = _versions.Print(_from, history, old?.Values, row);
+        if (!versions.Any())
+            return false;
+        if (row is not null)
+            versions = versions.Append(new(history.Transaction, row));
+        if (Survey(old?.Values, versions) is not var (changed, bytes) || Space?.TryTakeForVersions(bytes) is false)
+            return false;
+        var net = _script.NumberNet(_from.File, history);
+        if (old is not null && row is null)
+            Write(net, Kind('b'), old.Values);
+        else if (old is not null && changed is [])
+            return true;
+        else if (old is not null)
+            Write(net, Kind('b', changed), old.Values, Widen(changed, old.Values, ComparedLengthMax));
+        var before = old?.Values;
+        foreach (var (transaction, after) in versions)
+        {
+            WriteStep(_script.NumberRow(transaction, net.Number), before, after!);
+            before = after;
+        }
+        if (row is null)
+            Write(_script.NumberRow(history.Transaction, net.Number), Kind(RemovalOf(history)), before!);
+        return true;
+    }
+
+    /// <summary>Returns the columns that any step changes, and their space; null for an unknown version.</summary>
+    (int[] Changed, long Bytes)? Survey(string?[]? before, IEnumerable<PrintedVersion> versions)
+    {
+        var (isChanged, bytes) = (new bool[_columns.Length], 0L);
+        foreach (var (_, after) in versions)
+        {
+            if (after is null)
+                return null;
+            var changed = before is null ? _columns : ListChanged(before, after);
+            foreach (var i in changed)
+                isChanged[i] = true;
+            // A value is written again by the step that replaces it.
+            bytes += BytesPerStep + 2 * Widen(changed, after, ContextLengthMax).Sum(i => 3L + (after[i]?.Length ?? 0));
+            before = after;
+        }
+        return (Array.FindAll(_columns, i => isChanged[i]), bytes);
+    }
+
+    void WriteStep(NumberedChange start, string?[]? before, string?[] after)
+    {
+        if (before is null)
+        {
+            Write(start, Kind('i'), after);
+            return;
+        }
+        var changed = ListChanged(before, after);
+        Write(start, Kind('o', changed), before, [.. _matched, .. changed]);
+        Write(start, Kind('u', changed), after, Widen(changed, after, ContextLengthMax));
+    }
 
     /// <summary>A row without a transaction may belong to any that changed the table.</summary>
     RowHistory? Require(RowHistory? history)
@@ -108,8 +194,10 @@ internal sealed class MergeTable : IDisposable
     /// <param name="needed">The columns whose values are written; null for all.</param>
     void Write(NumberedChange start, string change, string?[] row, int[]? needed = null)
     {
-        _line.Clear().Append(start.Number).Append('\t').Append(start.Group).Append('\t');
-        _line.Append(start.Transaction).Append('\t').Append(change);
+        _line.Clear();
+        foreach (var field in (ReadOnlySpan<long?>)[start.Number, start.Net, start.Group, start.Transaction])
+            (field is { } number ? _line.Append(number) : _line.Append(@"\N")).Append('\t');
+        _line.Append(change);
         foreach (var i in _columns)
             _line.Append('\t').Append(SqlText.CopyValue(needed is null || needed.Contains(i) ? row[i] : null));
         _script.WriteData(_line);

@@ -76,10 +76,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         export.Directory.WriteList($"only-in-script.{side.Name}", names);
         if (_hasHistory)
             await ReadForkAsync(tables, cancellation);
-        foreach (var (relation, table) in tables)
-            await ExportAsync(_followed.Contains(relation.Oid) ? null : script, relation, table);
-        if (script is not null)
-            await decoder.WriteAsync(side, script, decoded, cancellation);
+        await WriteAsync(script, decoder, tables, decoded, cancellation);
         var catalogs = await UnappliedReader.ReadAsync(side, script?.Migrations.Catalog ?? new(), cancellation);
         export.Unapplied.AddRange(catalogs.Unapplied);
         script?.Finish(database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
@@ -90,6 +87,38 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     /// <summary>Queries show all rows that are left of such a table, also of types that the decoder lacks.</summary>
     static bool IsNewAndTruncated(TableHistory table) =>
         table is { IsNew: true, DroppedBy: null, Obstacle: null, Files: [.., { Origin: FileOrigin.Truncated }] };
+
+    /// <summary>Queries show only the last version of a row. The others always come from the WAL.</summary>
+    async Task WriteAsync(
+        MergeScript? script,
+        TableDecoder decoder,
+        List<(CatalogRelation Relation, ForkTable Table)> queried,
+        List<ExportedTable> decoded,
+        CancellationToken cancellation
+    )
+    {
+        var merged = queried.FindAll(one => script is not null && !_followed.Contains(one.Relation.Oid));
+        var versioned = merged.SelectMany(one => one.Table.Own.ListVersionedRows());
+        var versions = versioned.Any() ? decoder.Versions : null;
+        if (versions is not null)
+            await versions.ReadAsync(side, versioned, decoder.BytesMax, [], cancellation);
+        foreach (var (relation, table) in queried)
+            await ExportAsync(_followed.Contains(relation.Oid) ? null : script, relation, table, versions);
+        if (script is null)
+            return;
+        var written = queried.Select(one => one.Table.Own).Concat(decoded).Select(table => table.Changes.Relation!.Oid);
+        foreach (
+            var table in side.ListTransientTables()
+                .ExceptBy([.. written, .. _followed], one => one.Oid)
+                .Where(one => one.IsReadable)
+        )
+        {
+            var rows = await RowSource.OpenAsync(side.Session, table, mayLock: false);
+            decoded.Add(new(side, TableChanges.Of(table, TableChangeKind.Kept, null), rows));
+        }
+        if (decoded is not [])
+            await decoder.WriteAsync(side, script, decoded, cancellation);
+    }
 
     async Task<bool> NeedsDecodingAsync(CatalogRelation relation, TableChanges changes) =>
         !_followed.Contains(relation.Oid)
@@ -211,12 +240,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         var all = tables.ConvertAll(one => one.Table);
         await export.Fork.ReadAsync(
             side,
-            [
-                .. all.SelectMany(
-                    table => table.Decoded.Union(table.Own.SharedRows),
-                    (table, origin) => (table.Own, origin)
-                ),
-            ],
+            [.. all.SelectMany(table => table.Decoded, (table, origin) => (table.Own, origin))],
             cancellation
         );
         if (
@@ -231,7 +255,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             );
     }
 
-    async Task ExportAsync(MergeScript? script, CatalogRelation relation, ForkTable table)
+    async Task ExportAsync(MergeScript? script, CatalogRelation relation, ForkTable table, RowVersions? versions)
     {
         var name = NameOf(relation);
         var conflicts = Conflicts.GetValueOrDefault(relation.Oid) ?? new(export.Directory.ReserveName(name), [], []);
@@ -240,7 +264,8 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             name,
             table,
             conflicts,
-            relation is { Schema: "pg_catalog" } or { IsOfRepmgr: true } ? null : script
+            relation is { Schema: "pg_catalog" } or { IsOfRepmgr: true } ? null : script,
+            versions
         );
         var error = await DatabaseSession.TryReadTableAsync(
             side.Session,

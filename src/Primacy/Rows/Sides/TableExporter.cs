@@ -14,7 +14,8 @@ internal sealed class TableExporter(
     string name,
     ForkTable table,
     TableConflicts conflicts,
-    MergeScript? script
+    MergeScript? script,
+    RowVersions? versions
 )
 {
     const int NamedRowsMax = 10;
@@ -61,7 +62,7 @@ internal sealed class TableExporter(
     /// <param name="other">The name of the other side; null if it was not read.</param>
     public async Task ExportAsync(string? other)
     {
-        using var merge = script is null ? null : new MergeTable(script, _own, table.Increments);
+        using var merge = script is null ? null : new MergeTable(script, _own, versions);
         using var files = new ChangeFiles(directory, conflicts, _own, other, table.Counterpart);
         var changes = _own.Changes.Rows;
         var olds = new RowPairReader<RowPosition>(null, table.Counterpart, origin => (null, table.Locate(origin)));
@@ -84,6 +85,8 @@ internal sealed class TableExporter(
             else
                 Write(files, merge, changed, row, others);
         }
+        foreach (var row in _own.TransientRows)
+            merge?.InsertAndDelete(row);
     }
 
     /// <summary>Exports only the rows that the side has written. Its WAL may not show whether they are new.</summary>
@@ -153,7 +156,10 @@ internal sealed class TableExporter(
     void Hold(RowHistory? history, string reason)
     {
         if (history is { } known)
+        {
             script?.Hold(known, reason);
+            versions?.Forget(_own.File, known);
+        }
         else
             script?.Hold(_own.File, reason);
     }

@@ -75,12 +75,12 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         const string Values = """{ "id" : "1", "note" : "=1+1\u003b@SUM(A1)\n\"é\"" }""";
         var quoted = Values.Replace("\"", "\"\"", StringComparison.Ordinal);
         Assert.Contains($"insert,,\"{quoted}\"", csv, StringComparison.Ordinal);
-        Assert.Matches($$"""{{third}},[^,]*,held,.*,update,"{[^}]*"40"" }","{ ""id"" : ""7"", [^}]*"37"" }""", csv);
+        Assert.Matches($$"""{{third}},[^,]*,held,.*,update,"{[^}]*"38"" }","{ ""id"" : ""7"", [^}]*"37"" }""", csv);
         Expect(await RunAsync("--yes", "--skip", "1"), 1, "no transaction 1");
         Assert.Equal("5 35", await Servers.QueryAsync(Kept, Content));
 
         Expect(await RunAsync("--yes", "--skip", $"{second}, {deletion}"), 3, "2 transactions are left out for good");
-        Expect(await RunAsync("--yes"), 3, $"changed the same rows as transaction {second}");
+        Expect(await RunAsync("--yes"), 3, "both sides changed public.products.stock");
         Expect(await RunAsync("--yes", "--skip", first), 1, "an earlier merge has applied");
         Expect(await _terminal.RecoverAsync([.. Target, "--skip", third], "y"), 0, "and leave out 3?");
         await _lab.MergeAsync("postgres");

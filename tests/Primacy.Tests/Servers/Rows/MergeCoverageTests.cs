@@ -19,14 +19,28 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     const string Held = "postgres";
     const string Schema = """
         CREATE TABLE orders (id serial PRIMARY KEY, mark text); CREATE TABLE stock (id int PRIMARY KEY, n numeric);
-        INSERT INTO stock VALUES (7, 40)
+        INSERT INTO stock VALUES (7, 40);
+        CREATE TABLE filter (id int PRIMARY KEY, path jsonpath); INSERT INTO filter VALUES (1, NULL);
+        CREATE TABLE job (id serial PRIMARY KEY) PARTITION BY LIST (id);
+        CREATE TABLE job_1 PARTITION OF job FOR VALUES IN (1); CREATE TABLE job_2 PARTITION OF job FOR VALUES IN (2)
         """;
 
-    static readonly MergeOptions Adding = new() { Decisions = "add stock.n" };
+    /// <summary>The new key of this row belongs to another partition.</summary>
+    const string Enqueue = "INSERT INTO job DEFAULT VALUES";
 
-    readonly ILookup<string, string> _blocks = Block()
-        .Matches(File.ReadAllText($"{Repository.Root}/tests/Primacy.Tests/Servers/Rows/hold-codes.sql"))
-        .ToLookup(one => one.Groups[1].Value, one => one.Groups[2].Value);
+    /// <summary>The decoder lacks this type, so an export has only the net changes of these rows.</summary>
+    const string Refine = "UPDATE filter SET path = concat('$.at', txid_current())::jsonpath";
+
+    static readonly MergeOptions Adding = new() { Decisions = "add stock.n\nplain *.*" };
+
+    static readonly (string Kind, string Sql)[] Blocks =
+    [
+        .. Block()
+            .Matches(File.ReadAllText($"{Repository.Root}/tests/Primacy.Tests/Servers/Rows/hold-codes.sql"))
+            .Select(one => (one.Groups[1].Value, one.Groups[2].Value)),
+    ];
+
+    readonly ILookup<string, string> _blocks = Blocks.ToLookup(one => one.Kind, one => one.Sql);
 
     /// <summary>The expected code of each lost transaction of that file, by its ID.</summary>
     readonly Dictionary<string, string> _expected = [];
@@ -88,13 +102,12 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await _lab.RunAsync(Lost, "undone", "INSERT INTO primacy_merge.keys VALUES (3, now())");
         await ExpectAsync("applied", Lost, "remerged", Script("remerged", First, "first"));
         await _lab.RunAsync(Lost, "remerged", "UPDATE orders SET mark = 'changed'");
-        await _lab.RunAsync(Lost, "continued", Order("one"));
-        await _lab.RunAsync(Kept, "continued", Order("kept"));
+        await _lab.RunAsync(Lost, "continued", $"{Order("one")}; {Enqueue}; {Refine}; INSERT INTO filter VALUES (2, '0')");
+        await _lab.RunAsync(Kept, "continued", $"{Order("kept")}; {Enqueue}");
         _expected[await _lab.RunAsync(Lost, Held, "SELECT transaction FROM pg_prepared_xacts")] = "prepared";
         await _lab.RunAsync(Lost, Held, "COMMIT PREPARED 'both'");
-        foreach (var blocks in _blocks.Where(one => one.Key.StartsWith("lost ", StringComparison.Ordinal)))
-        foreach (var sql in blocks)
-            _expected[await _lab.RunAsync(Lost, Held, $"SELECT txid_current(); {sql}")] = blocks.Key["lost ".Length..];
+        foreach (var (kind, sql) in Blocks.Where(one => one.Kind.StartsWith("lost ", StringComparison.Ordinal)))
+            _expected[await _lab.RunAsync(Lost, Held, $"SELECT txid_current(); {sql}")] = kind["lost ".Length..];
         await _lab.RunAsync(Kept, Held, _blocks["kept"]);
         await _lab.ExportAsync();
     }
@@ -132,10 +145,12 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         const string Database = "continued";
         var output = await _recorder.RunScriptAsync(Database, _lab.Decide(Database, Adding.Decisions));
         Assert.Contains("1 carried, 0 held back", output, StringComparison.Ordinal);
-        await _lab.RunAsync(Lost, Database, $"UPDATE orders SET mark = 'paid'; {Order("two")}");
+        await _lab.RunAsync(Lost, Database, $"UPDATE orders SET mark = 'paid'; {Order("two")}; {Refine}; DELETE FROM job");
         await _lab.ExportAsync("second");
         await ExpectAsync("applied carried", Kept, Database, Script(Database, export: "second"));
         Assert.Equal("(37) (kept) (paid) (two)", await ListOrdersAsync(Kept, Database));
+        Assert.Equal("(1)", await _lab.ListAsync(Kept, Database, "TABLE job"));
+        Assert.Equal(await _lab.ListAsync(Lost, Database, "TABLE filter"), await _lab.ListAsync(Kept, Database, "TABLE filter"));
 
         await ExpectAsync(
             "continued-later",
@@ -167,7 +182,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await ExpectAsync("repeated-merge", First, Database, Script(Database, export: "longer"));
         await _lab.Servers.Lab.StopAsync(First, Cancellation);
         await _lab.Servers.Lab.StartAsync(First, Cancellation);
-        await ExpectAsync("own-merge", First, Database, Script(Database, export: "longer"));
+        await ExpectAsync("dependent own-merge", First, Database, Script(Database, export: "longer"));
         Assert.Equal("(1) (39) (first)", await ListOrdersAsync(First, Database));
     }
 

@@ -167,8 +167,8 @@ public sealed class RandomMergeTests
                 table = name;
             else if (line is "COPY merge_transactions FROM STDIN;" or @"\.")
                 table = line is @"\." ? null : line;
-            else if (table is not null && line.Split('\t', 2) is [_, var values])
-                changes.Add($"{table} {values}");
+            else if (table is not null && line.Split('\t', 4) is [_, _, var group, var values])
+                changes.Add($"{table} {(group.StartsWith('-') ? "base" : group)} {values}");
         }
         Assert.Contains(changes, change => change.Length > 10_000);
         return [.. changes.Order(StringComparer.Ordinal)];

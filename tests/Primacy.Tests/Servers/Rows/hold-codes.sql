@@ -92,6 +92,17 @@ INSERT INTO member VALUES ('ida', NULL); UPDATE account SET balance = balance + 
 -- lost dependent
 INSERT INTO member VALUES ('lou', 'gold')
 
+-- Rows with several steps.
+-- fork
+CREATE TABLE seat (name text PRIMARY KEY, guest text);
+INSERT INTO seat VALUES ('front', 'nobody');
+-- lost taken-back
+INSERT INTO seat VALUES ('back', 'nobody')
+-- lost dependent
+INSERT INTO member VALUES ('max', 'gold'); DELETE FROM seat WHERE name = 'back'; UPDATE seat SET guest = 'him'
+-- lost overwrites
+UPDATE seat SET guest = guest || ' and her'
+
 -- New keys, and references without a foreign key.
 -- fork
 CREATE TABLE ticket (id serial PRIMARY KEY, title text);
@@ -102,7 +113,7 @@ CREATE TABLE kind (id int PRIMARY KEY, model text);
 CREATE TABLE tag (content_type_id int REFERENCES kind, object_id int);
 CREATE TABLE file (path text);
 CREATE TABLE link (url text, ticket_ref int);
-CREATE TABLE draft (id serial PRIMARY KEY);
+CREATE TABLE draft (id serial PRIMARY KEY, undecodable jsonpath DEFAULT '1');
 CREATE TABLE draft_log (draft int);
 CREATE TABLE chapter (book text, number int, UNIQUE (book, number));
 CREATE TABLE outside (id int PRIMARY KEY);

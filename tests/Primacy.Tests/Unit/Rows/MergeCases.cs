@@ -44,6 +44,7 @@ internal static class MergeCases
                 .All.Concat(MergeInferenceCases.All)
                 .Concat(MergeRepeatCases.All)
                 .Concat(MergeServerCases.All)
+                .Concat(MergeStepCases.All)
         )
         {
             ["transfer_is_held_whole"] = new(
@@ -141,7 +142,7 @@ internal static class MergeCases
                 $"{Order("bob")} | {Order("ann")}",
                 Orders,
                 "(ann,ann) (bob,bob) (idle,) (old,first)",
-                "refers to a row of a transaction that is held back"
+                "depends on transaction "
             ),
             ["cascade_spares_kept_rows"] = new(
                 Shop,

@@ -39,7 +39,7 @@ internal static class MergeRepeatCases
                 $"{Touch("paid_at")}; INSERT INTO payment VALUES ('a')",
                 "TABLE payment",
                 "(a)",
-                "0 carried, 2 held back"
+                "1 carried, 1 held back"
             ),
             ["status_that_moved_on_is_asked_about"] = new(
                 Invoices,

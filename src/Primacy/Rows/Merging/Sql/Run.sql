@@ -3,7 +3,6 @@ CREATE PROCEDURE prepare_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_decisions();
     CALL find_version_counters();
-    CALL split_groups();
     CALL convert_all_values();
     CALL read_available_catalog();
     CALL check_sums();
@@ -24,6 +23,7 @@ BEGIN
     PERFORM check_columns(t) FROM merge_tables AS t;
     CALL omit_rows_of_repeated_migrations();
     INSERT INTO merge_recent SELECT staged, is_written_since_fork(t) FROM merge_tables AS t;
+    CALL open_nets();
 END $$;
 
 -- The steps that read this server's rows. A real run repeats them under its locks (Locks.sql).
@@ -38,7 +38,8 @@ BEGIN
     END IF;
     CALL compare_rows();
 
-    PERFORM find_deleted_keys(root, col, seq) FROM (SELECT DISTINCT root, col, seq FROM merge_serials) AS s;
+    PERFORM find_deleted_keys(root, col, seq) FROM (SELECT DISTINCT root, col, seq FROM merge_serials) AS s
+      WHERE (TABLE merge_log) IS NOT TRUE;
     PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f;
     PERFORM link_reference(c, d) FROM merge_references;
     ANALYZE merge_links;
@@ -77,6 +78,7 @@ BEGIN
     CALL record_skipped();
 END $$;
 
+CALL tie_groups();
 CALL omit_lost_history();
 CALL map_tables();
 CALL map_columns();

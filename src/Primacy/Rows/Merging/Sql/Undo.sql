@@ -48,10 +48,11 @@ BEGIN
         $query$, journal);
 END $$;
 
-CREATE OR REPLACE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT 'a transaction that is held back refers to its rows'
+CREATE OR REPLACE FUNCTION dependent_reason(cause text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT 'is needed by ' || cause
 $$;
 
+-- The share of each transaction in a row with sums becomes a step.
 CREATE PROCEDURE stage_inverse() LANGUAGE plpgsql AS $$
 BEGIN
     WITH tables AS MATERIALIZED (
@@ -59,10 +60,16 @@ BEGIN
           FROM (SELECT DISTINCT source, target FROM merge_saved_rows) AS used JOIN merge_saved_tables ON rel = source)
     INSERT INTO merge_changes
     SELECT staged, r, g, transaction, CASE change WHEN 'i' THEN 'd' WHEN 'd' THEN 'i' ELSE 'u' END::"char",
-           differences(before, after) || CASE WHEN g < carried_group() THEN changed END, NULL, after, before
+           differences(before, after), NULL, after, before
       FROM merge_saved_rows JOIN tables USING (source, target);
-    INSERT INTO merge_shares
-    SELECT staged, col, r, c.g, s.g, -difference FROM merge_saved_shares AS s JOIN merge_changes AS c USING (r);
+    INSERT INTO merge_changes
+    SELECT staged, -row_number() OVER () + (SELECT least(min(r), 0) FROM merge_changes), s.g, id, 'u', columns, NULL,
+           pick(old, columns) || add_up(new, added), pick(new, columns), r
+      FROM merge_changes JOIN (
+           SELECT r, g, id, array_agg(col::text) AS columns,
+                  jsonb_object_agg(col, difference) FILTER (WHERE difference IS NOT NULL) AS added
+             FROM merge_saved_shares WHERE col IS NOT NULL GROUP BY 1, 2, 3) AS s USING (r);
+    UPDATE merge_changes SET change = 'b', new = NULL WHERE g < carried_group();
     CALL stage_changes();
     CALL convert_all_values();
 END $$;
@@ -81,7 +88,9 @@ CREATE PROCEDURE invert_rules() LANGUAGE sql AS $$
     INSERT INTO merge_decisions (verb, root, col)
     SELECT 'kept', root, name FROM merge_columns AS c
      WHERE root IN (SELECT root FROM merge_decisions WHERE verb = 'add')
-       AND ((staged, name) IN (SELECT staged, col FROM merge_shares WHERE difference IS NULL) OR has_stamps(c));
+       AND ((staged, name) IN (SELECT t.staged, col FROM merge_saved_shares JOIN merge_saved_rows USING (r)
+                                 JOIN merge_tables AS t ON t.rel = target WHERE difference IS NULL)
+            OR has_stamps(c));
 $$;
 
 -- Any change of a written row may build on the merge, also one of another column: a paid order was shipped. That is not
@@ -100,7 +109,7 @@ BEGIN
                    THEN 'was deleted or replaced after the merge' ELSE 'was changed after the merge: ' || %3$s END),
                'changed-later'
           FROM %1$I AS o LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
-         WHERE o."#change" IN ('o', 'd')
+         WHERE o."#change" IN ('o', 'd') AND o."#net" IS NULL AND NOT o."#is_held"
            AND (k."#row" IS NULL OR (false %4$s) AND (o."#columns" && $3 AND o."#columns" <@ $4) IS NOT TRUE)
             ON CONFLICT DO NOTHING
         $query$, t.staged, describe_row('o', t.matched), describe_row('k', compared, is_changed),
@@ -228,7 +237,7 @@ BEGIN
     IF summary.held > 0 THEN
         CALL create_journal(undone.relname, $query$
             SELECT * FROM merge_journal WHERE g IS NULL OR g IN (SELECT g FROM merge_held)
-                OR entry = 'row' AND r IN (SELECT r FROM merge_shares JOIN merge_held USING (g))
+                OR entry = 'row' AND r IN (SELECT r FROM merge_saved_shares JOIN merge_held USING (g))
             $query$, comment);
     END IF;
     CALL create_journal('undo_' || replace(gen_random_uuid()::text, '-', ''), $query$
@@ -247,6 +256,7 @@ BEGIN
     CALL hold_transactions();
     CALL hold_troubles();
     PERFORM check_columns(t) FROM merge_tables AS t;
+    CALL open_nets();
 END $$;
 
 CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$

@@ -165,7 +165,7 @@ BEGIN
         SELECT format('GRANT SELECT, INSERT, UPDATE ON %I TO %s', staged, role)
           FROM merge_tables JOIN merge_runners USING (root)
         UNION
-        SELECT format('GRANT SELECT ("#row", "#group", "#change", "#is_held", "#columns", %s) ON %I TO %s',
+        SELECT format('GRANT SELECT ("#row", "#net", "#group", "#change", "#is_held", "#columns", %s) ON %I TO %s',
                       list('%I', e.columns), staged, other.role)
           FROM merge_foreign_keys,
                LATERAL (VALUES (child, child_columns, parent), (parent, parent_columns, child)) AS e (own, columns, far)

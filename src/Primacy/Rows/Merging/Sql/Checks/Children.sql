@@ -45,7 +45,7 @@ CREATE FUNCTION find_referred_rows(f merge_foreign_keys) RETURNS int[] LANGUAGE 
     SELECT ARRAY(
         SELECT DISTINCT field[1]::int FROM ask_once(f.child,
                    'SELECT ARRAY[a.r::text, b.rel::text, b.place::text] FROM '
-                   || changes(f.parent, f.parent_columns, '{k}')
+                   || net_changes(f.parent, f.parent_columns, '{k}')
                    || format(' AS a JOIN (SELECT t.tableoid AS rel, t.ctid AS place, %s FROM %s AS t) AS b ON %s',
                              list('%I AS "#%s"', f.child_columns), whole(f.child), matches(f.conpfeqop, f.collations))
                ) AS answer, CAST(answer AS text[]) AS field

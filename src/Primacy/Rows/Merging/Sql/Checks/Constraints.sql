@@ -5,7 +5,7 @@ CREATE FUNCTION check_partition(t merge_tables) RETURNS void LANGUAGE plpgsql AS
 DECLARE
     bounds CONSTANT text :=
         'SELECT string_agg(coalesce(pg_get_partition_constraintdef(p), ''true''), '' OR '') FROM unnest(%L::oid[]) p';
-    moved text := format('SELECT "#group" FROM %s AS b WHERE NOT (%s)', typed(t, '{i,u}'),
+    moved text := format('SELECT "#group" FROM %s AS b WHERE NOT (%s)', net_rows(t, '{i,u}'),
                          ask_owner(t.rel, format(bounds, ARRAY[t.rel::oid])));
     proper oid[];
     defaults text;
@@ -28,8 +28,9 @@ END $$;
 CREATE FUNCTION violations_of(t merge_tables, k pg_constraint) RETURNS text LANGUAGE sql AS $$
     SELECT format('SELECT "#group" FROM (SELECT *, %L::oid AS tableoid FROM %s AS b OFFSET 0) AS "#b" '
                   'WHERE NOT (SELECT %s FROM (SELECT %s) AS %I)', t.rel::oid,
-                  typed(t, CASE WHEN bool_or(number IS NULL AND has_default AND NOT is_generated
-                                             AND k.conkey && ARRAY[attnum, 0::int2]) THEN '{u}' ELSE '{i,u}' END),
+                  net_rows(t, CASE WHEN bool_or(number IS NULL AND has_default AND NOT is_generated
+                                                AND k.conkey && ARRAY[attnum, 0::int2])
+                                   THEN '{u}' ELSE '{i,u}' END),
                   pg_get_expr(k.conbin, k.conrelid),
                   string_agg(CASE WHEN is_generated
                                   THEN format('(%s)::%s%s AS %I', pg_get_expr(adbin, adrelid), declared_type,
@@ -42,10 +43,15 @@ $$;
 
 -- Checks what depends on one row only.
 CREATE FUNCTION check_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
-    SELECT check_values(c, declared_type, sets(c) || ' AND NOT "#is_held"') FROM columns_of(t) AS c WHERE is_domain;
-    SELECT hold_as_owner(t.rel, violations_of(t, k), format('a row of %s would violate %I', t.name, conname), 'check')
+    SELECT hold(format('SELECT "#group" FROM %I AS b WHERE %I IS NULL AND %s', t.staged, name, sets(c, true)),
+                format('the column %s.%I needs a value', t.name, name), 'no-value', t.root), blame_steps(ARRAY[name])
+      FROM columns_of(t) AS c WHERE t.has_steps AND is_required AND NOT is_generated AND number > 0;
+    SELECT check_values(c, declared_type, sets(c, true) || ' AND NOT "#is_held"'), blame_steps(ARRAY[name])
+      FROM columns_of(t) AS c WHERE is_domain;
+    SELECT hold_as_owner(t.rel, violations_of(t, k), format('a row of %s would violate %I', t.name, conname), 'check'),
+           blame_steps(names(conrelid, conkey))
       FROM pg_constraint AS k WHERE conrelid = t.rel AND contype = 'c' AND is_enforced(k);
-    SELECT check_partition(t) WHERE t.rel <> t.root;
+    SELECT check_partition(t), blame_steps(partition_keys(t.ancestors)) WHERE t.rel <> t.root;
 $$;
 
 CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUAGE plpgsql AS $$
@@ -53,13 +59,15 @@ DECLARE
     selected text := list('%s AS "#%s"', i.expressions);
     rows int[] := ARRAY(SELECT ask_owner(t.rel, format(
         'SELECT r FROM (SELECT "#row" AS r, %s FROM %s AS b WHERE %s AND (%s)) AS b '
-        'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, typed(t, '{i,u}'), touches(t, i.columns), i.condition,
-        kept(t.rel, selected, i.condition), matches(i.operators, i.collations, i.has_equal_nulls)))::int);
+        'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, net_rows(t, '{i,u}'), touches(t, i.columns),
+        i.condition, kept(t.rel, selected, i.condition), matches(i.operators, i.collations, i.has_equal_nulls)))::int);
 BEGIN
     IF rows <> '{}' THEN
-        PERFORM note_same_keys(t, i, rows);
+        PERFORM note_same_keys(t, i, rows || ARRAY(
+            SELECT first FROM merge_folds WHERE net = ANY (rows) AND (sources ?| i.columns::text[]) IS NOT TRUE));
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),
                      format('a key of %s belongs to another row', i.name), 'key-taken', t.root);
+        PERFORM blame_steps(i.columns);
     END IF;
 END $$;
 
@@ -72,25 +80,27 @@ $$;
 -- Each query reads one of the two tables, since their owners may differ. It is null if nothing is to be checked.
 CREATE FUNCTION check_foreign_key(f merge_foreign_keys) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    written text := changes(f.parent, f.parent_columns, '{i,u}', false);
-    removed text := '(SELECT * FROM ' || changes(f.parent, f.parent_columns, '{k}') || ' AS b WHERE '
+    written text := net_changes(f.parent, f.parent_columns, '{i,u}', false);
+    removed text := '(SELECT * FROM ' || net_changes(f.parent, f.parent_columns, '{k}') || ' AS b WHERE '
                     || lacks(written, f.conppeqop, f.collations) || ')';
 BEGIN
     PERFORM hold_as_owner(f.parent,
-        'SELECT g FROM ' || changes(f.child, f.child_columns, '{i,u}') || ' AS b WHERE '
+        'SELECT g FROM ' || net_changes(f.child, f.child_columns, '{i,u}') || ' AS b WHERE '
             || list('b."#%2$s" IS NOT NULL', f.child_columns, ' AND ')
             || ' AND ' || lacks(written, f.conpfeqop, f.collations)
             || ' AND ' || lacks(kept(f.parent, list('%I AS "#%s"', f.parent_columns)), f.conpfeqop, f.collations),
         format('refers to a row of %s that does not exist (%I)', f.parent, f.name), 'parent-missing');
+    PERFORM blame_steps(f.child_columns);
     PERFORM hold_as_owner(f.child, 'SELECT g FROM ' || removed || ' AS a WHERE ' || condition,
                           format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name),
                           'referred-to')
        FROM (SELECT format('r IN (SELECT unnest(%L::int[]))', rows) FROM find_referred_rows(f) AS rows
               WHERE rows <> '{}'
              UNION ALL
-             SELECT 'EXISTS (SELECT FROM ' || changes(f.child, f.child_columns, '{u}', false) || ' AS b WHERE '
+             SELECT 'EXISTS (SELECT FROM ' || net_changes(f.child, f.child_columns, '{u}', false) || ' AS b WHERE '
                     || matches(f.conpfeqop, f.collations) || ')') AS c (condition)
       WHERE EXISTS (SELECT FROM merge_places);
+    PERFORM blame_steps(f.parent_columns);
 END $$;
 
 -- A group that is held back can make others violate a key, so the checks repeat until they find nothing.
@@ -98,17 +108,22 @@ CREATE PROCEDURE check_constraints() LANGUAGE plpgsql AS $$
 DECLARE
     held int8;
 BEGIN
-    CALL spread_holds_over_sums();
+    PERFORM drop_overruled_cells(t) FROM merge_replayed
+      WHERE (t).staged IN (SELECT staged FROM merge_conflicts WHERE net IS NOT NULL);
+    CALL spread_holds();
+    CALL fold_nets(folds_all => true);
     PERFORM check_rows(t) FROM merge_writable;
     LOOP
-        CALL spread_holds_over_sums();
+        CALL spread_holds();
+        CALL fold_nets(folds_all => false);
         held := count(*) FROM merge_held;
-        PERFORM check_rows(t) FROM merge_writable
-          WHERE (t).staged IN (SELECT staged FROM merge_shares WHERE is_withdrawn);
+        PERFORM check_rows(t) FROM merge_folded_tables;
         PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel;
+        PERFORM check_freed_keys(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
+          WHERE (t).has_steps AND held > 0;
         PERFORM mark_parents(t) FROM merge_modified;
         PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
-        PERFORM hold_used_parents(t) FROM merge_modified;
+        PERFORM hold_used_parents(t), blame_steps('{}') FROM merge_modified;
         EXIT WHEN held = (SELECT count(*) FROM merge_held);
     END LOOP;
 END $$;

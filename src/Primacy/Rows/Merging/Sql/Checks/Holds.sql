@@ -41,8 +41,8 @@ BEGIN
 END $$;
 
 -- The reason of a dependent group, until doubt_references finds a more exact one.
-CREATE FUNCTION dependent_reason() RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT 'refers to a row of a transaction that is held back'
+CREATE FUNCTION dependent_reason(cause text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT 'depends on ' || cause
 $$;
 
 -- Lists the groups that refer, or may refer, to rows of each group. That is done once, when the first is held back.
@@ -54,20 +54,73 @@ BEGIN
     ANALYZE merge_held;
     CALL judge_mentions();
     CALL find_mentions_of_compound_keys();
+    CALL find_needed_steps();
+    IF EXISTS (TABLE merge_nets) THEN
+        CALL find_overwrites();
+        INSERT INTO merge_passing_mentions
+        SELECT DISTINCT g, parent_group, state, replacer FROM merge_dated_matches WHERE replacer IS NOT NULL;
+    END IF;
     INSERT INTO merge_dependents
     SELECT parent_group, array_agg(g)
-      FROM (SELECT parent_group, g FROM merge_matches UNION SELECT parent_group, child_group FROM merge_links
-            UNION TABLE merge_prerequisites) AS e
+      FROM (SELECT parent_group, g FROM merge_dated_matches WHERE replacer IS NULL
+            UNION SELECT parent_group, child_group FROM merge_links UNION TABLE merge_prerequisites) AS e
      WHERE parent_group <> g AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = e.g) GROUP BY 1;
     ALTER TABLE merge_dependents ADD PRIMARY KEY (g);
 END $$;
 
--- The subquery keeps each step to one use of the index, however long a chain is.
+-- Returns the groups that follow the held ones, each with the first group of its chain, and with the row of
+-- merge_overwrites that has led to it. Those rows are followed last, so that they cause no needless question.
+CREATE FUNCTION follow_holds() RETURNS TABLE (follower int, cause int, overwrite int) LANGUAGE plpgsql
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+    queue int[] := ARRAY(SELECT g FROM merge_held WHERE state = 'held' ORDER BY g);
+    causes int[] := '{}';
+    next_certain int := 1;
+    next_doubtful int := 1;
+    is_certain bool;
+    parent int;
+    is_taken_back bool;
+BEGIN
+    FOR parent IN SELECT g FROM merge_held ORDER BY g LOOP
+        causes[parent] := parent;
+    END LOOP;
+    WHILE next_doubtful <= cardinality(queue) LOOP
+        is_certain := next_certain <= cardinality(queue);
+        IF is_certain THEN
+            parent := queue[next_certain];
+            next_certain := next_certain + 1;
+        ELSE
+            parent := queue[next_doubtful];
+            next_doubtful := next_doubtful + 1;
+        END IF;
+        FOR follower, overwrite, is_taken_back IN
+            SELECT unnest(dependents), NULL, false FROM merge_dependents WHERE g = parent AND is_certain
+            UNION ALL
+            SELECT g, id, code = 'taken-back' FROM merge_overwrites WHERE parent_group = parent AND NOT is_certain
+        LOOP
+            CONTINUE WHEN causes[follower] IS NOT NULL;
+            cause := CASE WHEN is_taken_back THEN parent ELSE causes[parent] END;
+            causes[follower] := CASE WHEN is_taken_back THEN follower ELSE cause END;
+            queue := array_append(queue, follower);
+            RETURN NEXT;
+        END LOOP;
+    END LOOP;
+END $$;
+
+-- A repeated merge counts as carried in the end, so its followers get its reason instead of its name.
 CREATE PROCEDURE hold_dependents() LANGUAGE sql AS $$
-    WITH RECURSIVE held (g) AS (
-        SELECT g FROM merge_held WHERE state = 'held'
-        UNION SELECT unnest((SELECT dependents FROM merge_dependents AS d WHERE d.g = held.g)) FROM held)
-    INSERT INTO merge_held SELECT g, dependent_reason(), 'dependent' FROM held ON CONFLICT DO NOTHING
+    WITH followers AS MATERIALIZED (SELECT * FROM follow_holds()),
+    causes AS (
+        SELECT g AS cause, format(CASE WHEN bool_or(id IN (TABLE merge_skipped)) THEN 'transaction %s, which stays out'
+                                       ELSE 'transaction %s, which is held back' END, min(id)) AS words
+          FROM merge_transactions WHERE g IN (SELECT cause FROM followers) GROUP BY g)
+    INSERT INTO merge_held
+    SELECT follower, coalesce(merge.reason, CASE WHEN o.code IS NULL THEN dependent_reason(words)
+                                                 ELSE overwrite_reason(o.code, t.root, col, words) END),
+           coalesce(merge.code, o.code, 'dependent'), t.root
+      FROM followers LEFT JOIN causes USING (cause) LEFT JOIN merge_overwrites AS o ON id = overwrite
+      LEFT JOIN merge_tables AS t USING (staged)
+      LEFT JOIN merge_held AS merge ON merge.g = cause AND merge.code = 'repeated-merge'
 $$;
 
 -- Takes the changes of held groups and their dependents out of the merge.
@@ -75,12 +128,16 @@ CREATE PROCEDURE spread_holds() LANGUAGE plpgsql AS $$
 DECLARE
     t merge_tables;
 BEGIN
+    PERFORM blame_steps(NULL);
     IF NOT EXISTS (SELECT FROM merge_held) THEN
         RETURN;
     END IF;
     IF EXISTS (SELECT FROM merge_held WHERE state = 'held') THEN
         CALL find_dependents();
-        CALL hold_dependents();
+        LOOP
+            CALL hold_dependents();
+            EXIT WHEN NOT hold_lasting_mentions();
+        END LOOP;
     END IF;
     ANALYZE merge_held;
     DELETE FROM merge_places WHERE g IN (SELECT g FROM merge_held);

@@ -2,29 +2,28 @@
 --
 -- Both sides count on from the same number, so their values always conflict. The counter is added up like a sum: the
 -- result is above both, so that a client with either version has to read the row again. It ties no transactions
--- together (Sums.sql), and is not a sign of repeated work (Repeats.sql).
+-- together (Steps.sql), and is not a sign of repeated work (Repeats.sql).
 
 CREATE FUNCTION is_named_as_version(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
     SELECT singular(name) ~ ('^_*((lock|row|record|entity|object|opt|optimistic|optimistic_lock|jpa)_?)?'
                              '(version|revision|rev)(_(number|num|no|counter))?$|^_*opt_?lock$')
 $$;
 
--- Each update that has changed the column has raised it by 1, and some have changed another column, too. The export has
--- the single steps of a row that several transactions have updated.
+-- Each update that has changed the column has raised it by 1, and some have changed another column, too. A net change
+-- may have one update for each transaction of its group.
 CREATE FUNCTION counts_updates(c merge_columns) RETURNS bool LANGUAGE plpgsql AS $$
 DECLARE
     result bool;
 BEGIN
     EXECUTE format($query$
         SELECT bool_and(CASE WHEN o.%2$I || ' ' || b.%2$I ~ '^[0-9]{1,18} [0-9]{1,18}$'
-                             THEN b.%2$I::int8 > o.%2$I::int8
-                                  AND coalesce(1 = ALL (i.differences), b.%2$I::int8 - o.%2$I::int8 = 1)
+                             THEN b.%2$I::int8 - o.%2$I::int8 BETWEEN 1 AND coalesce(m.count, 1)
                              ELSE false END)
                AND bool_or(cardinality(b."#columns") > 1)
           FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" = 'o'
-          LEFT JOIN merge_increments AS i ON (i.staged, i.r, i.number) = ($1, b."#row", $2)
-         WHERE b."#change" = 'u' AND $2 = ANY (b."#columns") AND ($2 = ANY (o."#unknown")) IS NOT TRUE
-        $query$, c.staged, c.name) INTO result USING c.staged, c.number;
+          LEFT JOIN (SELECT g, count(*) FROM merge_transactions GROUP BY g) AS m ON m.g = b."#group"
+         WHERE b."#change" = 'u' AND $1 = ANY (b."#columns") AND ($1 = ANY (o."#unknown")) IS NOT TRUE
+        $query$, c.staged, c.name) INTO result USING c.number;
     RETURN result IS TRUE;
 END $$;
 
@@ -41,7 +40,7 @@ BEGIN
                 AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.rel AND contype = 'f'
                                    AND m.name = ANY (names(conrelid, conkey)))
     LOOP
-        EXECUTE format('ANALYZE %I ("#row", "#change"), merge_increments (staged, r, number)', c.staged);
+        EXECUTE format('ANALYZE %I ("#row", "#change")', c.staged);
         CONTINUE WHEN is_version(c) OR NOT counts_updates(c);
         INSERT INTO merge_versions VALUES (c.root, c.name);
         CONTINUE WHEN EXISTS (SELECT FROM merge_decisions WHERE (root, col) = (c.root, c.name) AND NOT is_pattern

@@ -23,11 +23,12 @@ BEGIN
     result.place := place;
     result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
-                           'sequence', 'into', 'repeated', 'independent', 'consumer', 'skip') THEN
+                           'sequence', 'into', 'repeated', 'independent', 'consumer', 'skip', 'overwrite',
+                           'interim') THEN
         RAISE '%: % is not a decision', place, words[1]
               USING ERRCODE = 'config_file_error',
                     HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
-                           'sequence, repeated, independent or consumer.';
+                           'sequence, repeated, independent, overwrite, interim or consumer.';
     END IF;
     LOOP
         IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
@@ -46,7 +47,7 @@ BEGIN
         result.parent := words[last];
         last := last - 1;
     END IF;
-    IF result.verb IN ('consumer', 'repeated', 'independent', 'skip')
+    IF result.verb IN ('consumer', 'repeated', 'independent', 'interim', 'skip')
        AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
         last := last - 2;
@@ -108,13 +109,14 @@ DECLARE
                                WHEN 'into' THEN 'table'
                                WHEN 'greatest' THEN 'column of numbers, times or texts'
                                WHEN 'reference' THEN 'non-binary column' WHEN 'repeated' THEN 'table or column'
-                               WHEN 'independent' THEN 'table or column' ELSE 'column' END;
+                               WHEN 'independent' THEN 'table or column' WHEN 'interim' THEN 'table or column'
+                               ELSE 'column' END;
 BEGIN
     INSERT INTO merge_decisions
     SELECT DISTINCT l.place, l.verb, n.root, n.col, n.type, l.name LIKE '%*%', l.kind, l.kind_value,
            CASE l.verb WHEN 'plain' THEN l.prefix ELSE nullif(l.prefix, '') END, p.root, p.col
       FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
-     WHERE ((n.col IS NULL) = (wanted = 'table') OR l.verb IN ('repeated', 'independent'))
+     WHERE ((n.col IS NULL) = (wanted = 'table') OR wanted = 'table or column')
        AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
        AND CASE l.verb WHEN 'add' THEN is_number(n.type)
                        WHEN 'greatest' THEN y.oid < 16384 AND typcategory IN ('N', 'D', 'T', 'S', 'B')
@@ -166,7 +168,7 @@ BEGIN
     INSERT INTO merge_lines (place, verb, name)
     SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
     UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
-    DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent') AND prefix IS NOT NULL
+    DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent', 'interim') AND prefix IS NOT NULL
        AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
     CALL read_kept_skips();
     IF NOT EXISTS (SELECT FROM merge_lines) THEN

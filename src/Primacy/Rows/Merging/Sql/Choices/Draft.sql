@@ -47,6 +47,8 @@ CREATE PROCEDURE draft_decisions() LANGUAGE sql AS $$
         '#   sequence TABLE.COLUMN... SEQUENCE|none        the client draws these keys from the sequence',
         '#   add|greatest|kept|loser TABLE.COLUMN...       the result if both sides changed it',
         '#   repeated|independent TABLE[.COLUMN]... [at FORK]   the same change is the same work, or is not',
+        '#   overwrite TABLE.COLUMN...                     a new value does not build on the former one',
+        '#   interim TABLE[.COLUMN]... [at FORK]           may come back although a held transaction took it back',
         '#   consumer SLOT... [at FORK]                    may receive the merged rows',
         '#   omit TABLE...                                 is not merged',
         '#   migrations TABLE...                           records migrations')) FROM merge_options;

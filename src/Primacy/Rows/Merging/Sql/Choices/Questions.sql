@@ -229,6 +229,7 @@ BEGIN
     CALL doubt_conflicts();
     CALL doubt_repeats();
     PERFORM doubt_consumer(slot) FROM merge_consumers GROUP BY slot;
+    CALL doubt_overwrites();
     CALL doubt_sequences();
     CALL doubt_caches();
     WITH counted AS (

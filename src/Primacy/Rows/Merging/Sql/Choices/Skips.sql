@@ -69,7 +69,7 @@ BEGIN
     IF applied IS NOT NULL THEN
         RAISE 'skip: an earlier merge has applied transaction %', applied USING HINT = 'Undo that merge first.';
     END IF;
-    -- Only the last value of a row is exported, so the other transactions of a group cannot be applied alone.
+    -- A group of several transactions has a row without versions, so the others cannot be applied alone.
     INSERT INTO merge_held
     SELECT g, format('changed the same rows as transaction %s, which stays out', min(id)), 'skipped'
       FROM merge_transactions JOIN merge_skipped USING (id) GROUP BY g ON CONFLICT DO NOTHING;

@@ -1,10 +1,10 @@
 -- Compares each changed value in three ways: at the fork, on the loser, and on this server now.
 
 -- Values that both sides have changed, or whose value at the fork is unknown. Those without a rule are held back.
--- "is_time" is the result of is_stamp.
+-- "is_time" is the result of is_stamp. That of a step has the values of its "net" change (StepConflicts.sql).
 CREATE TEMP TABLE merge_conflicts (
     staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text,
-    is_time bool DEFAULT false);
+    is_time bool DEFAULT false, net int);
 
 -- Returns a value as seconds since 1970, if it can be a time. A number may count seconds or thousandths of them.
 CREATE FUNCTION as_seconds(value text, type regtype) RETURNS float8 STABLE LANGUAGE sql AS $$
@@ -47,7 +47,7 @@ CREATE FUNCTION add_conflicts(t merge_tables, condition text) RETURNS void LANGU
 DECLARE
     versions text := (
         SELECT string_agg(format('SELECT %1$L, %2$s, o.%1$I::text, b.%1$I::text, k.%1$I::text WHERE %3$s',
-                                 name, number, sets(c)), ' UNION ALL ')
+                                 name, number, sets(c, true)), ' UNION ALL ')
           FROM columns_of(t) AS c WHERE number > 0 AND NOT is_generated);
 BEGIN
     IF versions IS NULL THEN
@@ -56,9 +56,13 @@ BEGIN
     EXECUTE format('INSERT INTO merge_conflicts SELECT %1$L, v.col, b."#row", b."#group", b."#transaction", '
                    '(v.number = ANY (o."#unknown")) IS NOT TRUE, v.fork, v.loser, v.kept FROM %2$s '
                    'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '
-                   'LATERAL (%3$s) AS v (col, number, fork, loser, kept) WHERE o."#change" = ''o'' AND (%4$s) '
+                   'LATERAL (%3$s) AS v (col, number, fork, loser, kept) '
+                   'WHERE o."#change" IN (''o'', ''d'', ''m'') AND (%4$s) '
                    'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = ''earlier'')',
                    t.staged, disputed_pairs(t), versions, condition);
+    IF t.has_steps THEN
+        CALL date_net_conflicts();
+    END IF;
     UPDATE merge_conflicts AS x SET is_time = is_stamp(x, c.type) FROM merge_columns AS c
      WHERE c.staged = t.staged AND (x.staged, x.col) = (c.staged, c.name) AND NOT is_time
        AND as_seconds(loser, c.type) IS NOT NULL AND rule_of(c) IS DISTINCT FROM 'add';
@@ -96,6 +100,7 @@ BEGIN
                     (is_changed || format(' OR %s AND (%s) IS NOT TRUE', is_rewritten, is_explained),
                      'that this server has updated')) AS w (condition, why)
       WHERE change::"char" = ANY (t.modifications);
+    PERFORM blame_steps('{}');
     PERFORM add_conflicts(t, is_conflict);
     PERFORM add_conflicts(t, format('NOT (%s) AND %s AND (%s) IS NOT TRUE AND v.col <> ALL (%L::text[])',
                                     is_conflict, is_rewritten, is_explained, stamps))
@@ -114,7 +119,8 @@ BEGIN
     PERFORM set_current_table(c.root);
     UPDATE merge_conflicts AS x SET rule = CASE
                WHEN is_known AND fork IS NOT DISTINCT FROM loser THEN 'kept'
-               WHEN decided = 'add' AND num_nulls(fork, loser, kept) > 0 OR decided = 'loser' AND NOT is_known THEN NULL
+               WHEN decided = 'add' AND (num_nulls(fork, loser, kept) > 0 OR net IS NOT NULL) THEN NULL
+               WHEN decided = 'loser' AND NOT is_known THEN NULL
                WHEN decided IS NOT NULL THEN decided
                WHEN is_time THEN 'greatest' END
      WHERE (staged, col) = (c.staged, c.name);
@@ -137,12 +143,15 @@ END $$;
 
 CREATE PROCEDURE compare_rows() LANGUAGE plpgsql AS $$
 BEGIN
+    PERFORM blame_steps(NULL);
     IF EXISTS (SELECT FROM merge_disputed) THEN
         CALL index_transactions();
         PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
+        CALL split_net_conflicts();
         ANALYZE merge_conflicts;
-        PERFORM apply_rules(c) FROM merge_contested;
     END IF;
+    PERFORM clear_nets(t) FROM merge_replayed;
+    PERFORM apply_rules(c) FROM merge_contested;
 END $$;
 
 -- Runs when the rows have their new keys, since the same number may have meant different rows. Equal numbers are a
@@ -157,6 +166,7 @@ BEGIN
         EXECUTE format('UPDATE merge_conflicts AS x SET rule = ''equal'' FROM %1$I AS b WHERE x.rule IS NULL '
                        'AND (x.staged, x.col, x.r, b."#change") = (%1$L, %2$L, b."#row", ''u'') '
                        'AND x.kept IS NOT DISTINCT FROM b.%2$I::text', c.staged, c.name);
+        PERFORM extend_agreements(c);
     END IF;
     INSERT INTO merge_held
     SELECT g, CASE WHEN is_known THEN format('both sides changed %s.%I; %s', c.root, c.name, advice)

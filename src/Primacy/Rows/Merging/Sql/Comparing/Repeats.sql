@@ -42,21 +42,19 @@ SELECT x.*, root, is_known AND fork IS DISTINCT FROM loser
         OR rule <> 'add' AND is_named_as_status(col) AND kept IS DISTINCT FROM fork)
    AND (root, col) NOT IN (TABLE merge_versions);
 
--- The row of a sum has a group of its own, so a sign in it belongs to the group of its last transaction.
 CREATE FUNCTION find_repeats(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format($query$
         INSERT INTO merge_repeats
         SELECT CASE WHEN a.r IS NULL THEN 'shared-deletion' ELSE 'equal-change' END, $1, $2,
-               coalesce(a.columns, '{NULL}'), "#row",
-               CASE WHEN "#group" < carried_group() THEN (SELECT g FROM merge_transactions WHERE id = "#transaction")
-                    ELSE "#group" END, "#transaction", concat_ws(', ', %2$s, a.changes)
+               coalesce(a.columns, '{NULL}'), "#row", "#group", "#transaction", concat_ws(', ', %2$s, a.changes)
           FROM %1$I AS o LEFT JOIN (
                SELECT r, array_agg(col ORDER BY col) AS columns,
                       string_agg(format('%%I=%%s', col, coalesce(left(kept, 60), 'NULL')), ', ' ORDER BY col) AS changes
                  FROM merge_agreements WHERE staged = $1 AND is_sign GROUP BY r) AS a ON a.r = "#row"
          WHERE "#change" = 'o' AND a.r IS NOT NULL
-            OR "#change" = 'd' AND "#row" IN (SELECT r FROM merge_disputed WHERE is_missing) AND $3
+            OR ("#change" = 'd' OR "#change" = 'o' AND "#net" IS NOT NULL) AND "#group" >= carried_group()
+               AND "#row" IN (SELECT r FROM merge_disputed WHERE is_missing) AND $3
         $query$, t.staged, describe_row('o', t.matched)) USING t.staged, t.root, (identity_of(t)).rel IS NOT NULL;
 END $$;
 
@@ -199,16 +197,14 @@ BEGIN
     EXECUTE format($query$
         WITH changes AS MATERIALIZED (
             SELECT "#row" AS r, "#group" AS g, "#change" AS change, "#columns" AS numbers FROM %I
-             WHERE "#group" IN (SELECT g FROM merge_repeats))
+             WHERE "#group" IN (SELECT g FROM merge_repeats)
+               AND "#row" NOT IN (SELECT r FROM merge_disputed WHERE is_missing))
         INSERT INTO merge_effective
         SELECT g FROM changes
-         WHERE change = 'i' AND r NOT IN (SELECT r FROM merge_repeats) OR change = 'k' AND numbers IS NULL
+         WHERE change = 'i' AND r NOT IN (SELECT r FROM merge_repeats) OR change IN ('d', 'm')
         UNION
         SELECT g FROM changes, unnest(names_at($2, numbers)) AS col
          WHERE change = 'u' AND col <> ALL ($3) AND (r, col) NOT IN (SELECT r, a.col::text FROM merge_agreements AS a)
-        UNION
-        SELECT g FROM merge_sums, unnest(transactions) AS u (id) JOIN merge_transactions USING (id)
-         WHERE staged = $1 AND differences IS NOT NULL AND col <> ALL ($3)
         $query$, t.staged)
       USING t.staged, t.columns, ARRAY(SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c));
 END $$;
@@ -227,6 +223,7 @@ BEGIN
     ANALYZE merge_repeats;
     PERFORM find_effects(t) FROM merge_tables AS t;
     ANALYZE merge_effective;
+    INSERT INTO merge_redone SELECT DISTINCT g FROM merge_judged_repeats WHERE verb = 'repeated';
     INSERT INTO merge_held
     SELECT g, format('may repeat work: both sides %s%s', CASE code
                          WHEN 'migration' THEN format('inserted an equal row into %s after a migration', root)

@@ -61,7 +61,7 @@ END $$;
 CREATE FUNCTION pair_rows(t merge_tables) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     key merge_indexes := identity_of(t);
-    olds text := typed(t, '{o,d,m}') || ' AS o';
+    olds text := net_rows(t, '{o,d,m}') || ' AS o';
     whole_row text;
 BEGIN
     IF key.rel IS NOT NULL THEN
@@ -98,7 +98,7 @@ BEGIN
     IF t.rel <> t.root AND lasting <> '{}' THEN
         PERFORM hold_as_owner(t.rel,
             format('SELECT "#group" FROM %s AS b WHERE %s AND EXISTS (SELECT FROM %s AS a WHERE %s)',
-                   typed(t, '{d}'), is_missing, t.root, list('a.%1$I = b.%1$I', lasting, ' AND ')),
+                   net_rows(t, '{d}'), is_missing, t.root, list('a.%1$I = b.%1$I', lasting, ' AND ')),
             format('deleted a row of %s that this server may have moved', t.name), 'row-moved');
     END IF;
 END $$;
@@ -117,7 +117,7 @@ DECLARE
 BEGIN
     SELECT string_agg(format(', %I', name), ''), string_agg(', ' || untyped(c, format('a.%I', name)), ''),
            string_agg(format('%I = %s', name, untyped(c, typed)), ', ') FILTER (WHERE is_opaque),
-           string_agg(format('%1$I = CASE WHEN %2$s THEN b.%1$I ELSE k.%1$I END', name, sets(c)), ', ')
+           string_agg(format('%1$I = CASE WHEN %2$s THEN b.%1$I ELSE k.%1$I END', name, sets(c, true)), ', ')
       INTO names, versions, canonical, completed FROM columns_of(t) AS c;
     -- Values from the WAL may be written differently than the type writes them.
     PERFORM run_as_owner(t.rel, format('UPDATE %I SET ', t.staged) || canonical || ' WHERE "#change" <> ''i''');
@@ -128,9 +128,10 @@ BEGIN
     EXECUTE format('INSERT INTO merge_places SELECT "#row", "#group", $1, "#place" FROM %I WHERE "#change" = ''k''',
                    t.staged) USING t.rel::oid;
     EXECUTE format('INSERT INTO merge_disputed SELECT "#row", count("#differs") = 0, %2$s FROM %1$I '
-                   'WHERE "#change" NOT IN (''i'', ''u'') '
+                   'WHERE "#change" NOT IN (''i'', ''u'', ''b'') AND "#net" IS NULL AND NOT "#is_held" '
                    'GROUP BY 1 HAVING bool_or("#differs") IS NOT FALSE OR count("#unknown") > 0 OR %2$s',
-                   t.staged, format('bool_or("#change" = ''k'' AND %s) IS TRUE', is_written_since_fork(t)));
+                   t.staged, format('bool_or("#change" = ''k'' AND %s AND "#row" NOT IN (TABLE merge_rebased)) IS TRUE',
+                                    is_written_since_fork(t)));
     EXECUTE format('ANALYZE %I ("#row", "#change"), merge_places', t.staged);
     IF completed IS NOT NULL THEN
         PERFORM set_current_table(t.rel);

@@ -1,4 +1,5 @@
 -- Continues a group of which earlier runs have carried the first transactions, as after a recording that was cut off.
+-- This is for the rows of which the export has only the net change. Bases.sql continues those with steps.
 --
 -- The export leads from the fork to the loser's last values, and a journal from the fork to those that were carried.
 -- Subtracting each journal in turn leaves the changes that are still missing:
@@ -68,7 +69,7 @@ BEGIN
                names_at($2, o."#unknown"), CASE WHEN b."#change" <> 'i' THEN pick(to_jsonb(o.*), $2) END,
                CASE WHEN b."#change" IN ('i', 'u') THEN pick(to_jsonb(b.*), $2) END
           FROM %1$I AS b LEFT JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('o', 'd', 'm')
-         WHERE b."#change" <> 'o' AND b."#group" IN (TABLE merge_continued)
+         WHERE b."#change" <> 'o' AND b."#net" IS NULL AND b."#group" IN (TABLE merge_continued)
         $query$, t.staged) USING t.staged, t.columns;
     CALL normalize_values(t, saved.rel);
     WITH carried AS (
@@ -142,6 +143,11 @@ DECLARE
     t merge_tables;
 BEGIN
     CALL load_journal(journal);
+    PERFORM follow_journal(m, s) FROM merge_tables AS m JOIN merge_saved_tables AS s ON s.rel = m.rel
+      WHERE m.staged IN (SELECT staged FROM merge_resumed);
+    IF NOT EXISTS (TABLE merge_continued) THEN
+        RETURN;
+    END IF;
     TRUNCATE merge_pairs;
     FOR one IN SELECT * FROM merge_saved_tables WHERE rel IN (SELECT source FROM merge_saved_rows) LOOP
         CALL pair_with_export(one);
@@ -176,8 +182,10 @@ BEGIN
     SELECT g, CASE WHEN NOT is_complete THEN 'changes a row that an earlier run has carried' END,
            CASE WHEN is_complete THEN 'carried' ELSE 'not-continued' END FROM groups
      WHERE is_complete OR NOT has_journals ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code;
+    PERFORM find_resumed_rows(m) FROM merge_tables AS m WHERE EXISTS (TABLE merge_carried);
     INSERT INTO merge_bases
-    SELECT id, committed FROM merge_carried JOIN merge_transactions USING (id) JOIN merge_continued USING (g);
+    SELECT id, committed FROM merge_carried JOIN merge_transactions USING (id)
+     WHERE g IN (TABLE merge_continued) OR id IN (SELECT transaction FROM merge_resumed);
     FOR earlier IN
         SELECT journal FROM merge_journals WHERE journal IN (
             SELECT journal FROM merge_carried JOIN merge_bases USING (id))
@@ -186,8 +194,11 @@ BEGIN
         CALL subtract_journal(earlier);
     END LOOP;
     -- Updates without a change were kept for the next journal, which may need the loser's own values from them.
-    FOR t IN TABLE merge_tables LOOP
-        EXECUTE format('DELETE FROM %I WHERE "#columns" = ''{}''', t.staged);
+    FOR t IN SELECT * FROM merge_tables WHERE EXISTS (TABLE merge_continued) LOOP
+        EXECUTE format($query$
+            DELETE FROM %1$I WHERE "#columns" = '{}' AND "#net" IS NULL;
+            UPDATE %1$I SET "#group" = carried_group() WHERE "#row" IN (SELECT r FROM merge_resumed)
+            $query$, t.staged);
     END LOOP;
     UPDATE merge_transactions SET g = carried_group() WHERE id IN (SELECT id FROM merge_carried);
     IF FOUND THEN

@@ -55,7 +55,7 @@ BEGIN
         'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
         'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) %8$s) '
         'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I)', s.col, typed(t, '{i}'), whole(s.root),
-        has_same_rest, changes(s.root, ARRAY[s.col], '{o,d,m}'),
+        has_same_rest, net_changes(s.root, ARRAY[s.col], '{o,d,m}'),
         CASE WHEN is_rising THEN '<=' ELSE '>=' END, last,
         -- Even "OR false" keeps the planner from making a join of EXISTS.
         'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false')));

@@ -125,32 +125,6 @@ CREATE FUNCTION mentions_in(u merge_undecided, wanted text) RETURNS text LANGUAG
         u.needs_prefix)
 $$;
 
--- The export lacks a row that the loser has inserted and deleted again, but a log may still have its key. That shows as
--- a gap in the loser's numbers, and matters if this server has written a row with the number since.
-CREATE FUNCTION find_deleted_keys(root regclass, col name, seq regclass) RETURNS void LANGUAGE plpgsql AS $$
-DECLARE
-    inserted text := changes(root, ARRAY[col], '{i}');
-    last int8 := (SELECT value FROM merge_sequences AS s WHERE s.seq = $3);
-    span record;
-    query text;
-BEGIN
-    EXECUTE format('SELECT least(min("#1"), $1) AS low, greatest(max("#1"), $1) AS high, count(*) FROM %s AS n',
-                   inserted) INTO span USING last;
-    IF span.count > 0 AND span.high::numeric - span.low >= span.count THEN
-        query := format(
-            'SELECT %1$I FROM %2$s WHERE %1$I BETWEEN %3$s AND %4$s AND age(xmin) <= age(%5$L::xid) '
-            'EXCEPT SELECT "#1" FROM %6$s AS n', col, whole(root), span.low, span.high,
-            (SELECT first_transaction FROM merge_source),
-            changes(root, ARRAY[col], '{i,o,d,m}', false));
-        IF EXISTS (SELECT FROM pg_index JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
-                    WHERE indrelid = root AND attname = col AND indisvalid AND indpred IS NULL) THEN
-            INSERT INTO merge_new_keys SELECT root, col, ask_owner(root, query), 'deleted';
-        ELSE
-            INSERT INTO merge_new_keys SELECT root, col, ask_once(root, query), 'deleted';
-        END IF;
-    END IF;
-END $$;
-
 CREATE PROCEDURE find_mentions() LANGUAGE plpgsql AS $$
 DECLARE
     key record;
@@ -175,10 +149,33 @@ BEGIN
     ANALYZE merge_mentions;
 END $$;
 
+-- "replacer" is the group of the last step that has replaced the value, or removed its row.
+CREATE TEMP VIEW merge_dated_matches AS
+SELECT m.g, parent_group, state, coalesce(removal.g, CASE WHEN last.step[1] > m.r THEN last.step[2] END) AS replacer
+  FROM merge_matches AS m LEFT JOIN merge_steps AS s ON s.r = m.r
+  LEFT JOIN merge_steps AS removal ON removal.net = s.net AND removal.change IN ('d', 'm')
+  LEFT JOIN (SELECT net, col, max(ARRAY[r, g]) AS step FROM merge_cells WHERE kind <> 'sum' GROUP BY 1, 2) AS last
+         ON (last.net, last.col) = (s.net, m.col);
+
+-- The matches with a replacer. They are not written as long as that is applied.
+CREATE TEMP TABLE merge_passing_mentions (LIKE merge_dated_matches);
+
+-- doubt_references replaces this reason and the next by an exact one.
 CREATE PROCEDURE hold_mentions_of_changed_keys() LANGUAGE sql AS $$
-    INSERT INTO merge_held SELECT DISTINCT g, dependent_reason(), 'dependent' FROM merge_matches WHERE state <> 'new'
-        ON CONFLICT DO NOTHING
+    INSERT INTO merge_held SELECT DISTINCT g, 'may refer to a row whose key has changed', 'dependent'
+      FROM merge_dated_matches WHERE state <> 'new' AND replacer IS NULL ON CONFLICT DO NOTHING
 $$;
+
+-- Returns whether it has held back a further group.
+CREATE FUNCTION hold_lasting_mentions() RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO merge_held SELECT g, 'may refer to a row that is held back, or whose key has changed', 'dependent'
+      FROM merge_passing_mentions
+     WHERE replacer IN (SELECT g FROM merge_held)
+       AND (state <> 'new' OR parent_group IN (SELECT g FROM merge_held AS h WHERE h.state = 'held'))
+        ON CONFLICT DO NOTHING;
+    RETURN FOUND;
+END $$;
 
 -- The columns that identify a row by themselves, and that are not references.
 CREATE TEMP VIEW merge_key_columns AS

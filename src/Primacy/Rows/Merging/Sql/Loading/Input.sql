@@ -1,4 +1,5 @@
--- The tables that take the export. In all files, "r" is the number of a changed row and "g" that of its group.
+-- The tables that take the export. In all files, "r" is the number of a change and "g" that of its group.
+-- A group is one transaction, or all writers of a row of which the export has only the net change.
 
 -- The losing side. "added" has the columns of the export's option --add.
 CREATE TEMP TABLE merge_source (
@@ -27,13 +28,12 @@ CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 CREATE TEMP TABLE merge_held (
     g int PRIMARY KEY, reason text, code text NOT NULL DEFAULT 'export', root regclass,
     state text GENERATED ALWAYS AS (CASE code WHEN 'carried' THEN 'earlier' ELSE 'held' END) STORED);
--- The transactions that changed a column of a row that several have updated. "differences" is null unless all values
--- are exact numbers. "is_stamp" means that each has set the time of its commit.
-CREATE TEMP TABLE merge_increments (
-    staged text, r int, number int, transactions int8[], differences numeric[], is_stamp bool);
-ALTER TABLE merge_increments ALTER transactions SET STORAGE EXTERNAL, ALTER differences SET STORAGE EXTERNAL;
--- The groups that the transactions would have without these rows. Empty if there are no increments.
-CREATE TEMP TABLE merge_subgroups (transaction int8, g int);
+-- The transactions whose changes are staged with a group of their "own", but belong to the group "g".
+CREATE TEMP TABLE merge_ties (own int, g int);
+-- Whether the export has all versions of its rows, also of those that were deleted again. Empty up to release 0.5.
+CREATE TEMP TABLE merge_log (is_complete bool);
+-- The values that this server's row has in place of those of a repeated change, as texts by their columns (Bases.sql).
+CREATE TEMP TABLE merge_twins (r int, newer jsonb);
 -- Changes of definitions, roles and large objects, and truncations. A person has to repeat them.
 CREATE TEMP TABLE merge_unapplied (change text);
 -- The columns that the loser has added, renamed or dropped (Migrations.sql). "number" is their attnum, or for an added
@@ -58,7 +58,7 @@ CREATE TEMP TABLE merge_incomplete (
 -- in the export, except i.
 CREATE TEMP TABLE merge_tables (
     staged text, name text, rel regclass, root regclass, ancestors regclass[], columns name[], matched name[],
-    inserted int8, updated int8, deleted int8, merged int8, renumbered int8, modifications "char"[]);
+    inserted int8, updated int8, deleted int8, merged int8, renumbered int8, modifications "char"[], has_steps bool);
 -- The columns that these tables have on this server:
 --   number     the place in the loser's columns; null if it lacks the column
 --   type       the type without domains
@@ -100,7 +100,9 @@ $$;
 -- Creates the table for the changes of a table, which is found by its OID at the fork, or else by its name. It has
 -- the columns of both sides, as text until Values.sql converts them, and:
 --   #change   i inserted, d deleted, m moved to another partition; u and o are the new values of an update and those
---             at the fork; k is this server's version of a row that the loser has updated or removed
+--             at the fork; k is this server's version of a row that the loser has updated or removed; b is the base
+--             of a row with steps (Bases.sql)
+--   #net      in a step, the number of the net change of its row (Steps.sql)
 --   #columns  the numbers of the columns that an update changes; of the others, o has the matched and short values
 --   #unknown  the numbers of the columns whose value at the fork is unknown
 --   #place    the position of this server's version
@@ -122,7 +124,7 @@ BEGIN
     INSERT INTO merge_columns SELECT * FROM describe_columns(t);
     EXECUTE format('CREATE TEMP TABLE %I ("#row" int, "#group" int, "#transaction" int8, "#change" "char", '
                    '"#is_held" bool DEFAULT false, "#columns" int[], "#unknown" int[], "#place" tid, '
-                   '"#differs" bool, "#partition" oid %s)', staged,
+                   '"#differs" bool, "#partition" oid, "#net" int %s)', staged,
                    (SELECT string_agg(format(', %I text', coalesce(c.name, l)), '')
                       FROM columns_of(t) AS c FULL JOIN unnest(columns) AS l ON l = c.name));
     CALL catch_wide_rows(staged);

@@ -37,13 +37,21 @@ CREATE FUNCTION kept(rel regclass, selected text, condition text = 'true') RETUR
                   'WHERE p.rel = t.tableoid AND p.place = t.ctid))', selected, whole(rel), condition)
 $$;
 
+-- Returns a condition for the staged rows (as "b") that are the transactions' own changes, or else for the net changes.
+-- The only change of a row is both.
+CREATE FUNCTION is_in_view(is_net bool) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT CASE WHEN is_net THEN 'b."#net" IS NULL' ELSE 'b."#group" >= ' || carried_group()::text END
+$$;
+
 -- Returns a query of the changes of a table that are not held back, with the types of its columns.
-CREATE FUNCTION typed(t merge_tables, kinds text) RETURNS text LANGUAGE sql AS $$
-    SELECT format('(SELECT "#row", "#group", "#change", "#columns" %s FROM %I '
-                  'WHERE "#change" = ANY (%L) AND NOT "#is_held")',
-                  string_agg(format(', %s AS %I', typed, name), ''), t.staged, kinds)
+CREATE FUNCTION typed(t merge_tables, kinds text, is_net bool = false) RETURNS text LANGUAGE sql AS $$
+    SELECT format('(SELECT "#row", "#group", "#change", "#columns" %s FROM %I AS b '
+                  'WHERE "#change" = ANY (%L) AND NOT "#is_held" AND %s)',
+                  string_agg(format(', %s AS %I', typed, name), ''), t.staged, kinds, is_in_view(is_net))
       FROM columns_of(t)
 $$;
+
+CREATE FUNCTION net_rows(t merge_tables, kinds text) RETURNS text LANGUAGE sql AS $$ SELECT typed(t, kinds, true) $$;
 
 -- Returns the expression that turns a value of a column into its staged form.
 CREATE FUNCTION untyped(c merge_columns, value text) RETURNS text LANGUAGE sql AS $$
@@ -52,20 +60,25 @@ CREATE FUNCTION untyped(c merge_columns, value text) RETURNS text LANGUAGE sql A
 $$;
 
 -- Returns a query of the changes of a table and its partitions, with these columns as #1, #2, ...; null without any.
-CREATE FUNCTION changes(rel regclass, columns name[], kinds text, touching bool = true) RETURNS text
-LANGUAGE sql AS $$
+CREATE FUNCTION changes(rel regclass, columns name[], kinds text, touching bool = true, is_net bool = false)
+RETURNS text LANGUAGE sql AS $$
     SELECT '(' || string_agg(format(
                'SELECT "#row" AS r, "#group" AS g, %s FROM %I AS b WHERE "#change" = ANY (%L) AND NOT "#is_held" '
-               'AND %s', list('%s AS "#%s"', ARRAY(
+               'AND %s AND %s', list('%s AS "#%s"', ARRAY(
                    SELECT typed FROM unnest($2) WITH ORDINALITY AS n (name, i) JOIN merge_columns AS c USING (name)
                     WHERE c.staged = t.staged ORDER BY i)),
-               staged, kinds, CASE WHEN touching THEN touches(t, $2) ELSE 'true' END), ' UNION ALL ') || ')'
+               staged, kinds, is_in_view(is_net),
+               CASE WHEN touching THEN touches(t, $2) ELSE 'true' END), ' UNION ALL ') || ')'
       FROM merge_tables AS t WHERE $1 = ANY (ancestors)
 $$;
 
+CREATE FUNCTION net_changes(rel regclass, columns name[], kinds text, touching bool = true) RETURNS text
+LANGUAGE sql AS $$ SELECT changes(rel, columns, kinds, touching, true) $$;
+
 -- Returns a condition for the staged rows (as "b") in which the loser has set a column.
-CREATE FUNCTION sets(c merge_columns) RETURNS text LANGUAGE sql AS $$
-    SELECT format('(b."#change" = ''i'' OR b."#change" = ''u'' AND %s = ANY (b."#columns"))', coalesce(c.number, 0))
+CREATE FUNCTION sets(c merge_columns, is_net bool = false) RETURNS text LANGUAGE sql AS $$
+    SELECT format('((b."#change" = ''i'' OR b."#change" = ''u'' AND %s = ANY (b."#columns")) AND %s)',
+                  coalesce(c.number, 0), is_in_view(is_net))
 $$;
 
 -- Returns a condition for the staged rows (as "b") that cannot be carried without their value of a column.

@@ -34,7 +34,8 @@ CREATE FUNCTION count_present(t merge_tables, OUT written int8, OUT present int8
 DECLARE
     fields text := (SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', '))
                       FROM columns_of(t) WHERE number > 0 AND NOT is_generated);
-    rows text := typed(t, '{i,u}') || ' AS b WHERE "#group" NOT IN (SELECT g FROM merge_held)';
+    rows text := format('%s AS b WHERE "#group" NOT IN (SELECT g FROM merge_held) AND "#row" NOT IN '
+                        '(SELECT "#row" FROM %s AS d)', net_rows(t, '{i,u}'), net_rows(t, '{d,m}'));
 BEGIN
     written := ask_owner(t.rel, 'SELECT count(*) FROM ' || rows);
     present := ask_owner(t.rel, format(

@@ -1,5 +1,5 @@
 -- Lists the transactions and their rows for people. Only a dry run of "primacy recover" loads this, after its steps.
--- The values are those of the loser, before any key was changed. A row belongs to the last transaction that changed it.
+-- The values are those of the loser, before any key was changed. A row without versions belongs to its last writer.
 
 CREATE TEMP VIEW merge_transaction_list AS
 SELECT id, committed, changes_definitions, r.reason,
@@ -7,17 +7,15 @@ SELECT id, committed, changes_definitions, r.reason,
             WHEN g IN (SELECT g FROM merge_held) THEN 'earlier' ELSE 'ready' END AS state
   FROM merge_transactions LEFT JOIN merge_held_report AS r (transaction, at) ON r.transaction = id;
 
--- The increments name the earlier transactions of a row that several have updated.
 CREATE FUNCTION count_by_transaction(t merge_tables)
 RETURNS TABLE (id int8, inserted int8, updated int8, deleted int8) LANGUAGE plpgsql AS $$
 BEGIN
     RETURN QUERY EXECUTE format($query$
         SELECT id, count(*) FILTER (WHERE change = 'i'), count(*) FILTER (WHERE change = 'u'),
                count(*) FILTER (WHERE change IN ('d', 'm'))
-          FROM (SELECT "#transaction", "#row", "#change" FROM %I WHERE "#change" <> 'o'
-                UNION SELECT unnest(transactions), r, 'u' FROM merge_increments WHERE staged = $1) AS c (id, r, change)
+          FROM (SELECT "#transaction", "#row", "#change" FROM %I WHERE "#change" NOT IN ('o', 'b')) AS c (id, r, change)
          GROUP BY id
-        $query$, original_of(t)) USING t.staged;
+        $query$, original_of(t));
 END $$;
 
 -- An update has the columns that identify its row, and those that it changes. Unknown values are left out.
@@ -28,7 +26,8 @@ BEGIN
         SELECT id, r, CASE change WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, before, after
           FROM (SELECT b."#transaction", b."#row", b."#change", b."#columns", o."#unknown", to_jsonb(o.*), to_jsonb(b.*)
                   FROM %1$I AS b LEFT JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('o', 'd', 'm')
-                 WHERE b."#change" <> 'o' OFFSET 0) AS c (id, r, change, changed, unknown, at_fork, at_end), LATERAL (
+                 WHERE b."#change" NOT IN ('o', 'b') OFFSET 0
+               ) AS c (id, r, change, changed, unknown, at_fork, at_end), LATERAL (
                SELECT json_object_agg(name, at_fork -> name ORDER BY i)
                           FILTER (WHERE change <> 'i' AND (i = ANY (unknown)) IS NOT TRUE) AS before,
                       json_object_agg(name, CASE WHEN change = 'i' OR i = ANY (changed) THEN at_end ELSE at_fork END

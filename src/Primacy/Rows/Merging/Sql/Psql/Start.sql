@@ -10,7 +10,7 @@
 --   -v other_branch=1         run although this server seems to have the transactions already
 --   -v other_cluster=1        run on another cluster, such as one that was restored from a dump or upgraded
 --
--- Transactions that changed the same row form a group, which is carried or held back as a whole. The schema
+-- Each transaction is carried or held back as a whole, and holds back those that depend on it. The schema
 -- primacy_merge records what was carried, so that neither this script nor a later export carries it again, and so
 -- that "primacy recover --undo" can take it back.
 \set ON_ERROR_STOP on

@@ -65,7 +65,8 @@ BEGIN
                         touches(t, ARRAY[col]), col = ANY (t.matched)),
                  format('the column %s.%I does not exist', t.name, col), 'no-column', t.root)
        FROM (SELECT unnest(t.columns) EXCEPT SELECT name FROM columns_of(t)) AS missing (col);
-    PERFORM hold(format('%s WHERE %I IS NULL AND %s', groups, name, sets(c)),
+    -- A later step may supply the value, so Constraints.sql checks those rows.
+    PERFORM hold(format('%s WHERE %I IS NULL AND %s', groups, name, sets(c, number > 0)),
                  format('the column %s.%I needs a value', t.name, name), 'no-value', t.root)
        FROM columns_of(t) AS c WHERE is_required AND NOT is_generated AND (number > 0 OR NOT has_default);
     PERFORM check_values(c, type::text, 'true') FROM columns_of(t) AS c WHERE is_opaque;

@@ -29,7 +29,7 @@ CREATE PROCEDURE map_columns() LANGUAGE plpgsql AS $$
 DECLARE
     m record;
     t merge_tables;
-    own CONSTANT text := '"#row", "#group", "#transaction", "#change", "#columns", "#unknown"';
+    own CONSTANT text := '"#row", "#net", "#group", "#transaction", "#change", "#columns", "#unknown"';
     place_of_gone int;
 BEGIN
     FOR m IN
@@ -352,6 +352,7 @@ BEGIN
                          format('wrote rows to %s that the repeated migration may have written, too', (m.t).name),
                          'migration', (m.t).root);
         ELSE
+            PERFORM rebase_inserts(m.t, twins);
             EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT unnest($1))', (m.t).staged) USING twins;
         END IF;
     END LOOP;

@@ -99,7 +99,7 @@ CREATE PROCEDURE hold_reserved_keys() LANGUAGE sql AS $$
                'AND (EXISTS (SELECT FROM %4$s AS a WHERE a.%1$I = n.%1$I) OR %5$s) '
                'AND NOT EXISTS (SELECT FROM %6$s AS o WHERE o."#1" = n.%1$I)',
                col, typed(t, '{i}'), reach, whole(s.root), is_reserved(s.root, col, seq),
-               changes(s.root, ARRAY[col], '{o,d,m}')))::int)
+               net_changes(s.root, ARRAY[col], '{o,d,m}')))::int)
       FROM merge_tables AS t WHERE t.staged = s.staged;
     INSERT INTO merge_held
     SELECT unnest(groups), format('a client may have reserved the key %s.%I from %s', root, col, seq),

@@ -22,9 +22,11 @@ BEGIN
     END IF;
 END $$;
 
+-- The other steps of the table may build on a missing one.
 CREATE FUNCTION hold_wide_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM hold(format('SELECT "#new_group" FROM %s AS b WHERE staged = %L', regrouped('merge_wide_rows'), t.staged),
+    PERFORM hold(format('SELECT "#group" FROM merge_wide_rows WHERE staged = %1$L '
+                        'UNION SELECT "#group" FROM %1$I WHERE "#net" IS NOT NULL', t.staged),
                  format('a row of %s is too wide for a merge; the file of that table in the export has it', t.name),
                  'trouble', t.root);
     EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT "#row" FROM merge_wide_rows)', t.staged);

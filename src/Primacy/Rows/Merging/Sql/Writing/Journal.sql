@@ -15,9 +15,9 @@
 --                the text of a record. "fork" is null if it equals "before", and "loser" if it equals "after".
 --                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
 --                the value. "rel" is the partition that has received the row.
---   sum          "before" is an array of transactions, and "after" that of their differences (Sums.sql)
+--   sum          "before" is an array of transactions, and "after" that of their differences (SavedNets.sql)
 --   key          the old key "before" and the new one "after", in the table "rel"
---   link         "numbers" are the groups that the group refers to
+--   link         "numbers" are the groups that the group refers to, or shares a row with
 CREATE TEMP TABLE merge_journal (
     entry text, g int, transaction int8, committed timestamptz, name text, col name, r int, change "char",
     rel oid, numbers int[], fork text, loser text, before text, after text, facts jsonb);
@@ -44,7 +44,8 @@ SELECT j.name AS staged, t.* FROM merge_journal AS j,
 
 -- Changes that were derived from a journal, until stage_changes moves them into the staged tables.
 CREATE TEMP TABLE merge_changes (
-    staged text, r int, g int, transaction int8, change "char", changed text[], unknown text[], old jsonb, new jsonb);
+    staged text, r int, g int, transaction int8, change "char", changed text[], unknown text[], old jsonb, new jsonb,
+    net int);
 
 -- Returns a query of entries. It takes the expressions of some columns; the others are null.
 CREATE FUNCTION entries(entry text, source text, VARIADIC columns_and_values text[]) RETURNS text LANGUAGE sql AS $$
@@ -61,20 +62,24 @@ $$;
 
 CREATE FUNCTION row_entries(t merge_tables) RETURNS SETOF text LANGUAGE sql AS $$
     SELECT entries('row', format($from$
-               %I AS b LEFT JOIN (SELECT * FROM %I WHERE "#row" IN (TABLE merge_renumbered)) AS l ON l."#row" = b."#row"
-               WHERE b."#change" = 'i' AND NOT b."#is_held" $from$, t.staged, original_of(t)),
+               %I AS b LEFT JOIN (SELECT * FROM %I WHERE "#change" = 'i' AND "#row" IN (
+                   TABLE merge_renumbered UNION ALL SELECT net FROM merge_folds)) AS l ON l."#row" = b."#row"
+               WHERE b."#change" = 'i' AND b."#net" IS NULL AND NOT b."#is_held" $from$, t.staged, original_of(t)),
                'name', quote_literal(t.staged), 'g', 'b."#group"', 'transaction', 'b."#transaction"', 'r', 'b."#row"',
                'change', 'b."#change"', 'rel', 'b."#partition"',
                'loser', as_record(t, 'l'), 'after', as_record(t, 'b'))
     UNION ALL
     SELECT entries('row', format($from$
                %1$I AS o LEFT JOIN %2$I AS l ON l."#row" = o."#row" AND l."#change" = 'u'
-                AND l."#row" IN (TABLE merge_renumbered UNION SELECT r FROM merge_disputed)
+                AND l."#row" IN (TABLE merge_renumbered UNION SELECT r FROM merge_disputed
+                                 UNION SELECT net FROM merge_folds)
                LEFT JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = 'k'
                LEFT JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = 'u'
-               LEFT JOIN (SELECT r, jsonb_agg(col) AS ruled FROM merge_conflicts
-                           WHERE staged = %1$L AND rule <> 'equal' GROUP BY r) AS x ON x.r = o."#row"
-               WHERE o."#change" IN ('o', 'd', 'm') AND NOT o."#is_held" $from$, t.staged, original_of(t)),
+               LEFT JOIN (SELECT coalesce(net, r) AS r, jsonb_agg(DISTINCT col) AS ruled FROM merge_conflicts
+                           WHERE staged = %1$L AND rule <> 'equal' AND g NOT IN (TABLE merge_withdrawn)
+                           GROUP BY 1) AS x ON x.r = o."#row"
+               WHERE o."#change" IN ('o', 'd', 'm') AND o."#net" IS NULL AND NOT o."#is_held"
+               $from$, t.staged, original_of(t)),
                'name', quote_literal(t.staged), 'g', 'o."#group"', 'transaction', 'o."#transaction"', 'r', 'o."#row"',
                'change', 'coalesce(b."#change", ''d'')', 'rel', 'b."#partition"', 'numbers', 'o."#columns"',
                'fork', format('CASE WHEN k."#differs" IS NOT FALSE THEN %s END', as_record(t, 'o')),
@@ -133,14 +138,14 @@ DECLARE
                 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
         entries('original', 'merge_inherited' || carried, 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
         entries('base', 'merge_bases', 'transaction', 'id', 'before', 'committed'),
-        entries('sum', 'merge_sums', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
+        entries('sum', 'merge_shares', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
         entries('key', 'merge_keys' || carried, 'g', 'g', 'rel', 'root', 'col', 'col',
                 'before', 'old', 'after', 'new'),
-        entries('link', '(SELECT child_group AS g, array_agg(DISTINCT parent_group) AS parents FROM merge_links '
-                        'WHERE parent_group <> child_group GROUP BY 1)' || carried, 'g', 'g', 'numbers', 'parents')];
+        entries('link', 'merge_needed_groups' || carried, 'g', 'g', 'numbers', 'parents')];
 BEGIN
     IF has_rows('SELECT FROM merge_transactions' || carried) THEN
         CALL describe_run();
+        CALL save_all_nets();
         ANALYZE merge_renumbered;
         CALL create_journal(name, array_to_string(queries, ' UNION ALL '), comment);
     END IF;
@@ -228,7 +233,7 @@ BEGIN
                    jsonb_populate_record(NULL::%1$I, v.row_values || jsonb_build_object(
                        '#row', c.r, '#group', c.g, '#transaction', c.transaction, '#change', v.change,
                        '#columns', CASE c.change WHEN 'u' THEN coalesce(numbers_of($2, c.changed), '{}') END,
-                       '#unknown', numbers_of($2, c.unknown), '#is_held', false)) AS b
+                       '#unknown', numbers_of($2, c.unknown), '#is_held', false, '#net', c.net)) AS b
              WHERE c.staged = $1 AND v.row_values IS NOT NULL
             $query$, t.staged) USING t.staged, t.columns;
     END LOOP;

@@ -22,13 +22,17 @@ SELECT root::text AS table, quote_ident(col) AS column, old, new FROM merge_keys
  WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g);
 
 CREATE TEMP VIEW merge_rule_report AS
-SELECT format('%s.%I', root, col) AS "changed on both sides", rule, count(*) AS rows
+SELECT format('%s.%I', root, col) AS "changed on both sides", rule, count(DISTINCT coalesce(net, r)) AS rows
   FROM merge_conflicts AS x JOIN merge_tables USING (staged)
- WHERE rule <> 'equal' AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g) GROUP BY 1, 2;
+ WHERE rule <> 'equal' AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g)
+   AND (g >= carried_group() OR r IN (SELECT net FROM merge_folds)) GROUP BY 1, 2;
 
 CREATE TEMP VIEW merge_overlap_report AS
-SELECT name AS table, key, loser, kept, CASE WHEN h.g IS NULL THEN 'merged' ELSE 'held back' END AS result
-  FROM merge_overlaps JOIN merge_tables USING (staged) LEFT JOIN merge_held AS h USING (g);
+SELECT name AS table, key, loser, kept, CASE WHEN h.g IS NULL THEN 'merged'
+                                             WHEN net_group(g) IN (SELECT net FROM merge_folds) THEN 'partly merged'
+                                             ELSE 'held back' END AS result
+  FROM merge_overlaps JOIN merge_tables USING (staged) LEFT JOIN (
+       SELECT g FROM merge_held UNION SELECT net_group(net) FROM merge_steps JOIN merge_held USING (g)) AS h USING (g);
 
 -- Returns the first changes of each table with the values that they write, except those of earlier runs.
 CREATE FUNCTION show_rows(limit_per_table int)
@@ -41,7 +45,7 @@ BEGIN
             SELECT $1, CASE "#change" WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, "#is_held", %s,
                    "#transaction"
               FROM %I AS b
-             WHERE "#change" IN ('i', 'u', 'd', 'm')
+             WHERE "#change" IN ('i', 'u', 'd', 'm') AND "#group" >= carried_group()
                AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = 'earlier')
              ORDER BY "#row" LIMIT $2
             $query$,

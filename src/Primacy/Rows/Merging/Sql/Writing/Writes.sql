@@ -22,11 +22,11 @@ DECLARE
     assignable name[] := ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated AND NOT is_identity);
 BEGIN
     PERFORM run_as_owner(t.rel, format('DELETE FROM ONLY %s AS a USING ' || joined || ' AND %s',
-                                       t.rel, typed(t, '{d,m,u}'), t.rel::oid, is_replaced(t)));
+                                       t.rel, net_rows(t, '{d,m,u}'), t.rel::oid, is_replaced(t)));
     IF assignable <> '{}' THEN
         PERFORM run_as_owner(t.rel, format(
             'UPDATE ONLY %s AS a SET %s FROM ' || joined || ' AND b."#columns" <> ''{}'' AND NOT %s',
-            t.rel, list('%1$I = b.%1$I', assignable), typed(t, '{u}'), t.rel::oid, is_replaced(t)));
+            t.rel, list('%1$I = b.%1$I', assignable), net_rows(t, '{u}'), t.rel::oid, is_replaced(t)));
     END IF;
 END $$;
 
@@ -35,7 +35,7 @@ END $$;
 CREATE FUNCTION insert_rows(t merge_tables, kind text, condition text) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     given name[] := ARRAY(SELECT name FROM columns_of(t) WHERE NOT is_generated AND (number > 0 OR kind = 'u'));
-    rows text := format('%s AS b WHERE %s', typed(t, ARRAY[kind]::text), condition);
+    rows text := format('%s AS b WHERE %s', net_rows(t, ARRAY[kind]::text), condition);
     statement text := format('INSERT INTO %s %s OVERRIDING SYSTEM VALUE SELECT %s FROM %s',
                              t.root, '(' || list('%I', given) || ')', list('%I', given), rows);
     chosen text := (SELECT string_agg(format(', %I = %s', name, untyped(c, format('a.%I', name))), '')
@@ -60,8 +60,9 @@ BEGIN
             SELECT count(*) FILTER (WHERE "#change" = 'i'), count(*) FILTER (WHERE "#change" = 'u'),
                    count(*) FILTER (WHERE "#change" = 'k'), count(n.r), count(x.r)
               FROM %I LEFT JOIN (SELECT DISTINCT r FROM merge_renumbered) AS n ON n.r = "#row"
-              LEFT JOIN (SELECT DISTINCT r FROM merge_conflicts) AS x ON x.r = "#row"
-             WHERE NOT "#is_held" AND ("#change" IN ('i', 'u') OR "#change" = 'k' AND "#columns" IS NULL))
+              LEFT JOIN (SELECT DISTINCT coalesce(net, r) AS r FROM merge_conflicts) AS x ON x.r = "#row"
+             WHERE NOT "#is_held" AND "#net" IS NULL
+               AND ("#change" IN ('i', 'u') OR "#change" = 'k' AND "#columns" IS NULL))
          WHERE staged = $1
         $query$, t.staged) USING t.staged;
 END $$;

@@ -1,0 +1,25 @@
+-- Lists what a person should check if only some steps of a row are applied.
+--
+--   unfinished  Held transactions have changed a row after applied ones, so it comes back in an earlier state.
+--   tainted     Applied transactions have written a row after a skipped one, and may have read its mistake.
+
+CREATE TEMP VIEW merge_caveats AS
+WITH real_changes AS (
+    SELECT net, r, g, col FROM merge_cells WHERE kind <> 'sum' AND NOT is_touch AND NOT is_dropped
+    UNION ALL SELECT net, r, g, NULL FROM merge_steps WHERE change <> 'u'),
+applied AS (SELECT net, min(r) FROM real_changes WHERE g NOT IN (TABLE merge_withdrawn) GROUP BY net),
+skipped AS (SELECT net, min(r) FROM merge_steps WHERE g IN (SELECT unwanted_groups()) GROUP BY net)
+SELECT 'unfinished' AS code, c.r FROM real_changes AS c JOIN merge_withdrawn USING (g) JOIN applied USING (net)
+  JOIN merge_folds AS f USING (net)
+ WHERE removal IS NULL AND c.r > greatest(applied.min, (sources ->> col::text)::int)
+   AND c.g NOT IN (SELECT unwanted_groups())
+UNION
+SELECT 'tainted', r FROM merge_applied_steps JOIN skipped USING (net) WHERE r > skipped.min;
+
+CREATE TEMP VIEW merge_caveat_report AS
+SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transactions,
+       printable(format(CASE code
+           WHEN 'tainted' THEN 'wrote rows of %s after a transaction that stays out, and may have read its values'
+           ELSE 'not applied, so rows of %s come back in an earlier state; a job may run again' END, root)) AS caveat
+  FROM merge_caveats JOIN merge_steps USING (r) JOIN merge_tables USING (staged)
+ WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root ORDER BY 1, 2;
