@@ -8,6 +8,7 @@ using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Recovery;
 using Primacy.Rows;
+using Primacy.Rows.Merging;
 using Primacy.Topology;
 
 namespace Primacy.Bench.WalReading;
@@ -55,6 +56,16 @@ internal sealed class WalBench(LabCluster lab)
         CREATE INDEX ON items (orders);
         """;
 
+    const string StockSchema = """
+        CREATE TABLE stock (id int PRIMARY KEY, count int, updated_at timestamptz, note text);
+        INSERT INTO stock VALUES (1, 50000, now(), repeat('x', 200))
+        """;
+
+    const string CountDown = """
+        DO $$ BEGIN
+        FOR n IN 1..50000 LOOP UPDATE stock SET count = count - 1, updated_at = now(); COMMIT; END LOOP; END $$
+        """;
+
     const string WideLoad = "INSERT INTO load SELECT repeat('x', 1900) FROM generate_series(1, 5000)";
     const string NarrowLoad = "INSERT INTO load SELECT generate_series(1, 3000000)";
     const string HugeValue = "INSERT INTO load VALUES (repeat(repeat('x', 1024), 150 << 10))";
@@ -64,7 +75,7 @@ internal sealed class WalBench(LabCluster lab)
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        string[] known = ["parser", "report", "merge", "decode"];
+        string[] known = ["parser", "report", "merge", "decode", "versions"];
         var parts = BenchSettings.Read(
             arguments is [var part] ? ["--parts", part] : arguments,
             settings => settings.Choices("--parts", "parser,report,merge", known)
@@ -81,6 +92,8 @@ internal sealed class WalBench(LabCluster lab)
             await RunAsync(2, bench => bench.MeasureDecodingAsync([]));
             await RunAsync(2, bench => bench.MeasureDecodingAsync([PlaceOrders(50_000), NarrowLoad, HugeValue]));
         }
+        if (parts.Contains("decode") || parts.Contains("versions"))
+            await RunAsync(2, bench => bench.MeasureDecodingAsync([CountDown]));
         return 0;
     }
 
@@ -147,7 +160,7 @@ internal sealed class WalBench(LabCluster lab)
     async Task MeasureDecodingAsync(string[] work)
     {
         const long WalBytes = 700_000_000;
-        await SplitAsync(ShopSchema, "CREATE TABLE load (line text)");
+        await SplitAsync(ShopSchema, StockSchema, "CREATE TABLE load (line text)");
         var start = await lab.QueryScalarAsync<string>(1, "SELECT pg_current_wal_lsn()::text");
         await ExecuteAsync(1, work);
         while (await lab.QueryScalarAsync<bool>(1, $"SELECT pg_current_wal_insert_lsn() - '{start}' < {WalBytes}"))
@@ -163,11 +176,13 @@ internal sealed class WalBench(LabCluster lab)
             CancellationToken.None
         );
         var result = timelines.Single().Export!;
+        var script = MergeScript.FindAll(new(rows)).Single().FullName;
+        var updates = File.ReadLines(script).Count(line => line.Contains("\tu\t{", StringComparison.Ordinal));
         using var process = Process.GetCurrentProcess();
         Console.WriteLine(
             $"{result.Sides[0].Commits} transactions in "
                 + $"{result.Sides[0].To.BytesSince(result.Sides[0].Fork) / 1_000_000} MB: "
-                + $"{result.Tables.Sum(table => table.Sides[0].Inserted)} rows in the script, "
+                + $"{result.Tables.Sum(table => table.Sides[0].Inserted)} inserts and {updates} updates in the script, "
                 + $"{(Environment.CpuUsage.TotalTime - used).TotalSeconds:F0} s of processor time, "
                 + $"at most {process.PeakWorkingSet64 >> 20} MiB resident so far. {string.Join(' ', result.Gaps)}"
         );

@@ -31,6 +31,7 @@ internal sealed class SpaceShare(long bytesMax)
     /// <summary>The bytes that each transaction has asked for since the first half was used up.</summary>
     readonly Dictionary<long, long> _requested = [];
     long _taken;
+    long _takenForVersions;
 
     public bool TryTake(long transaction, long bytes)
     {
@@ -48,7 +49,12 @@ internal sealed class SpaceShare(long bytesMax)
     public bool TryTakeForKeys(long bytes) => TryTakeUpTo(bytesMax / 4 * 3, bytes);
 
     /// <summary>Takes space for the versions of a row, which an export can do without.</summary>
-    public bool TryTakeForVersions(long bytes) => TryTakeUpTo(bytesMax / 4, bytes);
+    public bool TryTakeForVersions(long bytes)
+    {
+        var fits = _takenForVersions + bytes <= bytesMax / 4 && TryTakeUpTo(bytesMax / 4 * 3, bytes);
+        _takenForVersions += fits ? bytes : 0;
+        return fits;
+    }
 
     bool TryTakeUpTo(long limit, long bytes)
     {

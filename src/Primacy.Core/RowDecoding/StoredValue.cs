@@ -15,8 +15,6 @@ internal sealed record StoredType(string Output, int Length, int Alignment)
 
     public bool IsInteger => Output is "int2out" or "int4out" or "int8out";
 
-    public bool IsExactNumber => IsInteger || Output is "numeric_out";
-
     public bool IsNumberOrBoolean =>
         Output
             is "boolout"

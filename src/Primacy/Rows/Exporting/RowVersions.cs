@@ -162,7 +162,7 @@ internal sealed class RowVersions(ValuePrinter printer)
         else
         {
             _rows.Remove(key);
-            _freeBytes += stored.Versions.Sum(version => version?.LongLength ?? 0);
+            _freeBytes += stored.Versions.Sum(version => BytesPerVersion + (version?.LongLength ?? 0));
             Array.Clear(stored.Versions);
         }
     }

@@ -97,11 +97,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         CancellationToken cancellation
     )
     {
-        var merged = queried.FindAll(one => script is not null && !_followed.Contains(one.Relation.Oid));
-        var versioned = merged.SelectMany(one => one.Table.Own.ListVersionedRows());
-        var versions = versioned.Any() ? decoder.Versions : null;
-        if (versions is not null)
-            await versions.ReadAsync(side, versioned, decoder.BytesMax, [], cancellation);
+        var versions = script is null
+            ? null
+            : await ReadVersionsAsync(decoder, queried.Select(one => one.Table.Own), decoded, cancellation);
         foreach (var (relation, table) in queried)
             await ExportAsync(_followed.Contains(relation.Oid) ? null : script, relation, table, versions);
         if (script is null)
@@ -119,6 +117,47 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         if (decoded is not [])
             await decoder.WriteAsync(side, script, decoded, cancellation);
     }
+
+    /// <summary>If the versions do not fit into memory together, the decoder takes the tables that it can read.</summary>
+    async Task<RowVersions?> ReadVersionsAsync(
+        TableDecoder decoder,
+        IEnumerable<ExportedTable> queried,
+        List<ExportedTable> decoded,
+        CancellationToken cancellation
+    )
+    {
+        var tables = queried
+            .Where(table => IsMerged(table.Changes.Relation!) && table.ListVersionedRows().Any())
+            .ToList();
+        if (tables is [])
+            return null;
+        await ReadAsync();
+        if (decoder.Versions.NeededBytes <= decoder.BytesMax)
+            return decoder.Versions;
+        foreach (var table in tables.FindAll(table => table.Changes is { Kind: TableChangeKind.Kept, Rows: not null }))
+        {
+            if (!await decoder.ReadAsync(table, cancellation).AllAsync(row => row.IsComplete, cancellation))
+                continue;
+            tables.Remove(table);
+            decoded.Add(table);
+            _followed.Add(table.Changes.Relation!.Oid);
+        }
+        await ReadAsync();
+        return decoder.Versions;
+
+        Task ReadAsync() =>
+            decoder.Versions.ReadAsync(
+                side,
+                tables.SelectMany(table => table.ListVersionedRows()),
+                decoder.BytesMax,
+                [],
+                cancellation
+            );
+    }
+
+    /// <summary>Checks whether the script gets the queried rows of a table.</summary>
+    bool IsMerged(CatalogRelation table) =>
+        table is { Schema: not "pg_catalog", IsOfRepmgr: false } && !_followed.Contains(table.Oid);
 
     async Task<bool> NeedsDecodingAsync(CatalogRelation relation, TableChanges changes) =>
         !_followed.Contains(relation.Oid)
@@ -264,7 +303,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             name,
             table,
             conflicts,
-            relation is { Schema: "pg_catalog" } or { IsOfRepmgr: true } ? null : script,
+            IsMerged(relation) ? script : null,
             versions
         );
         var error = await DatabaseSession.TryReadTableAsync(

@@ -42,6 +42,12 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         // Other texts than counts and reasons are printed by the script, so psql runs those cases.
         if (!MergeScriptTests.Representative.Contains(database) && !Counts().IsMatch(given.Printed))
             Assert.Contains(given.Printed, TextOf(merge), StringComparison.Ordinal);
+        // What one run has applied must not hide the reason why it has held back the rest.
+        if (MergeStepCases.All.ContainsKey(database) && merge.GetProperty("held").GetInt32() > 0)
+        {
+            var again = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
+            Assert.Equal(0, again.GetProperty("applied").GetInt32());
+        }
         var undo = await RecoverAsync(database, "--undo");
         Assert.Equal(0, undo.GetProperty("held").GetInt32());
         Assert.Equal(before, await lab.DumpAsync(database));

@@ -102,7 +102,11 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await _lab.RunAsync(Lost, "undone", "INSERT INTO primacy_merge.keys VALUES (3, now())");
         await ExpectAsync("applied", Lost, "remerged", Script("remerged", First, "first"));
         await _lab.RunAsync(Lost, "remerged", "UPDATE orders SET mark = 'changed'");
-        await _lab.RunAsync(Lost, "continued", $"{Order("one")}; {Enqueue}; {Refine}; INSERT INTO filter VALUES (2, '0')");
+        await _lab.RunAsync(
+            Lost,
+            "continued",
+            $"{Order("one")}; {Enqueue}; {Refine}; INSERT INTO filter VALUES (2, '0')"
+        );
         await _lab.RunAsync(Kept, "continued", $"{Order("kept")}; {Enqueue}");
         _expected[await _lab.RunAsync(Lost, Held, "SELECT transaction FROM pg_prepared_xacts")] = "prepared";
         await _lab.RunAsync(Lost, Held, "COMMIT PREPARED 'both'");
@@ -145,12 +149,19 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         const string Database = "continued";
         var output = await _recorder.RunScriptAsync(Database, _lab.Decide(Database, Adding.Decisions));
         Assert.Contains("1 carried, 0 held back", output, StringComparison.Ordinal);
-        await _lab.RunAsync(Lost, Database, $"UPDATE orders SET mark = 'paid'; {Order("two")}; {Refine}; DELETE FROM job");
+        await _lab.RunAsync(
+            Lost,
+            Database,
+            $"UPDATE orders SET mark = 'paid'; {Order("two")}; {Refine}; DELETE FROM job"
+        );
         await _lab.ExportAsync("second");
         await ExpectAsync("applied carried", Kept, Database, Script(Database, export: "second"));
         Assert.Equal("(37) (kept) (paid) (two)", await ListOrdersAsync(Kept, Database));
         Assert.Equal("(1)", await _lab.ListAsync(Kept, Database, "TABLE job"));
-        Assert.Equal(await _lab.ListAsync(Lost, Database, "TABLE filter"), await _lab.ListAsync(Kept, Database, "TABLE filter"));
+        Assert.Equal(
+            await _lab.ListAsync(Lost, Database, "TABLE filter"),
+            await _lab.ListAsync(Kept, Database, "TABLE filter")
+        );
 
         await ExpectAsync(
             "continued-later",
@@ -179,7 +190,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await ExpectAsync("carried merged-indirectly", Kept, Database, Script(Database, First, "longer"));
         Assert.Equal("(39) (changed)", await ListOrdersAsync(Kept, Database));
 
-        await ExpectAsync("repeated-merge", First, Database, Script(Database, export: "longer"));
+        await ExpectAsync("carried repeated-merge", First, Database, Script(Database, export: "longer"));
         await _lab.Servers.Lab.StopAsync(First, Cancellation);
         await _lab.Servers.Lab.StartAsync(First, Cancellation);
         await ExpectAsync("dependent own-merge", First, Database, Script(Database, export: "longer"));

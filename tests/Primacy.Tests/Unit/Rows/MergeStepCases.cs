@@ -31,7 +31,11 @@ internal static class MergeStepCases
                 Ann,
                 "(guest,70)",
                 "1 carried, 2 held back"
-            ) with { Kept = Set("role = 'guest'"), Decisions = "interim person" },
+            ) with
+            {
+                Kept = Set("role = 'guest'"),
+                Decisions = "interim person",
+            },
             ["computed_value_waits"] = Case(
                 $"{Spend(1)} | {Spend(10)}{Clash} | {Spend(20)}",
                 Ann,
@@ -39,16 +43,62 @@ internal static class MergeStepCases
                 "its value of public.person.credit may build on transaction"
             ),
             ["overdraft_holds_the_last"] = Case(
-                $"{Spend(10)} | {Spend(20)} | {Spend(30)} | {Set("role = 'admin'")}",
+                $"{Spend(10)} | {Spend(20)} | {Spend(30)} | {Spend(-1)}",
                 Ann,
-                "(admin,20)",
+                "(member,21)",
                 "3 carried, 1 held back"
-            ) with { Kept = Spend(50), Decisions = "add person.credit" },
+            ) with
+            {
+                Kept = Spend(50),
+                Decisions = "add person.credit",
+            },
             ["revoked_right_does_not_return"] = Case(
-                $"{Set("role = 'admin'")} | {Set("role = 'member'")}{Clash}",
+                $"{Set("role = 'editor'")} | {Set("role = 'admin'")} | {Set("role = 'member'")}{Clash}",
                 Ann,
                 "(member,100)",
                 "its change of public.person.role was taken back by transaction"
+            ) with
+            {
+                Decisions = "overwrite person.role",
+            },
+            ["touch_hides_no_revocation"] = Case(
+                $"{Set("role = 'admin'")} | {Set("updated_at = now()")}",
+                Ann,
+                "(member,100)",
+                "1 carried, 1 held back"
+            ) with
+            {
+                Kept = $"{Set("role = 'admin'")} | {Set("role = 'member'")}",
+            },
+            ["other_steps_hide_no_repetition"] = Case(
+                Promote,
+                "SELECT count(*) FROM history",
+                "(1)",
+                "1 carried, 2 held back"
+            ) with
+            {
+                Kept = Promote,
+            },
+            ["changes_that_cancel_out_stay_together"] = Case(
+                $"{Spend(5)}{Clash} | {Spend(-5)}",
+                Ann,
+                "(member,80)",
+                "0 carried, 2 held back"
+            ) with
+            {
+                Kept = $"{Spend(20)}; INSERT INTO post VALUES ('taken', 'kept')",
+            },
+            ["completed_reference_follows"] = new(
+                """
+                CREATE TABLE cart (id serial PRIMARY KEY, side text, line int DEFAULT 7, UNIQUE (id, line));
+                CREATE TABLE note (name text PRIMARY KEY, cart int, line int,
+                                   FOREIGN KEY (cart, line) REFERENCES cart (id, line))
+                """,
+                "INSERT INTO cart (side) VALUES ('lost') | INSERT INTO note VALUES ('a', 1) | UPDATE note SET line = 7",
+                "INSERT INTO cart (side) VALUES ('kept')",
+                "SELECT side FROM note JOIN cart ON id = note.cart",
+                "(lost)",
+                "3 carried, 0 held back"
             ),
             ["deleted_job_does_not_return"] = Case(
                 $"{Enqueue} | DELETE FROM job{Clash}",
@@ -79,14 +129,25 @@ internal static class MergeStepCases
                 "SELECT state FROM history LEFT JOIN job ON id = job_id",
                 "()",
                 "3 carried, 0 held back"
-            ) with { Kept = Enqueue, Decisions = "reference history.job_id job.id" },
+            ) with
+            {
+                Kept = Enqueue,
+                Decisions = "reference history.job_id job.id",
+            },
             ["replaced_number_is_no_reference"] = Case(
                 $"{Enqueue} | {Set("credit = 1")} | {Set("credit = 50")}",
                 Ann,
                 "(member,50)",
                 "3 carried, 0 held back"
-            ) with { Kept = Enqueue },
+            ) with
+            {
+                Kept = Enqueue,
+            },
         };
+
+    static string Promote =>
+        $"{Set("role = 'applicant'")} | {Set("role = 'editor'")}; INSERT INTO history VALUES (7) | "
+        + Set("role = 'admin'");
 
     static MergeCase Case(string lost, string query, string expected, string printed) =>
         new(Schema, lost, "INSERT INTO post VALUES ('taken', 'kept')", query, expected, printed);

@@ -49,8 +49,8 @@ internal static class UncertainMigrationCases
                 $"{Insert} | INSERT INTO t VALUES (4, 4) | -ALTER TABLE t DROP n | INSERT INTO t VALUES (3, 3) | "
                     + "UPDATE t SET m = 5 WHERE id = 1 | UPDATE t SET m = 5 WHERE id = 4",
                 Nothing,
-                "(1,1,5) (2,2,) (3,7,3)",
-                "3 carried, 3 held back"
+                "(1,1,5) (2,2,) (3,7,3) (4,4,5)",
+                "5 carried, 1 held back"
             ),
             ["swapped_in_steps"] = new(Filled, $"{Insert} | {Swap}", Swap, "(1,1)", "1 carried, 3 held back"),
             ["swapped_at_once"] = new(

@@ -52,6 +52,7 @@ BEGIN
     PERFORM follow_reference(c, d) FROM merge_references;
     CALL set_new_keys();
     CALL follow_foreign_keys();
+    CALL add_renumbered_cells();
 
     PERFORM hold_conflicts(c) FROM merge_contested;
     PERFORM find_repeats(t) FROM merge_modified WHERE EXISTS (SELECT FROM merge_disputed);

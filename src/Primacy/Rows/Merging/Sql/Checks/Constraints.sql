@@ -120,7 +120,7 @@ BEGIN
         PERFORM check_rows(t) FROM merge_folded_tables;
         PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel;
         PERFORM check_freed_keys(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
-          WHERE (t).has_steps AND held > 0;
+          WHERE (t).has_steps;
         PERFORM mark_parents(t) FROM merge_modified;
         PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
         PERFORM hold_used_parents(t), blame_steps('{}') FROM merge_modified;

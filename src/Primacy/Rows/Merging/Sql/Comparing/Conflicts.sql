@@ -83,7 +83,8 @@ $$;
 CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     is_rewritten CONSTANT text := 'o."#row" IN (SELECT r FROM merge_disputed WHERE is_written)';
-    is_conflict CONSTANT text := 'v.fork IS DISTINCT FROM v.kept OR (v.number = ANY (o."#unknown")) IS TRUE';
+    is_conflict CONSTANT text := 'v.fork IS DISTINCT FROM v.kept OR (v.number = ANY (o."#unknown")) IS TRUE '
+                                 'OR ((o."#row", v.col::name) IN (TABLE merge_reopened)) IS TRUE';
     is_changed text;
     is_explained text;
     stamps name[] := ARRAY(SELECT name FROM columns_of(t)

@@ -77,6 +77,13 @@ BEGIN
         UPDATE merge_counters SET after = after + count::numeric * step WHERE seq = s.seq;
         ANALYZE merge_keys;
     END IF;
+    -- A row that was moved has an insert in each of its partitions. The key belongs to the first.
+    IF count > 0 AND t.rel <> t.root THEN
+        EXECUTE format('UPDATE merge_keys AS k SET g = n.min FROM (SELECT "#1", min(g) FROM %s AS i '
+                       'WHERE g NOT IN (SELECT g FROM merge_held) GROUP BY 1) AS n '
+                       'WHERE (root, col, old) = ($1, $2, n."#1") AND n.min < k.g',
+                       changes(s.root, ARRAY[s.col], '{i}')) USING s.root, s.col;
+    END IF;
 END $$;
 
 -- Runs an update of staged rows (as "b") that sets new keys, and returns whether it has changed any.

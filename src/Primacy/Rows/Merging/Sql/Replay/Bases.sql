@@ -8,6 +8,8 @@ CREATE TEMP TABLE merge_resumed (staged text, net int, r int, transaction int8);
 CREATE TEMP TABLE merge_images (net int, r int, target oid, image jsonb);
 -- The columns that those runs have added up.
 CREATE TEMP TABLE merge_former_sums (root oid, col name);
+-- The disputes that they have left open. The base of these columns stays.
+CREATE TEMP TABLE merge_reopened (net int, col name);
 -- The rows whose base the application has written on this server, by repeating steps.
 CREATE TEMP TABLE merge_rebased (net int);
 
@@ -59,9 +61,14 @@ BEGIN
     INSERT INTO merge_images
     SELECT DISTINCT ON (net) net, r, target, rename_values(
                CASE WHEN change = 'i' THEN after
-                    ELSE CASE WHEN has_base THEN '{}' ELSE fork END || pick(after, changed) || pick(loser, ruled) END,
+                    ELSE CASE WHEN has_base THEN '{}' ELSE fork END
+                         || (pick(after, changed) || pick(loser, ruled)) - coalesce(disputed, '{}') END,
                saved.columns, t.columns)
-      FROM carried JOIN exported USING (transaction, has_base, key, n) ORDER BY net, r;
+      FROM carried JOIN exported USING (transaction, has_base, key, n)
+      LEFT JOIN (SELECT r, array_agg(col::text) AS disputed FROM merge_journal WHERE entry = 'dispute' GROUP BY r) AS d
+     USING (r) ORDER BY net, r;
+    DELETE FROM merge_reopened WHERE net IN (SELECT net FROM merge_images);
+    INSERT INTO merge_reopened SELECT net, col FROM merge_images JOIN merge_journal USING (r) WHERE entry = 'dispute';
     ANALYZE merge_images;
 END $$;
 

@@ -3,7 +3,8 @@
 CREATE TEMP TABLE merge_blamed (net int, g int);
 
 -- Blames the last step that has set one of some columns, or has inserted or removed the row. A row that fails again
--- loses twice as many steps each time, so that an overdrawn sum takes few rounds. Null blames every change of the row.
+-- loses twice as many steps each time, so that an overdrawn sum takes few rounds. Steps against the direction of a
+-- sum are spared. Null blames every change of the row.
 CREATE FUNCTION blame_steps(columns name[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     IF NOT EXISTS (SELECT FROM merge_held WHERE g < carried_group()) THEN
@@ -11,7 +12,9 @@ BEGIN
     END IF;
     WITH failed AS (DELETE FROM merge_held WHERE g < carried_group() RETURNING net_group(g) AS net, reason, code, root),
     suspects AS (
-        SELECT net, r, g, col = ANY (columns) AS is_likely FROM merge_applied_cells JOIN failed USING (net)
+        SELECT net, r, g, col = ANY (columns) AND (difference * sum(difference) OVER same_column < 0) IS NOT TRUE
+                          AS is_likely
+          FROM merge_applied_cells JOIN failed USING (net) WINDOW same_column AS (PARTITION BY net, col)
         UNION SELECT net, r, g, true FROM merge_applied_steps JOIN failed USING (net) WHERE change <> 'u'),
     ranked AS (
         SELECT *, bool_or(is_likely) OVER (PARTITION BY net) AS has_likely,
@@ -27,16 +30,22 @@ END $$;
 -- Without some steps, a lost row may keep a key that the loser has later given to another. The later one has to wait.
 CREATE FUNCTION check_freed_keys(t merge_tables, i merge_indexes) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    rows text := format('(SELECT "#row" AS r, "#group" AS g, CASE WHEN %s THEN "#group" END AS writer, %s '
+    rows text := format('(SELECT "#row" AS r, CASE WHEN %s THEN "#group" END AS writer, %s '
                         'FROM %s AS b WHERE %s)', touches(t, i.columns), list('%s AS "#%s"', i.expressions),
                         net_rows(t, '{i,u}'), i.condition);
-    clashes text[] := ARRAY(SELECT ask_owner(t.rel, format(
-        'SELECT ARRAY[a.writer, b.writer] FROM %1$s AS a JOIN %1$s AS b ON %2$s WHERE a.r <> b.r AND b.g < %3$s',
-        rows, matches(i.operators, i.collations, i.has_equal_nulls), carried_group())));
+    partial int[] := ARRAY(
+        SELECT net FROM merge_steps JOIN merge_withdrawn USING (g) WHERE staged = t.staged AND change IN ('d', 'm')
+        UNION SELECT net FROM merge_cells
+               WHERE staged = t.staged AND col = ANY (i.columns) AND (is_dropped OR g IN (TABLE merge_withdrawn)));
+    clashes text[];
 BEGIN
-    IF clashes = '{}' THEN
+    IF partial = '{}' THEN
         RETURN;
     END IF;
+    clashes := ARRAY(SELECT ask_owner(t.rel, format(
+        'SELECT ARRAY[a.writer, b.writer] FROM %1$s AS a JOIN %1$s AS b ON %2$s '
+        'WHERE a.r <> b.r AND b.r IN (SELECT unnest(%3$L::int[]))',
+        rows, matches(i.operators, i.collations, i.has_equal_nulls), partial)));
     WITH setters AS (
         SELECT net_group(net) AS writer, max(g) AS g
           FROM (SELECT net, g FROM merge_applied_cells WHERE col = ANY (i.columns) AND NOT is_dropped

@@ -50,7 +50,7 @@ CREATE FUNCTION folded_value(c merge_columns) RETURNS text LANGUAGE sql AS $$
                                                            total, exact_number(c, last), c.staged_type, last)
                        ELSE last END)
       FROM format('s.%I', c.name) AS last,
-           format('a.%1$I::text::numeric + (f.sums ->> %1$L)::numeric', c.name) AS total
+           format('coalesce(a.%1$I::text::numeric, 0) + (f.sums ->> %1$L)::numeric', c.name) AS total
 $$;
 
 -- For the comparison, a removed row also gets an update: its removal may be held back alone.
@@ -86,7 +86,8 @@ END $$;
 CREATE TEMP VIEW merge_folded_tables AS
 SELECT t FROM merge_writable WHERE (t).staged IN (SELECT staged FROM merge_folded);
 
--- Held steps take part in the comparison, so that all questions are asked at once. Skipped ones do not.
+-- Held steps take part in the comparison, so that all questions are asked at once. Skipped ones do not, unless a
+-- decision on repeated work may be their cause: only the comparison tells them from a mistake.
 CREATE PROCEDURE open_nets() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM list_steps(t) FROM merge_replayed;
@@ -94,7 +95,8 @@ BEGIN
     IF EXISTS (TABLE merge_steps) THEN
         CALL classify_cells();
         CALL find_bases();
-        INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id);
+        INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id)
+         WHERE NOT EXISTS (SELECT FROM merge_decisions WHERE verb = 'repeated');
         INSERT INTO merge_folded TABLE merge_nets;
         ANALYZE merge_nets, merge_folded, merge_withdrawn;
         CALL fold_steps();

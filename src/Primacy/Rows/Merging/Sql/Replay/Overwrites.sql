@@ -20,7 +20,11 @@ CREATE PROCEDURE find_overwrites() LANGUAGE sql AS $$
     SELECT former, g, 'overwrites', staged, col, r
       FROM (SELECT *, lag(g) OVER (PARTITION BY net, number ORDER BY r) AS former FROM merge_cells
              WHERE (net, number) IN (SELECT net, number FROM merge_cells WHERE kind = 'value')) AS c
-     WHERE kind = 'value' AND NOT is_dropped AND former <> g AND former NOT IN (TABLE merge_redone);
+     WHERE kind = 'value' AND former <> g AND former NOT IN (TABLE merge_redone)
+       -- Changes of a number that cancel out leave this server's value alone, but only all of them together.
+       AND (NOT is_dropped OR (r, col) IN (
+                SELECT r, col FROM merge_conflicts AS x JOIN merge_columns AS m ON (m.staged, name) = (x.staged, col)
+                 WHERE fork = loser AND is_number(type)));
     -- A value that the loser had again in the end is not an earlier state.
     WITH cells AS MATERIALIZED (
         SELECT *, first_value(new) OVER (PARTITION BY net, number ORDER BY r DESC) AS final FROM merge_cells
@@ -28,9 +32,12 @@ CREATE PROCEDURE find_overwrites() LANGUAGE sql AS $$
     returns AS (
         SELECT c.*, is_old, min(ARRAY[r, g]) FILTER (WHERE NOT is_old)
                                 OVER (PARTITION BY net, number, value ORDER BY r DESC) AS reset
-          FROM cells AS c, LATERAL (VALUES (true, old), (false, new)) AS v (is_old, value))
+          FROM cells AS c, LATERAL (VALUES (true, old), (false, new)) AS v (is_old, value)),
+    trips AS (SELECT *, max(reset) OVER (PARTITION BY net, number ORDER BY r) AS outer_reset FROM returns WHERE is_old)
     INSERT INTO merge_overwrites
-    SELECT reset[2], g, 'taken-back', staged, col, r FROM returns WHERE is_old AND new <> final AND reset[2] <> g
+    SELECT DISTINCT step[2], g, 'taken-back', staged, col, r
+      FROM trips, LATERAL (VALUES (reset), (outer_reset)) AS v (step)
+     WHERE new <> final AND step[1] > r AND step[2] <> g
     UNION ALL
     SELECT d.g, s.g, 'taken-back', d.staged, NULL, s.r FROM merge_steps AS d
       JOIN (SELECT net, r, g FROM cells UNION SELECT net, r, g FROM merge_steps WHERE change = 'i') AS s USING (net)

@@ -11,11 +11,12 @@ CREATE TEMP TABLE merge_steps (staged text, net int, r int, g int, transaction i
 --   kind        sum: its "difference" is added; free: it does not build on the former value; value: it may do so
 --   is_touch    it only shows that the row was written, as updated_at or lock_version do
 --   ahead       the seconds by which a time follows the commit
---   old, new    hashes of the values
+--   is_renewed  a time is not that of an event, and has only moved on, unlike the end of a revoked right
+--   old, new    hashes of the values; 0 for null
 --   is_dropped  this server's value stays
 CREATE TEMP TABLE merge_cells (
     staged text, net int, r int, g int, col name, number int, kind text, is_touch bool, difference numeric,
-    ahead float8, old int8, new int8, is_dropped bool DEFAULT false);
+    ahead float8, old int8, new int8, is_renewed bool, is_dropped bool DEFAULT false);
 
 CREATE TEMP VIEW merge_replayed AS SELECT t FROM merge_tables AS t WHERE has_steps AND rel IS NOT NULL;
 
@@ -45,18 +46,23 @@ CREATE FUNCTION cell_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
                SELECT %1$L::name, %2$s, %3$L, %4$L::bool, (%5$s)::numeric,
                       (%6$s)::float8 - date_part('epoch', m.committed),
                       coalesce(hashtextextended(o.%1$I::text COLLATE "C", 0), 0),
-                      coalesce(hashtextextended(b.%1$I::text COLLATE "C", 0), 0), %7$L::bool
+                      coalesce(hashtextextended(b.%1$I::text COLLATE "C", 0), 0), %7$s
                 WHERE %2$s = ANY (b."#columns")
                $query$, c.name, c.number,
                CASE WHEN rule = 'add' THEN 'sum' WHEN rule = 'greatest' OR is_touch THEN 'free' ELSE 'value' END,
                is_touch,
                CASE WHEN rule = 'add' THEN exact_number(c, format('b.%I', c.name)) || ' - '
-                                           || exact_number(c, format('o.%I', c.name)) ELSE 'NULL' END,
-               format(CASE WHEN c.type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN 'date_part(''epoch'', b.%I)'
+                                           || exact_number(c, format('coalesce(o.%I, 0)', c.name)) ELSE 'NULL' END,
+               format(CASE WHEN is_time THEN 'date_part(''epoch'', b.%I)'
                            WHEN is_number(c.type) AND rule IS DISTINCT FROM 'add'
                            THEN 'CASE WHEN b.%1$I > 1000000000 THEN as_seconds(b.%1$I::text, ''int8'') END'
-                           ELSE 'NULL' END, c.name), is_named_as_event(c.name))
-      FROM rule_of(c) AS rule, LATERAL (SELECT c.is_generated OR is_version(c)) AS x (is_touch)
+                           ELSE 'NULL' END, c.name),
+               format(CASE WHEN is_named_as_stamp(c.name) THEN 'true'
+                           WHEN is_named_as_event(c.name) OR NOT (is_time OR is_number(c.type)) THEN 'false'
+                           ELSE '(o.%1$I <= b.%1$I) IS TRUE' END, c.name))
+      FROM rule_of(c) AS rule, LATERAL (
+           SELECT c.is_generated OR is_version(c), c.type = ANY ('{timestamp,timestamptz}'::regtype[])
+           ) AS x (is_touch, is_time)
 $$;
 
 CREATE FUNCTION list_steps(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
@@ -73,17 +79,18 @@ BEGIN
         INSERT INTO merge_cells
         SELECT $1, b."#net", b."#row", b."#group", v.col, v.number,
                CASE WHEN abs(v.ahead) <= 60 THEN 'free' ELSE v.kind END,
-               (v.is_touch OR abs(v.ahead) <= 60 AND NOT v.is_event) IS TRUE, v.difference, v.ahead, v.old, v.new
+               (v.is_touch OR abs(v.ahead) <= 60 AND v.is_renewed) IS TRUE, v.difference, v.ahead, v.old, v.new,
+               v.is_renewed
           FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" = 'o'
           JOIN merge_transactions AS m ON m.id = b."#transaction",
-               LATERAL (%2$s) AS v (col, number, kind, is_touch, difference, ahead, old, new, is_event)
+               LATERAL (%2$s) AS v (col, number, kind, is_touch, difference, ahead, old, new, is_renewed)
          WHERE b."#net" IS NOT NULL AND b."#change" = 'u'
         $query$, t.staged, cells) USING t.staged;
 END $$;
 
--- A local time, or the end of a session, keeps its distance from the commits. A sum with a null has no differences.
+-- A local time, or the end of a session, keeps its distance from the commits. A sum that is set to null is none.
 CREATE PROCEDURE classify_cells() LANGUAGE sql AS $$
-    UPDATE merge_cells AS c SET kind = 'free', is_touch = true
+    UPDATE merge_cells AS c SET kind = 'free', is_touch = is_renewed
       FROM (SELECT r, number, least(abs(ahead - lag(ahead) OVER steps), abs(ahead - lead(ahead) OVER steps))
               FROM merge_cells
              WHERE kind = 'value' AND ahead IS NOT NULL
@@ -95,7 +102,8 @@ CREATE PROCEDURE classify_cells() LANGUAGE sql AS $$
 $$;
 
 -- A step needs the insert of its row, and a move to another partition all earlier steps, whose values it takes along.
--- A transaction that only deletes, such as the cleanup of a queue, has nothing to do where the insert stays out.
+-- A transaction that only deletes, such as the cleanup of a queue, has nothing to do where the insert stays out,
+-- unless this server may have got the row in another way.
 CREATE PROCEDURE find_needed_steps() LANGUAGE plpgsql AS $$
 BEGIN
     IF NOT EXISTS (TABLE merge_nets) THEN
@@ -103,9 +111,34 @@ BEGIN
     END IF;
     EXECUTE format($query$
         INSERT INTO merge_prerequisites
-        SELECT i.g, s.g FROM merge_steps AS i JOIN merge_steps AS s USING (net) WHERE i.change = 'i' AND s.g IN (%s)
+        SELECT i.g, s.g FROM merge_steps AS i JOIN merge_steps AS s USING (net)
+         WHERE i.change = 'i' AND (s.g IN (%s) OR i.g IN (
+                   TABLE merge_redone UNION
+                   SELECT g FROM merge_held WHERE code IN ('prepared', 'migration', 'not-continued', 'repeated-merge',
+                                                           'own-merge', 'unnamed-merge', 'lost-undo')))
         UNION
         SELECT s.g, m.g FROM merge_steps AS m JOIN merge_steps AS s USING (net) WHERE m.change = 'm'
         $query$, list('SELECT "#group" FROM %I WHERE "#change" IN (''i'', ''u'')',
                       ARRAY(SELECT staged FROM merge_tables), ' UNION '));
+    -- A later step would erase the sign of repeated work, and the next run would apply that work unasked.
+    WITH signs AS MATERIALIZED (
+        SELECT net, s.r, s.g, unnest(columns) AS col FROM merge_judged_repeats JOIN merge_steps AS s USING (r)
+         WHERE verb IS NULL AND s.g NOT IN (SELECT g FROM merge_transactions JOIN merge_left_out USING (id))),
+    cells AS (
+        SELECT net, r, col, lead(g) OVER same_column AS next, g FROM merge_cells
+         WHERE (net, col) IN (SELECT net, col FROM signs) WINDOW same_column AS (PARTITION BY net, col ORDER BY r))
+    INSERT INTO merge_prerequisites
+    SELECT g, next FROM cells JOIN (SELECT net, col, min(r) FROM signs GROUP BY 1, 2) AS first USING (net, col)
+     WHERE r >= first.min
+    UNION SELECT signs.g, d.g FROM signs JOIN merge_steps AS d USING (net) WHERE d.change = 'd';
 END $$;
+
+-- A step that sets one column of a foreign key also needs the new keys that its other columns have got.
+CREATE PROCEDURE add_renumbered_cells() LANGUAGE sql AS $$
+    INSERT INTO merge_cells (staged, net, r, g, col, number, kind, is_touch)
+    SELECT DISTINCT s.staged, net, r, g, c.name, c.number, 'free', true
+      FROM merge_foreign_keys AS f JOIN merge_links AS l ON fk = f.oid JOIN merge_steps AS s ON r = l.child
+      JOIN merge_columns AS c ON c.staged = s.staged AND c.name = ANY (child_columns) AND is_number(type)
+     WHERE cardinality(child_columns) > 1 AND change = 'u' AND l.parent IN (TABLE merge_renumbered)
+       AND NOT EXISTS (SELECT FROM merge_cells AS x WHERE (x.r, x.col) = (s.r, c.name))
+$$;

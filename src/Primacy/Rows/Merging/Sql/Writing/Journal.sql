@@ -16,6 +16,7 @@
 --                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
 --                the value. "rel" is the partition that has received the row.
 --   sum          "before" is an array of transactions, and "after" that of their differences (SavedNets.sql)
+--   dispute      the column "col" of the row "r" is still disputed (SavedNets.sql)
 --   key          the old key "before" and the new one "after", in the table "rel"
 --   link         "numbers" are the groups that the group refers to, or shares a row with
 CREATE TEMP TABLE merge_journal (
@@ -139,6 +140,7 @@ DECLARE
         entries('original', 'merge_inherited' || carried, 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
         entries('base', 'merge_bases', 'transaction', 'id', 'before', 'committed'),
         entries('sum', 'merge_shares', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
+        entries('dispute', 'merge_open_disputes', 'col', 'col', 'r', 'r'),
         entries('key', 'merge_keys' || carried, 'g', 'g', 'rel', 'root', 'col', 'col',
                 'before', 'old', 'after', 'new'),
         entries('link', 'merge_needed_groups' || carried, 'g', 'g', 'numbers', 'parents')];

@@ -8,6 +8,13 @@ SELECT c.net AS r, col, array_agg(transaction) AS transactions,
        array_agg(difference) FILTER (WHERE difference IS NOT NULL AND NOT is_dropped) AS differences
   FROM merge_applied_cells AS c JOIN merge_steps USING (r) WHERE c.net IN (TABLE merge_divisible) GROUP BY 1, 2;
 
+-- The columns of written rows in which a held step has a conflict; null for a deletion. This run hides the evidence.
+CREATE TEMP VIEW merge_open_disputes AS
+SELECT net AS r, col FROM merge_conflicts JOIN merge_withdrawn USING (g) WHERE net IS NOT NULL
+UNION
+SELECT net, NULL FROM merge_steps JOIN merge_withdrawn USING (g)
+ WHERE change IN ('d', 'm') AND net IN (SELECT r FROM merge_disputed WHERE is_written);
+
 -- The groups that an undo has to leave if it leaves "g".
 CREATE TEMP VIEW merge_needed_groups AS
 SELECT g, array_agg(needed) AS parents
@@ -53,6 +60,7 @@ CREATE PROCEDURE save_all_nets() LANGUAGE sql AS $$
             WHERE staged IN (SELECT (t).staged FROM merge_replayed) OFFSET 0) AS c USING (staged, number)
      WHERE net IN (SELECT net FROM merge_folds WHERE first IS NULL AND removal IS NULL) GROUP BY net
     HAVING bool_or(kind = 'sum') AND bool_and(CASE kind WHEN 'sum' THEN type <> ALL ('{float4,float8}'::regtype[])
+                                                                        AND old <> 0
                                                         ELSE is_touch OR rule IS NOT DISTINCT FROM 'greatest' END);
     ANALYZE merge_divisible;
     SELECT save_nets(t) FROM merge_writable WHERE (t).has_steps;
