@@ -69,7 +69,8 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         var table = manual.Split("| cause | codes |")[1].Split("\n\n")[0];
         var codes = table.Split('\n').SelectMany(line => Code().Matches(line.Split(" | ")[^1]));
         var documented = codes.Select(one => one.Groups[1].Value).Order(StringComparer.Ordinal).ToList();
-        Assert.Equal("", string.Join(", ", _recorder.UncalledRoutines.Concat(documented.Except(_recorder.Codes))));
+        var unreached = string.Join(", ", _recorder.UncalledRoutines.Concat(documented.Except(_recorder.Codes)));
+        Assert.True(unreached is "", $"Not reached: {unreached}");
         Assert.Equal(documented, _recorder.Codes.Order(StringComparer.Ordinal));
         // Only the sign of repeated work has the form of a code without being one.
         var literals = HyphenatedLiteral().Matches(MergeRecorder.Sql).Select(one => one.Groups[1].Value);
@@ -152,8 +153,9 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await _lab.RunAsync(
             Lost,
             Database,
-            $"UPDATE orders SET mark = 'paid'; {Order("two")}; {Refine}; DELETE FROM job"
+            $"UPDATE orders SET mark = 'paid'; {Order("draft")}; {Refine}; DELETE FROM job"
         );
+        await _lab.RunAsync(Lost, Database, "UPDATE orders SET mark = 'two' WHERE mark = 'draft'");
         await _lab.ExportAsync("second");
         await ExpectAsync("applied carried", Kept, Database, Script(Database, export: "second"));
         Assert.Equal("(37) (kept) (paid) (two)", await ListOrdersAsync(Kept, Database));
@@ -170,7 +172,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
             options => MergeStatements.ForUndo(options with { KeptMerges = 1 })
         );
         await _lab.RunAsync(Kept, Database, "UPDATE orders SET mark = 'shipped' WHERE mark = 'two'");
-        await ExpectAsync("changed-later", Kept, Database, MergeStatements.ForUndo);
+        await ExpectAsync("changed-later dependent", Kept, Database, MergeStatements.ForUndo);
         var prune = new MergeStatement("SELECT prune_journals('0 s', '{}')");
         await ExpectAsync("", Kept, Database, options => MergeStatements.ForPrune(options).Append(prune));
         await _lab.RunAsync(Lost, Database, "UPDATE orders SET mark = 'returned'");

@@ -30,6 +30,8 @@ UPDATE person SET role = 'admin' WHERE name = 'di'; INSERT INTO log VALUES ('pro
 DELETE FROM person WHERE name = 'ed'; INSERT INTO log VALUES ('removed')
 -- lost applied
 UPDATE person SET seen_at = now(), lock_version = 1 WHERE name = 'flo'; DELETE FROM log WHERE line = 'obsolete'
+-- lost applied
+UPDATE person SET seen_at = now(), lock_version = 2 WHERE name = 'flo'
 -- lost skipped
 INSERT INTO log VALUES ('a mistake')
 
