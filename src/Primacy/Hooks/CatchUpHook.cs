@@ -31,7 +31,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
     {
         var (setting, directory) = (SettingOf(member), member.HookDirectory);
         var token = tokenFile is null or "" ? await ReadAsync(member, Token, cancellation) : TextFile.Read(tokenFile);
-        var isManual = FindScript(member.Configuration.GetFormerLocal(setting)?.ToString()) is not null;
+        var isManual = FindScript(FindFormer(member)) is not null;
         // The check after the installation reports a hook that cannot be renewed.
         if (CatchUpCredential.Parse(token) is not { } credential || isManual)
             return options is null
@@ -42,6 +42,11 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                         : "--catch-up requires --token-file, with the file of 'primacy hooks allow-catch-up'"
                 );
         RefuseEditedCommand(member);
+        if (member.Configuration is PatroniConfiguration patroni && patroni.DisablesDynamic(setting))
+            throw new HookException(
+                $"an empty {setting} turns that of the dynamic configuration off on this member, and the hook would "
+                    + "run it: set it to /bin/true instead"
+            );
         var chosen =
             options
             ?? Option().Matches(await ReadAsync(member, Script, cancellation)).SelectMany(one => one.Value.Split(' '));
@@ -64,7 +69,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             {
                 IsDone = IsExpected(member) || !member.IsRunning,
             },
-            member.Set(setting, ValueOf(member, directory)),
+            member.Set(setting, ValueOf(member, directory, FindFormer(member))),
             .. member.Forward(Script),
             .. directory == member.MarkerDirectory
                 ? []
@@ -93,6 +98,12 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             throw new HookException($"{SettingOf(member)} no longer names the catch-up hook. {Remedy}");
         if (!File.Exists(script) || !member.IsMarked(Name))
             throw new HookException($"the catch-up hook is not installed for {member.DataDirectory}. {Remedy}");
+        var inherited = $"{member.Configuration.GetInherited(SettingOf(member))}".Trim();
+        if (!value!.Contains(inherited, StringComparison.Ordinal))
+            throw new HookException(
+                $"the catch-up hook does not run the inherited {SettingOf(member)} '{inherited}'. "
+                    + "Run: primacy hooks install"
+            );
         var result = member.IsRunning
             ? $"works. {await AskAsync(member, script, cancellation)}"
             : "is installed. 'primacy hooks check' tries it when the server runs.";
@@ -124,10 +135,9 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
     /// Keeps the former command as it was written. Patroni's fences the former primary and may cancel the promotion,
     /// so it runs first. That of repmgr is the promotion itself.
     /// </summary>
-    static string ValueOf(ManagedMember member, string directory)
+    static string ValueOf(ManagedMember member, string directory, string? former)
     {
         var script = RepairCommand.Quote($"{directory}/{Script}");
-        var former = member.Configuration.GetFormerLocal(SettingOf(member))?.ToString();
         if (member.Manager is HaManagers.Repmgr)
             return former is null
                 ? throw new HookException(
@@ -152,13 +162,21 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             member.Manager is HaManagers.Patroni
             && !value.Contains(HookScripts.ManagerVariable, StringComparison.Ordinal)
                 ? value.EndsWith(former.TrimEnd(), StringComparison.Ordinal)
-                : value == ValueOf(member, directory);
-        if (!isUnchanged)
+                : value == ValueOf(member, directory, FindFormer(member));
+        // Version 0.5 overlooked an inherited command, which a new installation brings back.
+        var lacksInherited =
+            member.Manager is HaManagers.Patroni
+            && member.Configuration.GetInherited(setting) is not null
+            && value == ValueOf(member, directory, former: null);
+        if (!isUnchanged && !lacksInherited)
             throw new HookException(
                 $"{setting} in {member.Configuration.Path} was edited after the installation: set it to your own "
                     + "command alone, without the hook, and repeat this"
             );
     }
+
+    static string? FindFormer(ManagedMember member) =>
+        member.Configuration.GetFormerLocal(SettingOf(member))?.ToString();
 
     static string SettingOf(ManagedMember member) =>
         member.Manager is HaManagers.Patroni ? "pre_promote" : "promote_command";

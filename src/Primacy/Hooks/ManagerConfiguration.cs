@@ -40,6 +40,10 @@ internal abstract class ManagerConfiguration(string path)
     /// <summary>Returns that value only if it is set on this host, and not for the whole cluster.</summary>
     public JsonNode? GetFormerLocal(string name) => FindLocal(Without(Read(), name), name);
 
+    /// <summary>Returns that local value only if it stands elsewhere, as in an anchor or in another file.</summary>
+    public JsonNode? GetInherited(string name) =>
+        Read().Contains(FormerPrefixOf(name), StringComparison.Ordinal) ? null : GetFormerLocal(name);
+
     /// <exception cref="HookException">The file has a form that cannot be edited.</exception>
     public HookChange Set(string name, JsonNode value) =>
         Edit($"Set in {path}: {Format(name, value)}", text => With(text, name, value)) with
@@ -60,6 +64,9 @@ internal abstract class ManagerConfiguration(string path)
 
     /// <summary>Returns the indexes of the present lines of a setting, and the place for a new line.</summary>
     protected abstract (IEnumerable<int> Present, int Index, int Indent) Locate(string[] lines, string name);
+
+    /// <exception cref="HookException">The edit of a setting changes more than that setting.</exception>
+    protected virtual void CheckEdit(string before, string after, string name) { }
 
     string Read() => Decode(File.ReadAllBytes(_target));
 
@@ -83,6 +90,7 @@ internal abstract class ManagerConfiguration(string path)
             lines[at] = FormerPrefixOf(name) + lines[at];
         var line = new string(' ', indent) + Format(name, value) + SignatureOf(name);
         var changed = string.Join('\n', [.. lines[..index], line, .. lines[index..]]);
+        CheckEdit(text, changed, name);
         return JsonNode.DeepEquals(Find(changed, name), value)
             ? changed
             : throw new HookException($"{name} in {path} would have no effect, because another place sets it");

@@ -26,6 +26,10 @@ internal sealed class MemberSearch(CancellationToken cancellation)
             members.RemoveAll(one => one is { HasServer: false, Process: null });
         return members switch
         {
+            [var only] when data is null && HasGuessedDirectory(only) => throw new HookException(
+                $"data_dir in {only.Configuration.Path} is relative, and Patroni does not run: start it, or run this "
+                    + "in its working directory and confirm the data directory with -D"
+            ),
             [var only] => only,
             [] when _faults is [var fault, ..] => throw new HookException(fault),
             [] => throw new HookException(
@@ -61,6 +65,9 @@ internal sealed class MemberSearch(CancellationToken cancellation)
             _faults.Add("Patroni runs without a configuration file, and the hooks need one");
         return [.. members.DistinctBy(one => one.DataDirectory)];
     }
+
+    static bool HasGuessedDirectory(ManagedMember member) =>
+        member is { Manager: HaManagers.Patroni, Process: null } && !Path.IsPathRooted(member.GetSetting("data_dir"));
 
     static string Resolve(string path) => RejoinDirectories.ResolveLinks(Path.GetFullPath(path));
 

@@ -1,15 +1,13 @@
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using YamlDotNet.Core;
-using YamlDotNet.Core.Events;
-using YamlDotNet.RepresentationModel;
 
 namespace Primacy.Hooks;
 
 /// <summary>
-/// The section "postgresql" of Patroni's configuration. A variable overrides the files, a file overrides earlier ones,
-/// and all override the dynamic configuration, of which Patroni keeps a copy in the data directory.
+/// The section "postgresql" of Patroni's configuration, as its config.py builds it. Files are merged in their order,
+/// and then the variables. A setting among these replaces the whole setting of the dynamic configuration, of which
+/// Patroni keeps a copy in the data directory.
 /// </summary>
 /// <param name="files">The files with that section, in their order. The last one is edited.</param>
 internal sealed class PatroniConfiguration(string[] files, ManagerProcess? process) : ManagerConfiguration(files[^1])
@@ -18,34 +16,44 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
 
     static readonly JsonSerializerOptions Readable = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
+    static readonly string[] Programs =
+    [
+        "pg_ctl",
+        "initdb",
+        "pg_controldata",
+        "pg_basebackup",
+        "postgres",
+        "pg_isready",
+        "pg_rewind",
+    ];
+
     public override IReadOnlyList<string> Files => files;
 
     /// <param name="path">A file, or a directory of files.</param>
     public static PatroniConfiguration Open(string path, ManagerProcess? process)
     {
         var all = Directory.Exists(path)
-            ? Directory.GetFiles(path).Where(IsYaml).Order(StringComparer.Ordinal).ToArray()
+            ? Directory.GetFiles(path).Where(IsYaml).Where(File.Exists).Order(StringComparer.Ordinal).ToArray()
             : [path];
-        return Array.FindAll(all, file => Parse(file, File.ReadAllText(file)) is not null) is [_, ..] files
+        foreach (var (index, file) in all.Index())
+            RefuseChangedAnchors(file, all[(index + 1)..]);
+        return Array.FindAll(all, file => Parse(file, File.ReadAllText(file)).ContainsKey(Section)) is [_, ..] files
             ? new(files, process)
             : throw new HookException($"{path} has no section '{Section}'");
     }
 
     public static bool IsYaml(string file) => System.IO.Path.GetExtension(file) is ".yml" or ".yaml";
 
-    protected override JsonNode? FindLocal(string text, string name) => ToJson(FindNode(text, name));
+    /// <summary>Checks whether an empty setting of this member turns that of the dynamic configuration off.</summary>
+    public bool DisablesDynamic(string name) =>
+        GetFormer(name) is null && UnlessEmpty(ReadDynamic(Get("data_dir"))?[name]) is not null;
+
+    protected override JsonNode? FindLocal(string text, string name) => UnlessEmpty(ReadLocal(text)[name]);
 
     protected override JsonNode? Find(string text, string name)
     {
-        var local = FindNode(text, name);
-        if (local is not null || name is "data_dir")
-            return ToJson(local);
-        var dynamic = System.IO.Path.Combine(
-            process?.WorkingDirectory ?? "",
-            $"{Find(text, "data_dir")}",
-            "patroni.dynamic.json"
-        );
-        return File.Exists(dynamic) ? ToJson(ChildOf(Parse(dynamic, File.ReadAllText(dynamic)), name)) : null;
+        var local = ReadLocal(text);
+        return UnlessEmpty(local.TryGetPropertyValue(name, out var own) ? own : ReadDynamic(local["data_dir"])?[name]);
     }
 
     protected override string Format(string name, JsonNode value) =>
@@ -55,58 +63,95 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
 
     protected override (IEnumerable<int> Present, int Index, int Indent) Locate(string[] lines, string name)
     {
-        if (Parse(Path, string.Join('\n', lines)) is not { Style: MappingStyle.Block } section)
+        var root = PatroniFile.Read(Path, string.Join('\n', lines));
+        if (root.Lines.LastOrDefault(one => one.Key.Value is Section).Node?.Lines is not [var first, ..] entries)
             throw new HookException(
                 $"{Path} cannot be edited: write '{Section}' with a line for each key, without braces"
             );
-        var first = section.Children.Keys.First().Start;
-        var (index, indent) = ((int)first.Line - 1, (int)first.Column - 1);
-        if (section.Children.Keys.FirstOrDefault(key => $"{key}" == name) is not { } present)
-            return ([], index, indent);
-        var start = (int)present.Start.Line - 1;
-        return (Enumerable.Range(start, 1 + lines.Skip(start + 1).TakeWhile(ContinuesValue).Count()), start, indent);
+        var indent = (int)first.Key.Start.Column - 1;
+        int[] present =
+        [
+            .. from entry in entries
+            where entry.Key.Value == name
+            let start = (int)entry.Key.Start.Line - 1
+            from line in Enumerable.Range(start, 1 + lines.Skip(start + 1).TakeWhile(ContinuesValue).Count())
+            select line,
+        ];
+        return (present, present.FirstOrDefault((int)first.Key.Start.Line - 1), indent);
 
         bool ContinuesValue(string line) =>
             line.Trim() is "" or ['#', ..] || line.Length - line.TrimStart().Length > indent;
     }
 
-    YamlNode? FindNode(string text, string name) =>
-        process?.Variables.GetValueOrDefault($"PATRONI_POSTGRESQL_{name.ToUpperInvariant()}") is { } variable
-            ? new YamlScalarNode(variable)
-            : files
-                .Select(file => ChildOf(Parse(file, file == Path ? text : File.ReadAllText(file)), name))
-                .LastOrDefault(value => value is not null);
-
-    static YamlMappingNode? Parse(string file, string text)
+    /// <summary>An alias can carry the new line to "bootstrap", from where it would reach all members.</summary>
+    protected override void CheckEdit(string before, string after, string name)
     {
-        try
+        if (!JsonNode.DeepEquals(Parse(Path, before)["bootstrap"], Parse(Path, after)["bootstrap"]))
+            throw new HookException($"{name} in {Path} would also change 'bootstrap': replace the alias between them");
+    }
+
+    /// <summary>Patroni merges in place, so a later file can change the section through the key of an anchor.</summary>
+    static void RefuseChangedAnchors(string file, string[] laterFiles)
+    {
+        var entries = PatroniFile.Read(file, File.ReadAllText(file)).Lines.ToLookup(one => one.Key.Value is Section);
+        var used = entries[true].SelectMany(one => one.Node.Mappings).ToHashSet();
+        foreach (var (key, _) in entries[false].Where(one => used.Overlaps(one.Node.Mappings)))
         {
-            var stream = new YamlStream();
-            stream.Load(new StringReader(text));
-            return ChildOf(stream.Documents.FirstOrDefault()?.RootNode, Section) as YamlMappingNode;
-        }
-        catch (YamlException fault)
-        {
-            throw new HookException($"{file}:{fault.Start.Line}: invalid YAML: {fault.Message}", fault);
-        }
-        // The scanner throws this for an unclosed bracket.
-        catch (InvalidOperationException fault)
-        {
-            throw new HookException($"{file}: invalid YAML: a bracket is not closed", fault);
+            if (Array.Find(laterFiles, one => Parse(one, File.ReadAllText(one)).ContainsKey(key.Value)) is { } later)
+                throw new HookException(
+                    $"'{key.Value}' in {file} shares an anchor with '{Section}', and {later} sets it again: "
+                        + "rename one of them, or replace the alias"
+                );
         }
     }
 
-    static YamlNode? ChildOf(YamlNode? node, string name) =>
-        node is YamlMappingNode mapping && mapping.Children.TryGetValue(name, out var child) ? child : null;
-
-    /// <summary>Converts a text, or a mapping of texts.</summary>
-    static JsonNode? ToJson(YamlNode? node) =>
-        node switch
+    JsonObject ReadLocal(string text)
+    {
+        var all = new JsonObject();
+        foreach (var file in files)
+            Patch(all, Parse(file, file == Path ? text : File.ReadAllText(file)));
+        var section = all[Section] as JsonObject ?? [];
+        foreach (var name in (string[])["data_dir", "bin_dir"])
         {
-            YamlScalarNode { Value: not (null or "" or "~" or "null") and var value } => value,
-            YamlMappingNode mapping => new JsonObject(
-                mapping.Select(one => KeyValuePair.Create($"{one.Key}", ToJson(one.Value as YamlScalarNode)))
-            ),
-            _ => null,
-        };
+            if (GetVariable(name) is { } value)
+                section[name] = value;
+        }
+        foreach (var program in Programs)
+        {
+            if (GetVariable($"bin_{program}") is { } value)
+                Patch(section, new() { ["bin_name"] = new JsonObject { [program] = value } });
+        }
+        return section;
+    }
+
+    string? GetVariable(string name) =>
+        process?.Variables.GetValueOrDefault($"PATRONI_POSTGRESQL_{name.ToUpperInvariant()}") is [_, ..] value
+            ? value
+            : null;
+
+    JsonObject? ReadDynamic(JsonNode? dataDirectory)
+    {
+        var file = System.IO.Path.Combine(process?.WorkingDirectory ?? "", $"{dataDirectory}", "patroni.dynamic.json");
+        return dataDirectory is not null && File.Exists(file)
+            ? Parse(file, File.ReadAllText(file))[Section] as JsonObject
+            : null;
+    }
+
+    /// <summary>Merges as Patroni's patch_config does: null deletes a key, but stays within a new mapping.</summary>
+    static void Patch(JsonObject target, JsonObject changes)
+    {
+        foreach (var (name, value) in changes)
+        {
+            if (value is null)
+                target.Remove(name);
+            else if (value is JsonObject inner && target[name] is JsonObject present)
+                Patch(present, inner);
+            else
+                target[name] = value.DeepClone();
+        }
+    }
+
+    static JsonObject Parse(string file, string text) => PatroniFile.Read(file, text).Value as JsonObject ?? [];
+
+    static JsonNode? UnlessEmpty(JsonNode? value) => value?.ToJsonString() is "false" or "\"\"" or "[]" ? null : value;
 }

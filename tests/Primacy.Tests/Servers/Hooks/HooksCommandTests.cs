@@ -169,6 +169,22 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task PrePromote_ThatIsInheritedAndWasLeftOut_IsReported_AndDecidesAgain()
+    {
+        await UseNewVolumeAsync();
+        await HooksAsync("install --catch-up --token-file token", 0, "The catch-up hook is installed");
+        await _host.ShellAsync("echo '  <<: { pre_promote: mkdir fenced }' >>p.yml");
+
+        await HooksAsync("check", 1, "does not run the inherited pre_promote");
+        await HooksAsync("install", 0, "The catch-up hook is installed");
+
+        var command = PatroniConfiguration.Open($"{_lab.Directory}/p.yml", null).Get("pre_promote");
+        await _host.ShellAsync($"{command} && [ -d fenced ] && ! {command}");
+        await _host.ShellAsync("sed -i 's,data_dir: .*,data_dir: volume/data,' p.yml");
+        await HooksAsync("install", 1, "is relative, and Patroni does not run");
+    }
+
+    [Fact]
     public async Task Check_IfPatroniMayDeleteTheData_Warns()
     {
         await SetVersionAsync("4.1.4");

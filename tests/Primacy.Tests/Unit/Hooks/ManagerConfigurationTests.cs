@@ -24,6 +24,8 @@ public sealed class ManagerConfigurationTests : IDisposable
         "dcs:\n postgresql:\n  key: no\npostgresql:\n other: x\n key: >-\n  a\n  b\ntags: {}\n",
         "a b"
     )]
+    [InlineData("p.yml", "x: &x { key: inherited }\npostgresql:\n  <<: *x\n  other: x\n", "inherited")]
+    [InlineData("p.yml", "postgresql:\n  key: first\n  other: x\n  key: last\n", "last")]
     [InlineData("r.conf", "other=x", null)]
     [InlineData("r.conf", "key = first\n#key='no'\nkey 'it''s' # c\nkey_2=no\nother='x'\n", "it's")]
     public async Task Setting_SetTwiceAndReset_LeavesTheFileAsItWas(string name, string text, string? former)
@@ -95,7 +97,12 @@ public sealed class ManagerConfigurationTests : IDisposable
     [Theory]
     [InlineData("p.yml", "postgresql: { data_dir: /x }", "without braces")]
     [InlineData("p.yml", "scope: x", "no section")]
-    [InlineData("p.yml", "postgresql:\n  a: 1\n  a: 2", "p.yml:3: invalid YAML")]
+    [InlineData("p.yml", "postgresql:\n  a: 1\n  b: c: 2", "p.yml:3: invalid YAML")]
+    [InlineData("p.yml", "postgresql:\n  a: 1\n---\nb: 2", "only one document")]
+    [InlineData("p.yml", "postgresql:\n  key: !!binary YQ==", "p.yml:2: the tag")]
+    [InlineData("p.yml", "postgresql:\n  <<: text", "needs a mapping")]
+    [InlineData("p.yml", "postgresql:\n  key: &k old\n  other: *k", "the anchor of *k")]
+    [InlineData("p.yml", "postgresql: &p\n  a: 1\nbootstrap: { dcs: { postgresql: *p } }", "also change 'bootstrap'")]
     [InlineData("r.conf", "include 'r.conf'", "includes itself")]
     public void File_ThatCannotBeEdited_IsRefusedWithTheCause(string name, string text, string cause) =>
         Assert.Contains(
