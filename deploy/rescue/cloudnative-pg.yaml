@@ -33,70 +33,340 @@ data:
             :/usr/lib/postgresql/19/bin:/usr/lib/postgresql/18/bin:/usr/lib/postgresql/17/bin\
             :/usr/lib/postgresql/16/bin:/usr/lib/postgresql/15/bin:/usr/lib/postgresql/14/bin:/usr/lib/postgresql/13/bin"
   wrapper: |
-    #!/bin/bash
-    kept=$PGDATA.rescue
-    # The pod cannot know whether Primacy has fetched a copy. It deletes one only before it makes a new one, after
-    # this time, and if all copies are larger than this share of the free space.
+    #!/bin/sh
+    # Primacy's hook in database pods. It copies the WAL of a former primary to DATA.rescue, where Primacy reads it by SQL.
+    # See docs/design/kubernetes.md. The name by which it is called selects the job:
+    #   pg_rewind ARGUMENTS   Patroni and CloudNativePG: copies, and runs the real program
+    #   postgres ARGUMENTS    CloudNativePG: shows the hook to Primacy, and runs the real program
+    #   patroni FILE          Spilo: runs the real program with the hook in its settings
+    #   keep-wal mark         Patroni's callbacks: shows the hook to Primacy
+    #   keep-wal stop [DATA]  Patroni's before_stop, which precedes a reinit: copies
+    #   keep-wal run COMMAND  Bitnami's chart: copies, and runs the image's entry point
+    # No failure keeps the real program from running. eng/pod-manifests puts this file into the manifests, where Helm and
+    # the kubelet would replace two braces, two dollar signs, and the substitution of a command without arguments.
+    # dash and BusyBox have the tests -ef and -nt, and the names of WAL files are plain words. Each job runs in a
+    # subshell, which keeps its errors and its variables from the real program.
+    # shellcheck disable=SC3013,SC2010,SC2030,SC2031
+    data=$PGDATA
+    # This directory ends with the pod.
+    scratch=${TMPDIR:-/tmp}/primacy-hook
+    # The pod cannot know whether Primacy has fetched a copy. It deletes one only before it makes a new one, after this
+    # time, and if all copies are larger than this share of the free space.
     kept_days=7
     kept_percent=25
-    seconds_max=60
+    # Old copies must not keep out a new one, which gets half of the free space up to this size.
+    assured_kib=262144
+    rewind_seconds=60
+    # Neither a liveness probe nor the end of a pod waits much longer.
+    restart_seconds=20
 
-    # The marker names a link that ends with the pod, so that Primacy notices a later pod without this script.
-    mark() {
-      local proof=${TMPDIR:-/tmp}/primacy-keep-wal
-      mkdir -p "$kept/hooks" "${proof%/*}" && ln -sf "${0%/*}/pg_rewind" "$proof" &&
-        printf '%s\n' "$proof" keep_wal >"$kept/hooks/rewind"
+    say() { echo "primacy: $*" >&2; }
+    to_number() { echo $(((0x${1%/*} << 32) + 0x${1#*/})); }
+    read_control() { LC_ALL=C "$(find_real pg_controldata)" "$data" | sed -n "s/^$1: *//p"; }
+    free_kib() { df -Pk "$1" | tail -n 1 | tr -s ' ' | cut -d ' ' -f 4; }
+    used_kib() { du -sk "$1" | cut -f 1; }
+
+    # Prints the path of a program. Spilo has several versions of PostgreSQL, and only the newest one in PATH.
+    find_real() (
+        places=/usr/lib/postgresql/$(cat "$data/PG_VERSION" 2>/dev/null)/bin:$PATH
+        IFS=:
+        for place in $places; do
+            [ -f "$place/$1" ] && [ -x "$place/$1" ] && [ ! "$place/$1" -ef "$0" ] && echo "$place/$1" && return
+        done
+        say "$1 is not in $PATH"
+        return 1
+    )
+
+    # Primacy counts the hook as installed while the file $1 has the text $2, and any program $3 exists.
+    mark() (
+        umask 077
+        [ -n "$data" ] && mkdir -p "$data.rescue/hooks" "$scratch" || return
+        # After a removal, the old pod still runs for a while. Only a new pod with the hook takes that note back.
+        if [ ! -s "$scratch/proof" ]; then
+            rm -f "$data.rescue/rescue-hook-removed-rewind"
+            echo installed >"$scratch/proof"
+        fi
+        # An empty marker, as on a full volume, would always count as installed.
+        printf '%s\n' "$@" >"$data.rescue/hooks/.new" && mv -f "$data.rescue/hooks/.new" "$data.rescue/hooks/rewind"
+    )
+
+    # Sets $start to the position of a segment.
+    locate() {
+        number=${1#????????}
+        start=$(((0x${number%????????} << 32) + 0x${number#????????} * segment_bytes))
     }
 
-    make_room() {
-      (($(du -sB1 "$kept" | cut -f 1) * 100 > $(stat -f -c '%a * %S' "$kept") * kept_percent)) || return 0
-      find "$kept" -path "$kept/rescue-*" \( -type f -mmin +$((kept_days * 24 * 60)) -o -type d -empty \) -delete \
-        -printf 'primacy: deleted %p to make room\n'
+    # Sets $segments, oldest first, and $newest. Recycled segments follow those, and have their former position in them.
+    list_segments() {
+        segments='' newest=''
+        for file in $(ls | grep -Ex '[0-9A-F]{24}' | sort -r); do
+            # An earlier attempt to rewind may have replaced it by the new primary's.
+            if $is_repeated && [ ! "$data.rescue/rewind-began" -nt "$file" ]; then continue; fi
+            if [ -z "$newest" ]; then
+                segment_bytes=$(wc -c <"$file")
+                locate "$file"
+                [ "$(od -An -j8 -N8 -td8 "$file" | tr -d ' ')" = $start ] || continue
+                newest=$file
+            fi
+            segments="$file $segments"
+        done
+        [ -n "$newest" ]
     }
 
-    # The header of a recycled segment still has its former position.
-    has_wal() {
-      (($(od -An -j8 -N8 -td8 "$1") == (0x${1:8:8} << 32) + 0x${1:16} * $(stat -c %s "$1")))
+    # Runs a command of the replication protocol, which every manager's login may use, also on a standby.
+    ask() { timeout 4 "$(find_real psql)" -XAtw -d "$1 dbname=postgres replication=database" -c "$2"; }
+
+    # Prints "fork POSITION" where a server's history and ours part, "behind POSITION" if only we have left its
+    # timeline, or else "reached POSITION" with the end of its WAL.
+    compare_history() {
+        identity=$(ask "$1" IDENTIFY_SYSTEM) && [ "${identity%%|*}" = "$system" ] || return
+        timeline=$(echo "$identity" | cut -d '|' -f 2)
+        theirs=''
+        [ "$timeline" = 1 ] || theirs=$(ask "$1" "TIMELINE_HISTORY $timeline") || return
+        switches=$(printf '%s\n' "${theirs#*|}" "$history" | cut -sf 1,2 | sort | uniq -u | cut -f 2)
+        kind=behind
+        for position in $(echo "$theirs" | cut -sf 2); do
+            case $history in *"$position"*) ;; *) kind=fork ;; esac
+        done
+        for position in $(echo "$switches" | grep -Ex '[0-9A-F]+/[0-9A-F]+'); do
+            echo "$kind $(to_number "$position")"
+        done
+        position=$(echo "$identity" | cut -d '|' -f 3 | grep -Ex '[0-9A-F]+/[0-9A-F]+')
+        [ -n "$switches" ] || echo "reached $(to_number "$position")"
     }
 
-    # Copies a file completely or not at all.
+    # Asks some servers at the same time, and sets $fork and $reached. The standby with the most WAL is promoted.
+    find_fork() {
+        answers=$(for server; do compare_history "$server" & done | sort -k 2n)
+        fork=$(echo "$answers" | sed -n 's/^fork //p' | head -n 1)
+        reached=$(echo "$answers" | sed -n 's/^reached //p' | tail -n 1)
+        reached=${reached:-$(echo "$answers" | sed -n 's/^behind //p' | head -n 1)}
+    }
+
+    is_switchover() {
+        [ -n "$fork" ] && [ "$(read_control 'Database cluster state')" = 'shut down' ] &&
+            [ "$(to_number "$(read_control 'Latest checkpoint location')")" -lt "$fork" ]
+    }
+
+    # Succeeds if the server has not run since a rewind, which may have changed its WAL. A rewind deletes postmaster.opts.
+    is_rewound() {
+        [ -e "$data.rescue/rewound" ] || return
+        started=$(stat -c %y "$data/postmaster.opts" 2>/dev/null) || return 0
+        [ "$started" = "$(stat -c %y "$data.rescue/rewound")" ]
+    }
+
+    # Protects the copies from being updated with files that the rewind has changed.
+    seal_copies() {
+        [ -d "$data.rescue" ] || return
+        if ! is_rewound; then
+            touch "$data.rescue/rewind-began" && touch -r "$data/postmaster.opts" "$data.rescue/rewound"
+        fi
+        for directory in "$data".rescue/rescue-*/; do
+            [ -e "$directory/sealed" ] || touch "$directory/sealed"
+        done
+    }
+
+    # A repeated attempt may complete the copy of the first one, because it leaves changed files out.
+    is_sealed() { [ -e "$1/sealed" ] && { ! $is_repeated || [ "$data.rescue/rewind-began" -nt "$1/sealed" ]; }; }
+
+    delete_expired() {
+        [ $(($(used_kib "$data.rescue") * 100)) -gt $(($(free_kib "$data.rescue") * kept_percent)) ] || return 0
+        find "$data.rescue" -path "$data.rescue/rescue-*/*" -type f -mmin +$((kept_days * 24 * 60)) -print -delete |
+            sed 's/^/primacy: deleted to make room: /'
+        find "$data.rescue" -path "$data.rescue/rescue-*" -type d -empty -delete
+    }
+
+    # Prints the segments, the most needed first. Rows are decoded from the position $1 on. The newest segment comes
+    # second, because behind a gap it shows Primacy that a rest is missing. Earlier WAL has page images.
+    rank_segments() {
+        first='' later='' earlier=''
+        for file in $segments; do
+            [ "$file" != "$newest" ] || break
+            locate "$file"
+            if [ -z "$1" ] || [ $((start + segment_bytes)) -le "$1" ]; then
+                earlier="$file $earlier"
+            elif [ -z "$first" ]; then
+                first=$file
+            else
+                later="$later $file"
+            fi
+        done
+        for file in $first $newest $later $earlier; do echo "$file"; done
+    }
+
+    # Prints how many segments the directory $1 may have. All copies share half of the space that the server does not use.
+    count_room() {
+        present=0 kib=$((segment_bytes / 1024))
+        for file in $segments; do
+            if [ -e "$1/$file" ] || [ -e "$1/$file.outdated" ]; then present=$((present + kib)); fi
+        done
+        half=$((($(free_kib "$1") + present) / 2))
+        shared=$((half - ($(used_kib "$data.rescue") - present) / 2))
+        assured=$((half < assured_kib ? half : assured_kib))
+        room=$((shared > assured ? shared : assured))
+        echo $(((room > present ? room : present) / kib))
+    }
+
+    # Copies a file completely or not at all. An earlier copy gets the age of the others.
     copy() {
-      [[ ! -e $out/$1 ]] || return 0
-      ((room -= $(stat -c %s "$1"), room >= 0 && SECONDS < seconds_max)) &&
-        cp --sparse=always "$1" "$out/.copy" && sync "$out/.copy" && mv "$out/.copy" "$out/$1" && return
-      rm -f "$out/.copy"
-      echo "primacy: $1 and older WAL are not kept: there is no room or time to copy them to $out"
-      return 1
+        if [ -e "$out/$1" ]; then
+            touch "$out/$1"
+        else
+            cp "$1" "$out/.copy" && sync "$out/.copy" && mv "$out/.copy" "$out/$1" && sync "$out" &&
+                rm -f "$out/$1.outdated"
+        fi
     }
 
+    # Copies as many segments as fit, beginning at the position $1.
+    copy_segments() {
+        # If its update failed, an earlier copy would pass for the end of the WAL.
+        for file in $segments; do
+            [ ! -e "$out/$file" ] || [ "$out/$file" -nt "$file" ] || mv "$out/$file" "$out/$file.outdated"
+        done
+        ranked=$(rank_segments "$1")
+        count=$(count_room "$out") || return
+        # What an earlier start has copied gives way to segments that are needed more.
+        for file in $(echo "$ranked" | tail -n +$((count + 1))); do
+            if [ -e "$out/$file" ] || [ -e "$out/$file.outdated" ]; then rm -f "$out/$file" "$out/$file.outdated"; fi
+        done
+        for file in $(ls | grep '[.]history$') $(echo "$ranked" | head -n "$count"); do
+            copy "$file" || return
+        done
+        file=$(echo "$ranked" | sed -n "$((count + 1))p")
+        [ -n "$file" ] || return 0
+        # WAL from before the fork is optional.
+        locate "$file"
+        [ $((start + segment_bytes)) -le "${1:-0}" ]
+    }
+
+    # At the next start, no server may answer. The standbys' position holds only until this server writes again.
+    remember_answers() {
+        [ "$directory/reached" -nt "$newest" ] || rm -f "$directory/reached"
+        fork=${fork:-$(cat "$directory/fork" 2>/dev/null)}
+        reached=${reached:-$(cat "$directory/reached" 2>/dev/null)}
+        echo "$fork" >"$directory/fork"
+        echo "$reached" >"$directory/reached"
+    }
+
+    # Makes the copy before a rewind, a stop or a start ($1). The other arguments are servers that may know the fork.
+    # The marker of version 0.5 looks for this name, in pods that get this script while they run.
     keep_wal() {
-      # The operator also calls pg_rewind after a switchover.
-      [[ $(LC_ALL=C timeout 10 "$real" --dry-run "$@" 2>&1) != *diverged*'no rewind required'* ]] || return
-      # Each run of the server has one directory. So a rewind that is repeated neither fills the volume, nor replaces
-      # the copy by files that its first attempt has changed. That attempt may have deleted postmaster.opts already.
-      started=$(date -ur "$PGDATA/postmaster.opts" +%Y%m%d-%H%M%S) || return
-      out=$kept/rescue-$started/pg_wal
-      [[ ! -e ${out%/*}/done ]] && cd "$PGDATA/pg_wal" && mkdir -p "$kept" || return
-      make_room
-      mkdir -p "$out" || return
-      # All copies together take at most half of the space that the server does not use. Old ones must not keep out
-      # the newest segments, which get half of the free space, up to 256 MiB.
-      half=$(($(stat -f -c '%a * %S' "$out") / 2))
-      ((room = half - $(du -sB1 "$kept" | cut -f 1) / 2, least = half < 1 << 28 ? half : 1 << 28))
-      ((room > least)) || room=$least
-      shopt -s nullglob
-      for file in *.history; do copy "$file" || return; done
-      for file in $(printf '%s\n' * | grep -Ex '[0-9A-F]{24}' | sort -r); do
-        if has_wal "$file"; then copy "$file" || break; fi
-      done
-      touch "$out/../done" && sync "$out" "$out/.." "$kept" && echo "primacy: the WAL is kept in $out"
+        occasion=$1
+        shift
+        umask 077
+        export LC_ALL=C
+        if is_rewound; then is_repeated=true; else is_repeated=false; fi
+        data=$(cd "$data" && pwd) && cd "$data/pg_wal" && list_segments || return
+        system=$(read_control 'Database system identifier')
+        history=$(cat "${newest%????????????????}.history" 2>/dev/null)
+        find_fork "$@"
+        # A standby that follows its primary has nothing of its own.
+        if [ "$occasion" = stop ] && [ -z "$fork" ]; then return; fi
+        if is_switchover; then return; fi
+        mkdir -p "$data.rescue" && delete_expired
+        # Each history has one directory, so that a restart loop does not fill the volume.
+        directory=$data.rescue/rescue-$(echo "$system $history" | sha256sum | cut -c 1-16)
+        if is_sealed "$directory"; then directory=$directory-again; fi
+        out=$directory/pg_wal
+        mkdir -p "$out" && sync "$directory" "$data.rescue" || return
+        remember_answers
+        # Before a promotion, the fork will be near the standbys' position.
+        if copy_segments "${fork:-$reached}"; then
+            say "the WAL is kept in $out"
+        else
+            say "only a part of the WAL is kept in $out: there is no room for $file and the rest"
+        fi
     }
 
-    for real in $(type -aP "${0##*/}"); do
-      [[ ! $real -ef $0 ]] || continue
-      # No failure keeps the real program from running.
-      (umask 077 && if [[ ${0##*/} == pg_rewind ]]; then keep_wal "$@"; else mark; fi) >&2 </dev/null
-      exec "$real" "$@"
-    done
-    echo "primacy: ${0##*/} is not in $PATH. Add the directory of PostgreSQL's programs to PATH in spec.env" >&2
-    exit 127
+    # Runs keep_wal for at most $1 seconds. It writes to a file, because a manager would wait for a pipe that a hanging
+    # program holds open.
+    keep_within() {
+        deadline=$(($(date +%s) + $1))
+        shift
+        log=$scratch/log
+        mkdir -p "$scratch" && touch "$log" || log=/dev/null
+        keep_wal "$@" </dev/null >"$log" 2>&1 &
+        worker=$!
+        while kill -0 $worker 2>/dev/null && [ "$(date +%s)" -lt $deadline ]; do sleep 0.1; done
+        if kill -KILL $worker 2>/dev/null; then say "the copy may be incomplete: there is no time for the rest"; fi
+        cat "$log" >&2
+        rm -f "$data".rescue/rescue-*/pg_wal/.copy
+    }
+
+    before_rewind() (
+        primary=''
+        while [ $# -gt 0 ]; do
+            case $1 in
+                -D | --target-pgdata) data=$2 ;;
+                --target-pgdata=*) data=${1#*=} ;;
+                --source-server) primary=$2 ;;
+                --source-server=*) primary=${1#*=} ;;
+                -n | --dry-run) return ;;
+            esac
+            shift
+        done
+        [ -n "$primary" ] || return
+        data=${data%/}
+        keep_within $rewind_seconds rewind "$primary"
+        seal_copies 2>/dev/null
+    )
+
+    before_stop() (
+        data=${1:-$data}
+        # A primary must stop at once: it may have lost its lock.
+        [ -e "$data/standby.signal" ] || return
+        primary=$(timeout 4 "$(find_real postgres)" -D "$data" -C primary_conninfo)
+        [ -z "$primary" ] || keep_within $restart_seconds stop "$primary"
+    )
+
+    before_start() (
+        [ -f "$data/global/pg_control" ] && [ ! -e "$data/standby.signal" ] || return
+        export PGUSER="${REPMGR_USERNAME:-repmgr}" PGPORT="${REPMGR_PORT_NUMBER:-5432}"
+        export PGPASSWORD="${REPMGR_PASSWORD:-$(cat "${REPMGR_PASSWORD_FILE:-/dev/null}")}"
+        set --
+        for node in $(echo "$REPMGR_PARTNER_NODES" | tr ',;' '  '); do
+            set -- "$@" "host=$(echo "$node" | sed 's/:/ port=/')"
+        done
+        keep_within $restart_seconds start "$@"
+    )
+
+    # Makes $scratch a configuration directory, whose files Patroni merges. Spilo has removed the variables that could set
+    # the hook, and PGDATA.
+    configure_patroni() (
+        case $(timeout $restart_seconds "$(find_real patroni)" --version) in
+            *' '[12].* | *' '3.0.[012]) say "the hook needs Patroni 3.0.3 or later" && return 1 ;;
+        esac
+        data=$(sed -n 's/^  data_dir: \(\/[[:alnum:]/._-]*\)$/\1/p' "$1")
+        if [ -z "$data" ] || grep -Eq '^  (bin_name|before_stop):' "$1"; then
+            say "the hook is left out, because $1 sets bin_name or before_stop, or has no plain data_dir"
+            return 1
+        fi
+        mkdir -p "$scratch" && ln -sf "$1" "$scratch/1.yml" &&
+            ln -sf "$0" "$scratch/pg_rewind" && ln -sf "$0" "$scratch/keep-wal" &&
+            printf '%s\n' postgresql: "  bin_name: { pg_rewind: $scratch/pg_rewind }" \
+                "  before_stop: $scratch/keep-wal stop $data" >"$scratch/2.yml" || return
+        mark "$scratch/2.yml" pg_rewind "$0"
+        return 0
+    )
+
+    case "${0##*/} $1" in
+        'pg_rewind '*) before_rewind "$@" ;;
+        'postgres '*) mark "$scratch/proof" installed "$0" ;;
+        'patroni /'*.yml) configure_patroni "$1" && set -- "$scratch" ;;
+        'keep-wal mark')
+            mark "$data/patroni.dynamic.json" "${0%/*}/pg_rewind" "$0"
+            exit 0
+            ;;
+        'keep-wal stop')
+            before_stop "$2"
+            exit 0
+            ;;
+        'keep-wal run')
+            mark "$scratch/proof" installed
+            before_start
+            shift
+            exec "$@"
+            ;;
+    esac
+    real=$(find_real "${0##*/}") || exit 127
+    exec "$real" "$@"

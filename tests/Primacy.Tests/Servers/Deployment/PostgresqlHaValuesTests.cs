@@ -45,7 +45,7 @@ public sealed class PostgresqlHaValuesTests
 
         // The pod has been a primary again.
         Directory.Move($"{data}/away", $"{data}/global");
-        await File.WriteAllTextAsync($"{data}/pg_wal/00000003.history", "another history", Cancellation);
+        await File.WriteAllTextAsync($"{data}/pg_wal/00000002.history", "another history", Cancellation);
         await StartContainerAsync(data);
         Assert.Empty(kept.Except(KeptFiles()));
         await StartContainerAsync(data, hasRoom: false);

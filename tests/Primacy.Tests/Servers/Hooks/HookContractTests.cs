@@ -1,0 +1,153 @@
+using Primacy.Lab;
+using Primacy.Tests.Cli;
+using Primacy.Tests.DataDirectory;
+using Primacy.Tests.Tidy;
+using Xunit;
+
+namespace Primacy.Tests.Hooks;
+
+/// <summary>What the hook on hosts and the one in pods both promise. Each case gets a copy of a crashed primary.</summary>
+public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFixture<HookContractTests.Crash>
+{
+    const int Orders = 6;
+    const string Continued = "the manager continues";
+
+    /// <summary>A volume that takes four segments, and reports twice as much as free.</summary>
+    const string TightVolume = """
+        stub df 'echo volume 0 0 $((9000 - $(du -sk $PGDATA.rescue | cut -f 1)))'
+        stub cp '[ $(find $PGDATA.rescue $TMPDIR -size +900k | wc -l) -lt 4 ] && exec /bin/cp "$@"'
+        """;
+
+    const string Rewind = """pg_rewind -N -D $PGDATA --source-server "$PRIMARY" """;
+
+    static readonly Dictionary<string, string> Calls = new()
+    {
+        ["host"] = $"host/{Rewind}",
+        ["rewind in a pod"] = $"pod/{Rewind}",
+        ["start of a pod"] = "bash pod/keep-wal run true",
+        ["reinit in a pod"] = """
+            touch data/standby.signal
+            echo "primary_conninfo = '$PRIMARY'" >>data/postgresql.auto.conf
+            pod/keep-wal stop
+            """,
+    };
+
+    readonly string _home = $"{crash.Lab.Directory}/case-{Guid.NewGuid():N}";
+
+    public static TheoryData<string> All => [.. Calls.Keys];
+
+    public static TheoryData<string> InPods => [.. Calls.Keys.Where(hook => hook is not "host")];
+
+    [Theory]
+    [MemberData(nameof(All))]
+    public async Task Hook_WithRoom_KeepsEveryCommit(string hook)
+    {
+        Assert.Contains(Continued, await RunAsync(hook, ""), StringComparison.Ordinal);
+        Assert.Equal(Enumerable.Range(1, Orders), ListKept());
+    }
+
+    [Theory]
+    [MemberData(nameof(All))]
+    public async Task Hook_OnATightVolume_BeginsAtTheFork_AndRefusesOrShowsTheGap(string hook)
+    {
+        var output = await RunAsync(hook, TightVolume);
+
+        Assert.Equal(hook is not "host", output.Contains(Continued, StringComparison.Ordinal));
+        Assert.Equal([1, 2, 3, hook is "host" ? 4 : Orders], ListKept());
+    }
+
+    [Theory]
+    [MemberData(nameof(InPods))]
+    public async Task Pod_WhoseCopyHangs_Continues(string hook)
+    {
+        const string Hang = """
+            stub cp 'exec tail --pid $SHELL_ID --follow /dev/null'
+            sed -i 's/^\(re[a-z]*_seconds\)=.*/\1=2/' pod/*
+            """;
+
+        Assert.Matches($"(?s)no time for the rest.*{Continued}", await RunAsync(hook, Hang));
+    }
+
+    [Fact]
+    public async Task Pod_WhoseFirstRewindReachesNoPrimary_CopiesFromTheForkAtTheSecond()
+    {
+        const string Attempt =
+            "touch -d -1min data/pg_wal/*; ! pod/pg_rewind -D $PGDATA --source-server host=$PWD/down";
+
+        await RunAsync("rewind in a pod", $"{TightVolume}\nrm stubs/cp\n{Attempt}");
+
+        Assert.Equal([1, 2, 3, Orders], ListKept());
+    }
+
+    [Fact]
+    public async Task Pod_ThatLearnsTheForkAtALaterStart_MakesRoomForIt_AndItsRowsComeBack()
+    {
+        const string Alone = "REPMGR_PARTNER_NODES= pod/keep-wal run true";
+        await RunAsync("start of a pod", $"{TightVolume}\nrm stubs/cp\n{Alone}", after: Alone);
+
+        var copy = Assert.Single(Directory.GetDirectories($"{_home}/data.rescue", "rescue-*"));
+        var run = await CliRun.Of(["recover", "--yes", "--from", $"{copy}/pg_wal", "--primary", crash.Primary]);
+
+        Assert.True(run.Exit == 3, run.Out + run.Error);
+        Assert.Equal(
+            "1\n2\n3\n",
+            await crash.Server.ShellAsync(crash.Server.Psql(2, "SELECT id FROM orders ORDER BY 1"))
+        );
+    }
+
+    int[] ListKept() =>
+        [.. Enumerable.Range(1, Orders).Where(id => RejoinedServer.Keeps($"{_home}/data.rescue", $"lost order {id}"))];
+
+    /// <summary>Primacy fails on the host, so that only the copy of the WAL counts.</summary>
+    Task<string> RunAsync(string hook, string before, string after = "") =>
+        crash.Server.ShellAsync(
+            $$"""
+            exec 2>&1
+            mkdir {{_home}} && cd {{_home}} && mkdir stubs tmp
+            trap 'rm -r data' EXIT
+            cp -a {{crash.Server.DirectoryOf(1)}} data && rm -f data/postmaster.pid
+            install -D ../pg_rewind host/pg_rewind
+            install -D ../keep-wal pod/pg_rewind
+            install -D ../keep-wal pod/keep-wal
+            export PGDATA=$PWD/data TMPDIR=$PWD/tmp PATH=$PWD/stubs:{{crash.Server.Programs}}:$PATH SHELL_ID=$$
+            export PRIMARY='{{crash.Primary}}' REPMGR_USERNAME=postgres
+            export REPMGR_PARTNER_NODES=$PWD/down:1,{{crash.Second.SocketDirectory}}:{{crash.Second.RealPort}}
+            stub() { printf '#!/bin/sh\n%s\n' "$2" >stubs/$1 && chmod +x stubs/$1; }
+            stub primacy 'exit 1'
+            {{before}}
+            if {{Calls[hook]}}; then echo {{Continued}}; fi
+            {{after}}
+            """
+        );
+
+    /// <summary>A primary that has crashed with one lost order in each of several segments.</summary>
+    public sealed class Crash : IAsyncLifetime
+    {
+        internal LabCluster Lab { get; private set; } = null!;
+
+        internal RejoinedServer Server => new(Lab);
+
+        internal LabInstance Second => Lab.Instances[1];
+
+        public string Primary => $"host={Second.SocketDirectory} port={Second.RealPort} user=postgres";
+
+        public async ValueTask InitializeAsync()
+        {
+            const string Switch = "SELECT pg_switch_wal()";
+            Lab = await RejoinedServer.StartLabAsync();
+            foreach (var script in (string[])["pg_rewind", "keep-wal"])
+                File.Copy($"{Repository.Root}/deploy/rescue/{script}", $"{Lab.Directory}/{script}");
+            await Server.SqlAsync(1, "CREATE TABLE orders (id int PRIMARY KEY, note text)", Switch, "CHECKPOINT");
+            await Server.PromoteAsync(2, 1);
+            await Server.SqlAsync(1, Insert(1));
+            foreach (var id in Enumerable.Range(2, Orders - 1))
+                await Server.SqlAsync(1, Switch, Insert(id));
+            await Lab.KillAsync(1, TestContext.Current.CancellationToken);
+            await Server.SqlAsync(2, "CHECKPOINT");
+
+            static string Insert(int id) => $"INSERT INTO orders VALUES ({id}, 'lost order {id}')";
+        }
+
+        public ValueTask DisposeAsync() => Lab.DisposeAsync();
+    }
+}
