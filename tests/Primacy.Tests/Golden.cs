@@ -11,10 +11,13 @@ static class Golden
 {
     static readonly bool Accepts = Environment.GetEnvironmentVariable("PRIMACY_ACCEPT") == "1";
 
-    public static void Verify(string name, string actual)
+    public static void Verify(string name, string actual) =>
+        VerifyFile(Path.Combine(Directory(), $"{name}.txt"), actual);
+
+    /// <summary>Does the same for a generated file at any path.</summary>
+    public static void VerifyFile(string accepted, string actual)
     {
-        var accepted = Path.Combine(Directory(), $"{name}.txt");
-        var received = Path.Combine(Directory(), $"{name}.received");
+        var received = Path.Combine(Directory(), $"{Path.GetFileNameWithoutExtension(accepted)}.received");
         var text = actual.ReplaceLineEndings("\n").TrimEnd('\n') + "\n";
         if (Accepts)
             File.WriteAllText(accepted, text);

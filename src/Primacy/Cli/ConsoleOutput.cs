@@ -38,9 +38,9 @@ internal sealed class ConsoleOutput(TextWriter output)
 
     /// <summary>
     /// Removes control characters, which could move the cursor, and bidirectional overrides. Names and messages come
-    /// from servers and are not trusted.
+    /// from servers and are not trusted. A long text is cut, unless it has a command.
     /// </summary>
-    public static string Sanitize(string text) => TextSanitizer.ToSingleLine(text, TextMax);
+    public static string Sanitize(string text) => TextSanitizer.ToSingleLine(text, LimitOf(text, TextMax));
 
     /// <summary>Joins lines into one table cell.</summary>
     public static string MultilineCell(IEnumerable<string> lines) => string.Join(NextLine, lines.Select(Sanitize));
@@ -59,7 +59,7 @@ internal sealed class ConsoleOutput(TextWriter output)
 
     /// <summary>Writes a title and lines that are copied, and so never wrapped; nothing if there are none.</summary>
     public void Commands(string title, IReadOnlyList<string> lines) =>
-        Block(title, lines, one => Line($"  {Sanitize(one)}"));
+        Block(title, lines, one => WriteCommand("  ", one));
 
     void Block(string title, IReadOnlyList<string> lines, Action<string> write)
     {
@@ -77,8 +77,14 @@ internal sealed class ConsoleOutput(TextWriter output)
         var margin = new string(' ', label.Trim().Length == 0 ? label.Length + 2 : label.Length);
         foreach (var (index, part) in CommandText.Split(Sanitize(text)).Index().Where(one => one.Item.Length > 0))
         {
+            if (index % 2 == 1)
+            {
+                WriteCommand($"{label}  ", part);
+                label = margin;
+                continue;
+            }
             var line = "";
-            foreach (var word in index % 2 == 0 ? part.Split(' ') : [$"  {part}"])
+            foreach (var word in part.Split(' '))
             {
                 if (line.Length > 0 && label.Length + line.Length + word.Length > TextWidth)
                 {
@@ -100,7 +106,7 @@ internal sealed class ConsoleOutput(TextWriter output)
         Line();
         Paragraph(command is null ? action : $"{action}:", "Next: ");
         if (command is not null)
-            Line($"  {command}");
+            WriteCommand("  ", command);
     }
 
     public void Line(string text = "") => output.WriteLine(Safe(text, LineMax));
@@ -156,9 +162,14 @@ internal sealed class ConsoleOutput(TextWriter output)
     /// Sanitizes a text only if it is too long or has control characters, to preserve the spaces of layouts.
     /// </summary>
     static string Safe(string text, int maxLength) =>
-        text.Length > maxLength || text.Any(TextSanitizer.IsUnsafe)
-            ? TextSanitizer.ToSingleLine(text, maxLength)
+        LimitOf(text, maxLength) is var limit && (text.Length > limit || text.Any(TextSanitizer.IsUnsafe))
+            ? TextSanitizer.ToSingleLine(text, limit)
             : text;
+
+    static int LimitOf(string text, int usual) =>
+        text.Length >= usual && CommandText.HasCommand(text) ? int.MaxValue : usual;
+
+    void WriteCommand(string margin, string command) => output.WriteLine(margin + Safe(command, int.MaxValue));
 
     string Render(IRenderable content, int? width = null)
     {

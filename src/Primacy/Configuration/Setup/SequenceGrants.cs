@@ -10,19 +10,29 @@ namespace Primacy.Configuration.Setup;
 /// </summary>
 internal static class SequenceGrants
 {
-    const string DatabasesSql = """
-        SELECT datname, has_database_privilege('public', oid, 'CONNECT') FROM pg_database
-         WHERE datallowconn AND NOT datistemplate ORDER BY 1
-        """;
+    const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1";
 
-    /// <summary>Later sequences are expected from the owners of the database and of today's sequences.</summary>
-    const string TargetsSql = """
-        WITH sequences AS (SELECT relnamespace, relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p')
-        SELECT 'schema', relnamespace::regnamespace::text FROM sequences
-        UNION SELECT 'owner', relowner::regrole::text FROM sequences
-        UNION SELECT 'owner', datdba::regrole::text FROM pg_database WHERE datname = current_database()
-        ORDER BY 2
-        """;
+    /// <summary>
+    /// Returns a query for the statements of one database. Later sequences are expected from the owners of the database
+    /// and of today's sequences.
+    /// </summary>
+    public static string QueryFor(string reader, string mover) =>
+        $"""
+            WITH sequences AS (SELECT relnamespace, relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'),
+            owners AS (SELECT relowner FROM sequences UNION SELECT datdba FROM pg_database WHERE datname = current_database())
+            SELECT statement || ' TO ' || grantee || ';'
+              FROM (VALUES ('SELECT', {SqlText.QuoteLiteral(reader)}), ('USAGE', {SqlText.QuoteLiteral(
+                mover
+            )})) AS roles (privilege, grantee),
+                   unnest(ARRAY[
+                       (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database())
+                         WHERE NOT has_database_privilege('public', current_database(), 'CONNECT')),
+                       (SELECT 'GRANT ' || privilege || ' ON ALL SEQUENCES IN SCHEMA '
+                               || string_agg(DISTINCT relnamespace::regnamespace::text, ', ') FROM sequences),
+                       (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(DISTINCT relowner::regrole::text, ', ')
+                               || ' GRANT ' || privilege || ' ON SEQUENCES' FROM owners)]) AS statement
+             WHERE statement IS NOT NULL
+            """;
 
     public static async Task<List<(string Database, string Sql)>> ListAsync(
         ConnectionSettings superuser,
@@ -38,22 +48,10 @@ internal static class SequenceGrants
         foreach (var row in await QueryAsync(superuser.Database, DatabasesSql))
         {
             var database = row[0] ?? "";
-            var targets = (await QueryAsync(database, TargetsSql)).ToLookup(one => one[0], one => one[1]);
-            if (targets.Count == 0)
+            var grants = await QueryAsync(database, QueryFor(reader, mover));
+            if (grants.Count == 0)
                 continue;
-            if (row[1] is "f")
-                statements.Add(
-                    (database, $"GRANT CONNECT ON DATABASE {SqlText.QuoteIdentifier(database)} TO {reader}, {mover};")
-                );
-            var (schemas, owners) = (string.Join(", ", targets["schema"]), string.Join(", ", targets["owner"]));
-            foreach (var (right, role) in new[] { ("SELECT", reader), ("USAGE", mover) })
-            {
-                if (schemas is not "")
-                    statements.Add((database, $"GRANT {right} ON ALL SEQUENCES IN SCHEMA {schemas} TO {role};"));
-                statements.Add(
-                    (database, $"ALTER DEFAULT PRIVILEGES FOR ROLE {owners} GRANT {right} ON SEQUENCES TO {role};")
-                );
-            }
+            statements.AddRange(grants.Select(grant => (database, grant[0]!)));
             if (cluster.RepairOptions.SequenceGap > 0)
             {
                 statements.AddRange(SequenceJump.Create(mover).Select(sql => (database, sql)));

@@ -1,9 +1,7 @@
 using System.Globalization;
-using Primacy.Losses.Fetching;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
-using Primacy.Repair.Fencing;
 using static Primacy.Postgres.SqlText;
 
 namespace Primacy.Configuration.Setup;
@@ -25,7 +23,7 @@ internal sealed class SetupScript(SurveyedServer primary)
     /// <summary>
     /// A database's owner can preset both for the superuser's session, and so replace the types that the script names.
     /// </summary>
-    const string SafeSession = "SET ROLE NONE; SET search_path = pg_catalog, pg_temp;";
+    public const string SafeSession = "SET ROLE NONE; SET search_path = pg_catalog, pg_temp;";
 
     readonly List<(string Database, string Sql)> _statements = [];
 
@@ -55,33 +53,23 @@ internal sealed class SetupScript(SurveyedServer primary)
         var databases = (await session.QueryAsync(DatabasesSql)).Rows;
         var (own, repmgr) = (cluster.Instances[0].Connection, cluster.Managers.Repmgr?.Database);
         var role = own.QuotedUser;
-        await AddRoleAsync(own, "LOGIN REPLICATION", name => readsRows || name == own.Database || name == repmgr);
-        // Version 13 needs grants on each schema, which the checklist names.
-        if (readsRows && Major >= 14)
-            Add($"GRANT pg_read_all_data TO {role};");
-        if (repmgr is not null)
-            foreach (var right in (string[])["USAGE ON SCHEMA repmgr", "SELECT ON repmgr.nodes, repmgr.events"])
-                _statements.Add((repmgr, $"GRANT {right} TO {role};"));
-        foreach (var statement in WalFunctions.Create(role))
+        await AddRoleAsync(own, name => readsRows || name == own.Database || name == repmgr);
+        foreach (var statement in RolePrivileges.ForMonitoring(role, Major, readsRows))
             Add(statement);
+        if (repmgr is not null)
+            _statements.AddRange(RolePrivileges.ForRepmgr(role).Select(sql => (repmgr, sql)));
         if (cluster.Repair is RepairMode.Observe)
             return;
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
         if (cluster.RepairLogin is { } repair)
-            await AddRoleAsync(repair.ApplyTo(own), "LOGIN REPLICATION", name => name == own.Database);
+            await AddRoleAsync(repair.ApplyTo(own), name => name == own.Database);
         _statements.AddRange(await SequenceGrants.ListAsync(primary.Login, cluster, cancellation));
-        Add($"GRANT pg_signal_backend TO {role};");
-        if (Major >= 15)
-        {
-            Add($"GRANT ALTER SYSTEM ON PARAMETER default_transaction_read_only, synchronous_standby_names TO {role};");
-            Add($"GRANT EXECUTE ON FUNCTION pg_reload_conf() TO {role};");
-        }
-        foreach (var statement in FenceFunctions.Create(role))
+        foreach (var statement in RolePrivileges.ForRepairs(role, Major))
             Add(statement);
 
         void Add(string sql) => _statements.Add((own.Database, sql));
 
-        async Task AddRoleAsync(ConnectionSettings login, string attributes, Func<string, bool> connectsTo)
+        async Task AddRoleAsync(ConnectionSettings login, Func<string, bool> connectsTo)
         {
             var found = await session.QueryAsync($"{RoleSql} WHERE rolname = {QuoteLiteral(login.User)}");
             if (found.Rows is [[{ } administrator]])
@@ -92,14 +80,15 @@ internal sealed class SetupScript(SurveyedServer primary)
             var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
             var secret =
                 found.Rows is [] && password is not null ? $" PASSWORD '{ScramExchange.CreateVerifier(password)}'" : "";
-            Add($"{(found.Rows is [] ? "CREATE" : "ALTER")} ROLE {login.QuotedUser} {attributes}{secret};");
+            Add(
+                $"{(found.Rows is [] ? "CREATE" : "ALTER")} ROLE {login.QuotedUser} {RolePrivileges.Attributes}{secret};"
+            );
             if (found.Rows is not [] && password is not null)
                 Add(
                     Comment(
                         $"It keeps its password. If its login fails: ALTER ROLE {login.QuotedUser} PASSWORD '{ScramExchange.CreateVerifier(password)}';"
                     )
                 );
-            Add($"GRANT pg_monitor TO {login.QuotedUser};");
             foreach (var closed in databases.Where(row => row[1] is "f" && connectsTo(row[0]!)))
                 Add($"GRANT CONNECT ON DATABASE {QuoteIdentifier(closed[0]!)} TO {login.QuotedUser};");
         }

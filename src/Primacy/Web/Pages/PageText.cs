@@ -20,7 +20,9 @@ internal static class PageText
 
     public static string Sentence(string? text) => Cut(text ?? "", SentenceMax);
 
-    public static string Cut(string text, int most) => TextSanitizer.Truncate(text, most);
+    /// <summary>Shortens a text, except for sentences with a command.</summary>
+    public static string Cut(string text, int most) =>
+        most >= SentenceMax && Repair.CommandText.HasCommand(text) ? text : TextSanitizer.Truncate(text, most);
 }
 
 /// <summary>Text and icons for verdicts, so that nothing is expressed by colour alone.</summary>
