@@ -84,7 +84,9 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             || loss.IsMerged
             || loss.FindOutcome() is not null
             || (outcome.Kind is LossEnding.Accepted && !hasGrown && !isUndone);
-        return staysClosed ? Put(incident with { Loss = loss }, null) : Open(loss);
+        return staysClosed
+            ? Put(incident with { Loss = loss }, null)
+            : Open(loss with { HasGrown = loss.HasGrown || hasGrown });
     }
 
     /// <param name="reason">Who accepts the loss and why, as a sentence.</param>
@@ -298,6 +300,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             verdict = verdict with { IsUnconfirmed = open.Verdict.IsUnconfirmed };
         if (isFiring && verdict.Severity > open.Verdict.Severity)
             loss = loss with { IsEscalated = true };
+        if (isFiring && loss.HasMoreCommitsThan(open.Loss!))
+            loss = loss with { HasGrown = true };
         var next = open with { Loss = loss, Verdict = verdict, LastSeen = Now };
         if (loss.Outcome is not null)
             return Put(

@@ -13,6 +13,9 @@ internal static class DismissalPolicy
         return !loss.IsMerged && (missing > 0 || loss.HasUncountedCommit || loss.IsEscalated) ? missing : null;
     }
 
+    /// <summary>Checks whether a dismissal would accept more than the first notification has shown.</summary>
+    public static bool ExceedsFirstNotification(this Loss loss) => loss.HasGrown || loss.IsEscalated;
+
     /// <summary>Checks for a dismissed loss whose commits are still saved, or on a member.</summary>
     public static bool MayUndoDismissal(this Loss loss) =>
         loss is { Outcome.Kind: LossEnding.Accepted, IsMerged: false }

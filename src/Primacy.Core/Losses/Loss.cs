@@ -27,6 +27,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if its incident has fired as a warning, and has become critical since.</summary>
     public bool IsEscalated { get; init; }
 
+    /// <summary>True if more commits were found after its first notification, or after its dismissal.</summary>
+    public bool HasGrown { get; init; }
+
     /// <summary>True if it was opened beside another loss of the same member and timeline number.</summary>
     public bool IsTwin { get; init; }
 

@@ -22,8 +22,8 @@ internal static class DismissCommand
     static readonly Option<long?> Transactions = new("--transactions")
     {
         Description =
-            "Accept at most this many missing transactions. Without it, a loss with known commits is dismissed only "
-            + "after a confirmation in a terminal.",
+            "Accept at most this many missing transactions. Without a terminal, this is required if the loss has "
+            + "grown since its first notification.",
         HelpName = "COUNT",
     };
 
@@ -73,6 +73,8 @@ internal static class DismissCommand
             (screen, dismissed) =>
             {
                 screen.Line(dismissed.State.Headline);
+                if (dismissed.ToConfirm is > 0 and var count)
+                    screen.Line($"Accepted the loss of {HumanReadable.Count(count, "transaction")}.");
                 if (dismissed is { Merged: false } && (dismissed.ExportPath ?? dismissed.RecordingPath) is not null)
                     screen.Line(AdviseUndo(dismissed));
             }
@@ -85,11 +87,13 @@ internal static class DismissCommand
         if (loss.ToConfirm is not { } count)
             return 0;
         var (prompt, state) = (new Prompt(call), $"{loss.State.Headline} {loss.State.Detail}".Trim());
+        if (!prompt.MayAsk && loss.Grown is false)
+            return count;
         if (!prompt.MayAsk)
         {
             call.Report(
                 ConsoleOutput.Sanitize(
-                    $"the loss stays open. {state} To accept that, add --transactions {count}, or use a terminal."
+                    $"the loss stays open, because it may be larger than in its alert. {state} To accept that, add --transactions {count}, or use a terminal."
                 )
             );
             return null;

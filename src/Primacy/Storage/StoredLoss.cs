@@ -36,6 +36,8 @@ internal sealed record StoredLoss(
     CommitSetting LowestSetting = default,
     [property: JsonIgnore(Condition = WhenWritingDefault)] long CaughtUp = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsEscalated = false,
+    // Version 0.5 has not stored it, so its losses may have grown.
+    bool HasGrown = true,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsTwin = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? RecoveryTarget = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool WasSeenToStop = false,

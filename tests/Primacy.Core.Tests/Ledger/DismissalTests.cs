@@ -32,6 +32,20 @@ public sealed class DismissalTests
     }
 
     [Fact]
+    public void Loss_ExceedsItsFirstNotification_OnlyIfCommitsAreFoundAfterIt()
+    {
+        var pending = Count(Open(Unknown.WithCount(3, isExact: false)), 7);
+        var firing = pending with { Incidents = [pending.Incidents[0] with { Phase = IncidentPhase.Firing }] };
+
+        Assert.False(Count(firing, 7).Losses[0].ExceedsFirstNotification());
+        Assert.True(Count(firing, 8).Losses[0].ExceedsFirstNotification());
+        Assert.True(Count(Dismiss(firing), 8).Losses[0].ExceedsFirstNotification());
+
+        static LossLedger Count(LossLedger ledger, long commits) =>
+            ledger.Update(ledger.Incidents[0].Key, loss => loss.WithCount(commits, isExact: false));
+    }
+
+    [Fact]
     public void Advice_ForCountedCommitsWithoutACopy_StatesTheirNumber() =>
         Assert.Equal(
             "primacy dismiss key --comment TEXT --transactions 40",

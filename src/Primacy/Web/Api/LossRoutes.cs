@@ -139,6 +139,7 @@ internal sealed record DismissalBody(string Incident, string Comment, long? Tran
 /// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
 /// <param name="Merged">True if all known commits are back. An open loss is then a warning about later ones.</param>
 /// <param name="ToConfirm">The transactions that a dismissal should state; null if no commit is known.</param>
+/// <param name="Grown">True if it is larger than in its first notification; null from version 0.5.</param>
 internal sealed record LossReport(
     string Key,
     string Cluster,
@@ -160,7 +161,8 @@ internal sealed record LossReport(
     string? RecordingHost = null,
     string? RecordingPath = null,
     bool Merged = false,
-    long? ToConfirm = null
+    long? ToConfirm = null,
+    bool? Grown = null
 )
 {
     /// <summary>Describes losses, newest first.</summary>
@@ -191,6 +193,7 @@ internal sealed record LossReport(
                 loss.Copies.Recording?.Replica,
                 loss.Copies.Recording?.Path,
                 loss.IsMerged,
-                loss.FindCountToConfirm()
+                loss.FindCountToConfirm(),
+                loss.ExceedsFirstNotification()
             );
 }

@@ -247,6 +247,9 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         await _server.RunAsync(1, 2, 0, option);
 
+        await Service.PageShowsAsync(Losses, "\"2 transactions of node-1 are missing");
+        var repeated = await Service.CommandAsync("dismiss", "--comment", "it was idle");
+        Recovery.Terminal.Expect(repeated, 1, "add --transactions 2");
         await AssertRecoversAsync();
     }
 

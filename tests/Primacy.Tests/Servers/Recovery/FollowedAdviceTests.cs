@@ -64,14 +64,13 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dismissal_OfSavedCommits_NeedsTheirNumber_AndIsTakenBack()
+    public async Task Dismissal_OfSavedCommits_IsConfirmed_AndIsTakenBack()
     {
         var repair = await FenceAsync();
         await Lab.RejoinAsync(1, 2, Cancellation);
         await repair;
         await _service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
 
-        Expect(await _service.CommandAsync("dismiss", "-m", "nothing is known"), 1, "add --transactions 1");
         Expect(await _service.CommandAsync("dismiss", "-m", "no", "--transactions", "0"), 1, "stays open");
         Expect(await RunAsync(["dismiss", "-m", "no"], ""), 1, "Accept the loss of 1 transaction?");
         Expect(await RunAsync(["dismiss", "-m", "sent again"], "y"), 0, "Dismissed by anna");

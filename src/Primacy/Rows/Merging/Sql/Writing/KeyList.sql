@@ -32,6 +32,7 @@ $$;
 -- The keys of a table that is gone, or has row security, are for the roles that can read the journals anyway.
 CREATE PROCEDURE define_key_view(without regclass = NULL) LANGUAGE plpgsql AS $$
 BEGIN
+    CALL drop_repeated_keys();
     EXECUTE format($view$
         CREATE OR REPLACE VIEW primacy_merge.keys WITH (security_barrier) AS
         SELECT id, committed, coalesce(quote_ident(nspname) || '.' || quote_ident(relname), k.name, rel::text)
@@ -69,6 +70,73 @@ EXCEPTION WHEN dependent_objects_still_exist OR lock_not_available THEN
           USING HINT = 'Wait for the end of a running dump, or drop your own views of that table, and repeat.';
 END $$;
 
+-- Scripts of 0.3 and 0.4 insert into the view. They run as a replica, where no trigger of a view fires: it only has to
+-- exist, and the rows are discarded. So a trigger of the table that they fill just before lists their keys.
+CREATE PROCEDURE accept_released_scripts() LANGUAGE plpgsql AS $$
+BEGIN
+    IF to_regproc('primacy_merge.list_released_keys') IS NOT NULL THEN
+        RETURN;
+    END IF;
+    CREATE FUNCTION primacy_merge.set_earlier_keys(query text) RETURNS void LANGUAGE plpgsql
+    SET search_path = pg_catalog, pg_temp AS $set$
+    DECLARE
+        definition CONSTANT text := format(
+            'CREATE OR REPLACE FUNCTION primacy_merge.earlier_keys() RETURNS %s STABLE LANGUAGE sql AS ',
+            pg_get_function_result('primacy_merge.earlier_keys'::regproc));
+    BEGIN
+        EXECUTE definition || quote_literal(query);
+        REFRESH MATERIALIZED VIEW primacy_merge.earlier_keys;
+        EXECUTE definition || quote_literal('TABLE primacy_merge.earlier_keys');
+    END $set$;
+    CREATE FUNCTION primacy_merge.list_released_keys() RETURNS trigger LANGUAGE plpgsql
+    SET search_path = pg_catalog, pg_temp AS $list$
+    BEGIN
+        IF TG_TABLE_NAME = 'keys' THEN
+            RAISE 'only a merge adds to primacy_merge.keys';
+        END IF;
+        -- Later scripts know the view.
+        IF to_regclass('pg_temp.merge_keys') IS NULL OR to_regproc('primacy_merge_run.has_key_view') IS NOT NULL THEN
+            RETURN NULL;
+        END IF;
+        PERFORM primacy_merge.set_earlier_keys($keys$
+            TABLE primacy_merge.earlier_keys UNION ALL
+            SELECT listed.* FROM pg_temp.merge_keys AS k
+              JOIN (SELECT DISTINCT ON (g) * FROM pg_temp.merge_transactions ORDER BY g, committed) AS first USING (g),
+                   jsonb_populate_record(NULL::primacy_merge.earlier_keys, jsonb_build_object(
+                       'entry', 'key', 'transaction', first.id, 'committed', first.committed, 'rel', root::oid,
+                       'name', root::text, 'col', k.col, 'before', k.old, 'after', k.new)) AS listed
+             WHERE NOT EXISTS (SELECT FROM pg_temp.merge_held WHERE g = k.g)
+            $keys$);
+        -- The script has revoked this.
+        GRANT SELECT ON primacy_merge.keys TO PUBLIC;
+        RETURN NULL;
+    END $list$;
+    CREATE TRIGGER released_keys INSTEAD OF INSERT ON primacy_merge.keys
+        FOR EACH ROW EXECUTE FUNCTION primacy_merge.list_released_keys();
+    CREATE TRIGGER released_keys AFTER INSERT ON primacy_merge.transactions
+        EXECUTE FUNCTION primacy_merge.list_released_keys();
+    ALTER TABLE primacy_merge.transactions ENABLE REPLICA TRIGGER released_keys;
+END $$;
+
+-- A script of 0.4 also leaves a journal. Once the view reads that, only it lists those keys, and an undo ends them.
+CREATE PROCEDURE drop_repeated_keys() LANGUAGE plpgsql AS $$
+DECLARE
+    earlier CONSTANT text := 'SELECT * FROM primacy_merge.earlier_keys AS k WHERE ';
+    has_journal CONSTANT text := (
+        SELECT format('EXISTS (SELECT FROM (%s) AS j '
+                      'WHERE (j.transaction, j.committed) = (k.transaction, k.committed))',
+                      string_agg(format('SELECT transaction, committed FROM %s', journal), ' UNION ALL '))
+          FROM merge_journals WHERE is_readable HAVING count(*) > 0);
+BEGIN
+    IF has_journal IS NULL OR to_regproc('primacy_merge.set_earlier_keys') IS NULL
+       OR NOT (SELECT relispopulated FROM pg_class WHERE oid = 'primacy_merge.earlier_keys'::regclass) THEN
+        RETURN;
+    END IF;
+    IF has_rows(earlier || has_journal) THEN
+        PERFORM primacy_merge.set_earlier_keys(earlier || 'NOT ' || has_journal);
+    END IF;
+END $$;
+
 CREATE PROCEDURE protect_keys() LANGUAGE plpgsql AS $$
 BEGIN
     IF NOT has_key_view() THEN
@@ -79,6 +147,7 @@ BEGIN
         CALL drop_key_table();
     END IF;
     CALL define_key_view();
+    CALL accept_released_scripts();
     CALL revoke_defaults(to_regnamespace('primacy_merge'));
     GRANT SELECT ON primacy_merge.keys TO PUBLIC;
 END $$;
