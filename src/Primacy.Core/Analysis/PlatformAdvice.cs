@@ -16,7 +16,7 @@ internal static class PlatformAdvice
     /// <summary>Returns how to save the commits that only a stopped member has.</summary>
     public static (string Next, string Command) SaveRows(ClusterPlatform platform, string cluster, InstanceId member)
     {
-        if (platform is ClusterPlatform.Pods)
+        if (platform.IsPods())
             return (
                 $"Take a snapshot of the volume of {member} before its pod starts again, and get the rows back "
                     + "from a copy of its pg_wal",
@@ -36,7 +36,7 @@ internal static class PlatformAdvice
 
     /// <summary>Returns where WAL may be left after a member has rejoined, as the start of a sentence.</summary>
     public static string FindWal(ClusterPlatform platform, string writer) =>
-        platform is ClusterPlatform.Pods
+        platform.IsPods()
             ? $"Look for archived WAL of {writer}"
             : $"Look for archived WAL, and for DIR.rescue beside the data directory DIR on {writer}";
 
@@ -48,7 +48,11 @@ internal static class PlatformAdvice
                 + CloneAfterRewind,
             ClusterPlatform.Repmgr => $"Do not run 'repmgr standby clone' on {member}, which would delete that WAL. "
                 + CloneAfterRewind,
-            ClusterPlatform.Pods => $"Do not delete the volume of {member}, which has that WAL.",
+            // The hook of a pod lets the rewind go on even if its copy has failed.
+            ClusterPlatform.Pods or ClusterPlatform.PatroniPods =>
+                $"Do not delete the volume of {member}, which has that WAL. "
+                    + "If it cannot start after its rewind, copy $PGDATA/pg_wal and $PGDATA.rescue out of it. "
+                    + "Then rebuild it: under Patroni by a reinit, and otherwise on a new volume.",
             _ => $"Do not replace the data of {member} by a new base backup, which would delete that WAL.",
         };
 
@@ -58,6 +62,7 @@ internal static class PlatformAdvice
         {
             ClusterPlatform.Patroni => $"promote {standby} with 'patronictl failover'",
             ClusterPlatform.Repmgr => $"run 'repmgr standby promote' on {standby}",
+            ClusterPlatform.PatroniPods => $"promote {standby} with 'patronictl failover' in its pod",
             ClusterPlatform.Pods => $"have the HA manager promote {standby}",
             _ => $"promote {standby} with SELECT pg_promote()",
         };
@@ -74,6 +79,9 @@ internal static class PlatformAdvice
             ClusterPlatform.Patroni =>
                 $"Patroni makes {loser} a standby of {keep.Id}, unless it is paused, stopped or hangs. "
                     + "End a pause with 'patronictl resume'. Kill a Patroni that hangs with SIGKILL, and start it again.",
+            ClusterPlatform.PatroniPods =>
+                $"Patroni makes {loser} a standby of {keep.Id}, unless it is paused or hangs. End a pause with "
+                    + $"'patronictl resume' in a pod. If it hangs, delete the pod {loser} once its rows are saved, but keep its volume.",
             // The command refuses a server that repmgrd watches.
             ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} "
                 + "Then run 'repmgr standby register --force' there, and start repmgrd.",
@@ -88,6 +96,7 @@ internal static class PlatformAdvice
         platform switch
         {
             ClusterPlatform.Patroni => "When the maintenance is over, run patronictl resume.",
+            ClusterPlatform.PatroniPods => "When the maintenance is over, run patronictl resume in a database pod.",
             ClusterPlatform.Repmgr => "When the maintenance is over, run repmgr service unpause.",
             _ => "When the maintenance is over, end the pause of the HA manager.",
         };
@@ -97,29 +106,32 @@ internal static class PlatformAdvice
         {
             ClusterPlatform.Patroni => "Start Patroni on another host, and declare that member.",
             ClusterPlatform.Repmgr => "Create one with repmgr standby clone, register it, and declare it.",
-            ClusterPlatform.Pods => "Raise the number of instances in its resource or chart.",
+            ClusterPlatform.Pods or ClusterPlatform.PatroniPods =>
+                "Raise the number of instances in its resource or chart.",
             _ => "Create one with pg_basebackup -R, and declare it.",
         };
 
     /// <summary>Returns how to install the rewind hook on members that the sentence before has named.</summary>
-    public static string InstallHook(ClusterPlatform platform) =>
-        platform is ClusterPlatform.Pods
-            ? "Apply the values or the patch that add the hook again, and let those pods restart."
+    public static string InstallHook(ClusterPlatform platform, string cluster) =>
+        platform.IsPods()
+            ? $"Apply the change that this prints, and let the pods restart: primacy hooks install {cluster}"
             : "Run there: primacy hooks install";
 
     public static string InstallCatchUp(ClusterPlatform platform) =>
-        platform is ClusterPlatform.Pods
+        platform.IsPods()
             ? "Install the hook there as on the other members."
             : "Run there: primacy hooks install --catch-up --token-file FILE";
 
     /// <summary>Returns how Primacy's roles get all privileges that they can use, as the end of a sentence.</summary>
     public static string Grant(bool inPods) =>
-        inPods ? "let Primacy log in as a superuser" : "run 'primacy init' again with --apply";
+        inPods
+            ? "let Primacy log in as a superuser, or apply the privileges.sql of its manual"
+            : "run 'primacy init' again with --apply";
 
     /// <summary>Returns how to create a role of Primacy, as the end of a sentence.</summary>
     /// <param name="role">Its quoted name.</param>
     public static string CreateRole(bool inPods, string role) =>
         inPods
-            ? $"create {role} on the primary with LOGIN, REPLICATION, pg_monitor and its password"
+            ? $"create {role} on the primary with its password, and apply the privileges.sql of Primacy's manual"
             : "run the SQL of 'primacy init'";
 }

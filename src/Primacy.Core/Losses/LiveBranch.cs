@@ -94,7 +94,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 WasSynchronous =
                     Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
             },
-            Platform = view.Platform,
+            Platform = view.Platform.ToStorable(),
             Copies = new() { Holders = Reached is null ? [.. stopped] : [Instance] },
         };
         return Split?.AddTo(loss) ?? loss;

@@ -19,7 +19,7 @@ internal static class LossObservation
         {
             Fork = loss.Fork ?? FindFork(loss, view),
             // An HA manager shows only on servers that answer.
-            Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform : loss.Platform,
+            Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform.ToStorable() : loss.Platform,
             Branch = loss.Branch with
             {
                 // With a position, a report would no longer be recognised as the branch that the tracker finds later.

@@ -13,7 +13,8 @@ internal sealed class HookCoverage(
     IReadOnlyList<MemberHooks> members,
     EquatableArray<string> remembered,
     CatchUpAccess? access,
-    ClusterPlatform platform
+    ClusterPlatform platform,
+    string cluster
 )
 {
     const string Prefix = "hook:";
@@ -23,9 +24,12 @@ internal sealed class HookCoverage(
 
     IEnumerable<string> Expected =>
         MemberHooks.Names.Where(hook =>
-            members.Any(one => one.StateOf(hook) is HookState.Installed or HookState.Broken)
-            || (remembered.Contains(Prefix + hook) && !members.Any(one => one.Removed.Contains(hook)))
+            members.Any(one => one.StateOf(hook) is HookState.Installed || IsBrokenByAccident(one, hook))
+            || (remembered.Contains(Prefix + hook) && !IsRemoved(hook))
         );
+
+    /// <summary>Checks that the operator has neither installed nor declined a hook.</summary>
+    public bool IsUndecided(string hook) => members.Count > 0 && !Expected.Contains(hook) && !IsRemoved(hook);
 
     public static bool IsHook(string storedName) => storedName.StartsWith(Prefix, StringComparison.Ordinal);
 
@@ -44,14 +48,20 @@ internal sealed class HookCoverage(
         from member in members
         where Judge(member).StateOf(hook) is not HookState.Installed
         group member.Instance by (Hook: hook, Obstacle: FindObstacle(member, hook)) into same
-        select new HookFault(same.Key.Hook, [.. same], same.Key.Obstacle, platform);
+        select new HookFault(same.Key.Hook, [.. same], same.Key.Obstacle, platform, cluster);
+
+    bool IsRemoved(string hook) => members.Any(one => one.Removed.Contains(hook));
+
+    /// <summary>The marker of a pod stays on its volume after the removal.</summary>
+    static bool IsBrokenByAccident(MemberHooks member, string hook) =>
+        member.StateOf(hook) is HookState.Broken && !member.Removed.Contains(hook);
 
     string? FindObstacle(MemberHooks member, string hook) =>
         member.StateOf(hook) switch
         {
             HookState.Installed => FindRefusal(member),
             HookState.Unknown =>
-                $"Primacy's role may not see it. To allow that, {PlatformAdvice.Grant(platform is ClusterPlatform.Pods)}.",
+                $"Primacy's role may not see it. To allow that, {PlatformAdvice.Grant(platform.IsPods())}.",
             _ => null,
         };
 
@@ -71,14 +81,15 @@ internal sealed record HookFault(
     string Hook,
     EquatableArray<InstanceId> Members,
     string? Obstacle,
-    ClusterPlatform Platform
+    ClusterPlatform Platform,
+    string Cluster
 )
 {
     public string Detail =>
         Obstacle is not null ? $"The {Hook} hook cannot be used on {Names}. {Obstacle}"
         : Hook is MemberHooks.RewindName
             ? $"The rewind hook is missing on {Names}, so a rewind may discard commits. "
-                + PlatformAdvice.InstallHook(Platform)
+                + PlatformAdvice.InstallHook(Platform, Cluster)
         : $"The catch-up hook is missing on {Names}. {PlatformAdvice.InstallCatchUp(Platform)}";
 
     string Names => HumanReadable.List([.. Members]);

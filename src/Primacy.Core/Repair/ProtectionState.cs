@@ -98,7 +98,8 @@ internal sealed record ProtectionFacts(
             [.. (Readiness?.Members ?? []).Select(one => one.Hooks).OfType<MemberHooks>()],
             MetBefore,
             CatchUp,
-            View.Platform
+            View.Platform,
+            View.Cluster
         );
 
     /// <summary>The hooks of each member at the last check.</summary>
@@ -147,6 +148,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         [
             .. OfSites(),
             .. OfStorage(),
+            .. OfPodHook(),
             .. OfCheck(),
             .. OfMembers(),
             .. OfPatroni(),
@@ -183,6 +185,22 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
 
     IEnumerable<ProtectionGap> OfStorage() =>
         facts.StorageFault is { } fault ? [new("space", fault, CheckDelay, View.At)] : [];
+
+    /// <summary>
+    /// A pod is rewound before a person could save its WAL. This gap precedes those of the check, because the same
+    /// patch gives Primacy its login. It raises no warning, because nothing has become worse.
+    /// </summary>
+    IEnumerable<ProtectionGap> OfPodHook()
+    {
+        var canUseHook = facts.Context.Options.OffersPodHook && facts.SavesRows && View.Members.Count > 1;
+        if (!canUseHook || !facts.Coverage.IsUndecided(MemberHooks.RewindName))
+            yield break;
+        var finding = facts.Hooks.Any(one => one.Rewind is HookState.Missing)
+            ? "The pods have no hook, so the last commits before a crash may not be saved."
+            : "Primacy's role may not see the pods' hook. Roles that you have made need the privileges.sql of the "
+                + "manual. Otherwise the hook comes with a login.";
+        yield return new("hook", $"{finding} {PlatformAdvice.InstallHook(ClusterPlatform.Pods, View.Cluster)}");
+    }
 
     /// <summary>Members with the same finding share a gap. A rejected login explains all other findings.</summary>
     IEnumerable<ProtectionGap> OfCheck() =>

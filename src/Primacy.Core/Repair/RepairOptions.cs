@@ -30,6 +30,9 @@ internal sealed record RepairOptions
     /// <summary>True if probes of the pods look for a split, and restart a primary that is part of one.</summary>
     public bool HasSplitProbes => VetoTimeMax is not null;
 
+    /// <summary>True if the members are pods for which Primacy can print a patch with the hook.</summary>
+    public bool OffersPodHook { get; init; }
+
     /// <summary>Time that a router gets to send clients to a new primary, before that may be fenced.</summary>
     public TimeSpan RouterTime { get; init; } = TimeSpan.FromMinutes(1);
 

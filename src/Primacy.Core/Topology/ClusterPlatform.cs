@@ -8,6 +8,17 @@ internal enum ClusterPlatform
     Patroni,
     Repmgr,
 
-    /// <summary>Pods of Kubernetes, under any HA manager. Primacy is not installed in them.</summary>
+    /// <summary>Pods of Kubernetes, not known to run Patroni. Primacy is not installed in them.</summary>
     Pods,
+    PatroniPods,
+}
+
+internal static class ClusterPlatforms
+{
+    public static bool IsPods(this ClusterPlatform platform) =>
+        platform is ClusterPlatform.Pods or ClusterPlatform.PatroniPods;
+
+    /// <summary>Returns a value that version 0.5 can read, as another replica or after a rollback.</summary>
+    public static ClusterPlatform ToStorable(this ClusterPlatform platform) =>
+        platform.IsPods() ? ClusterPlatform.Pods : platform;
 }

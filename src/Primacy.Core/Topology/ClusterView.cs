@@ -90,8 +90,9 @@ internal sealed class ClusterView(
     public bool InPods { get; init; }
 
     public ClusterPlatform Platform =>
-        InPods ? ClusterPlatform.Pods
-        : Members.Any(m => m.State?.Managers.HasFlag(HaManagers.Patroni) is true) ? ClusterPlatform.Patroni
+        Members.Any(m => m.State?.Managers.HasFlag(HaManagers.Patroni) is true)
+            ? (InPods ? ClusterPlatform.PatroniPods : ClusterPlatform.Patroni)
+        : InPods ? ClusterPlatform.Pods
         : Members.Any(m => m.State?.Managers.HasFlag(HaManagers.Repmgr) is true) ? ClusterPlatform.Repmgr
         : ClusterPlatform.Hosts;
 

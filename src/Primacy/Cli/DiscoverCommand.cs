@@ -12,13 +12,13 @@ namespace Primacy.Cli;
 /// </summary>
 internal static class DiscoverCommand
 {
-    static readonly Option<string?> Kubeconfig = new("--kubeconfig")
+    public static readonly Option<string?> Kubeconfig = new("--kubeconfig")
     {
         Description = "Use this kubeconfig file. Default: as kubectl.",
         HelpName = "FILE",
     };
 
-    static readonly Option<string?> Context = new("--context")
+    public static readonly Option<string?> Context = new("--context")
     {
         Description = "Use this context of the kubeconfig. Default: its current context.",
         HelpName = "NAME",
@@ -99,7 +99,7 @@ internal static class DiscoverCommand
         }
     }
 
-    static KubernetesOptions? ReadOptions(CommandCall call, Problems problems)
+    public static KubernetesOptions? ReadOptions(CommandCall call, Problems problems)
     {
         var configured = new KubernetesOptions();
         // The role of the chart's pod may be limited to the namespaces in its file.

@@ -34,6 +34,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             Make Patroni or repmgr save this member's WAL before each rewind. Run it as root on each member.
         primacy hooks install --catch-up --token-file orders-catch-up.token
             Also make this member fetch the commits that it lacks, before its promotion.
+        primacy hooks install shop.orders
+            Print the patch or the values that add the hook to the pods of a cluster in Kubernetes.
         """;
 
     const string CheckExample = """
@@ -44,6 +46,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     const string RemoveExample = """
         primacy hooks remove
             Restore the manager's configuration. What may be the only copy of lost commits stays.
+        primacy hooks remove shop.orders
+            Print the patch or the values that remove the hook from the pods of a cluster in Kubernetes.
         """;
 
     readonly ConsoleOutput _screen = call.Screen;
@@ -55,9 +59,10 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         {
             new CliCommand("install", "Install the hooks on this member, and try them.", InstallExample)
             {
-                Options = { Data, ManagerConfig, Yes, DryRun, CatchUpCommand.InstallOptions },
-                Validators = { CatchUpCommand.ValidateInstall },
-                Action = new CommandAction(call => RunAsync(call, command => command.InstallAsync()), services),
+                Arguments = { PodHooksCommand.Cluster },
+                Options = { Data, ManagerConfig, Yes, DryRun, CatchUpCommand.InstallOptions, PodHooksCommand.Options },
+                Validators = { CatchUpCommand.ValidateInstall, PodHooksCommand.Validate },
+                Action = new CommandAction(call => ChangeAsync(call, removes: false), services),
             },
             new CliCommand("check", "Try the hooks of this member.", CheckExample)
             {
@@ -66,12 +71,19 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             },
             new CliCommand("remove", "Remove the hooks from this member.", RemoveExample)
             {
-                Options = { Data, ManagerConfig, Yes, DryRun, Purge },
-                Action = new CommandAction(call => RunAsync(call, command => command.RemoveAsync()), services),
+                Arguments = { PodHooksCommand.Cluster },
+                Options = { Data, ManagerConfig, Yes, DryRun, Purge, PodHooksCommand.Options },
+                Validators = { PodHooksCommand.Validate },
+                Action = new CommandAction(call => ChangeAsync(call, removes: true), services),
             },
             AllowCatchUpCommand.Create(services),
             CatchUpCommand.Create(services),
         };
+
+    static Task<int> ChangeAsync(CommandCall call, bool removes) =>
+        call.GetValue(PodHooksCommand.Cluster) is { } cluster
+            ? PodHooksCommand.RunAsync(call, cluster, removes)
+            : RunAsync(call, command => removes ? command.RemoveAsync() : command.InstallAsync());
 
     static async Task<int> RunAsync(CommandCall call, Func<HooksCommand, Task> run)
     {

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using Primacy.Evidence;
+using Primacy.Hooks.Pods;
 using Primacy.Kubernetes.Discovery;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -58,6 +59,7 @@ internal static class DiscoveredClusterOptions
         var connection = Connection(cluster, defaults);
         var managers = Managers(cluster, defaults, connection, reports);
         var (template, repair) = (defaults.Template, defaults.Template.RepairOptions);
+        repair = repair with { OffersPodHook = PodPlatform.Find(cluster.Key.Preset) is not null };
         if (cluster.SplitTolerance is { } tolerance)
             repair = repair.WithSplitTolerance(tolerance);
         if (managers.Pgpools.Count > 0 && !repair.HasRouterTime)

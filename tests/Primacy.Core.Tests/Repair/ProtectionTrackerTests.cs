@@ -48,6 +48,23 @@ public sealed class ProtectionTrackerTests
     }
 
     [Fact]
+    public void Pods_WithoutTheHook_AreShownItsCommandWithoutAWarning_UntilItIsInstalledOrRemoved()
+    {
+        _hook = HookState.Missing;
+        Check(0);
+        _context = Protect with { Options = Protect.Options with { OffersPodHook = true } };
+
+        Assert.Equal(("Partly Absent", "Partly Absent"), (Check(1), Check(1000)));
+        Assert.Contains(": primacy hooks install ", _tracker.State!.Advice, StringComparison.Ordinal);
+        _hook = HookState.Installed;
+        Assert.Equal("Protected Absent", Check(1001));
+        _hook = HookState.Broken;
+        Assert.Equal("Partly Undetermined", Check(1002));
+        _removed = ["rewind"];
+        Assert.Equal("Protected Absent", Check(1003));
+    }
+
+    [Fact]
     public void Probes_ThatRestartAPrimaryInASplit_LowerTheStateWithoutAWarning()
     {
         Check(0);

@@ -180,7 +180,7 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
 
     Task PostAsync(string node, string path, object body) => SendAsync(HttpMethod.Post, node, path, body);
 
-    async Task SendAsync(HttpMethod method, string node, string path, object body)
+    protected async Task SendAsync(HttpMethod method, string node, string path, object body)
     {
         // Patroni needs a Content-Length, which PostAsJsonAsync does not send.
         using var content = new StringContent(JsonSerializer.Serialize(body));

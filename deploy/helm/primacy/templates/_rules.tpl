@@ -15,6 +15,13 @@
 - apiGroups: [postgresql.cnpg.io, postgresql.k8s.enterprisedb.io]
   resources: [clusters]
   verbs: [list, watch]
+{{- /* 'primacy hooks' reads these, so that its patch preserves their lists. */}}
+- apiGroups: [acid.zalan.do]
+  resources: [postgresqls]
+  verbs: [list]
+- apiGroups: [postgres-operator.crunchydata.com]
+  resources: [postgresclusters]
+  verbs: [list]
 {{- if .Values.discovery.readSecrets }}
 - apiGroups: ['']
   resources: [secrets]

@@ -31,8 +31,8 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
         {
             HookState.Installed when callsHook => "The member's hook saves the rest.",
             HookState.Installed => "The member's hook runs only before pg_rewind: see 'rewind'.",
-            HookState.Unknown when !IsPod => MemberFiles.DescribeNoAccess(inPods: false),
-            null or HookState.Unknown => "It cannot see whether the member has a hook.",
+            HookState.Unknown => MemberFiles.DescribeNoAccess(IsPod),
+            null => "It cannot see whether the member has a hook.",
             _ when IsPod => "The pod has no hook that saves the rest.",
             _ when (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && callsHook =>
                 "To save all of them, run on the member: primacy hooks install",

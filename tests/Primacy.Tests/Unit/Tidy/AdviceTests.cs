@@ -86,7 +86,7 @@ public sealed partial class AdviceTests
         object[] values =
         [
             platform,
-            platform is ClusterPlatform.Pods,
+            platform.IsPods(),
             "orders",
             new InstanceId("db1"),
             new Instance(new("db2"), "db2", 5432),
@@ -152,13 +152,15 @@ public sealed partial class AdviceTests
         bool Exists(string program) =>
             program.Split(' ')[0] switch
             {
-                "kubectl" or "helm" => platform is ClusterPlatform.Pods,
-                "patronictl" => platform is ClusterPlatform.Patroni,
+                "kubectl" or "helm" => platform.IsPods(),
+                "patronictl" => platform is ClusterPlatform.Patroni or ClusterPlatform.PatroniPods,
                 "repmgr" => platform is ClusterPlatform.Repmgr,
                 // An HA manager would undo these, or react to them.
                 "pg_ctl" or "pg_basebackup" or "pg_promote" => platform is ClusterPlatform.Hosts,
                 _ when program is "primacy rejoin" => platform is ClusterPlatform.Hosts or ClusterPlatform.Repmgr,
-                _ => platform is not ClusterPlatform.Pods,
+                _ when program is "primacy hooks" => platform.IsPods()
+                    == advice.Contains("primacy hooks install orders", StringComparison.Ordinal),
+                _ => !platform.IsPods(),
             };
     }
 
