@@ -72,7 +72,7 @@ internal sealed record ProcessEnvironment
 internal static partial class OpenSsl
 {
     public const string Missing =
-        "not installed, and needed for passwords and TLS: install the package libssl3 (Debian, Ubuntu) or "
+        "not installed, and needed for passwords and TLS: install the package libssl3 or libssl1.1 (Debian, Ubuntu) or "
         + "openssl-libs (Red Hat, Fedora)";
 
     /// <summary>Asks .NET's own loader, which reports a missing library here and ends the process elsewhere.</summary>
