@@ -9,7 +9,7 @@ using Primacy.Kubernetes.Discovery;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy hooks install</c> and <c>remove</c> for a cluster in Kubernetes, where they only print.</summary>
+/// <summary><c>primacy hooks install</c> and <c>remove</c> for Kubernetes, where they only print.</summary>
 internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions options, KubernetesConnection connection)
 {
     public static Argument<string?> Cluster { get; } =

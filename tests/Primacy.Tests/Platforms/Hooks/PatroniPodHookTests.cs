@@ -8,7 +8,7 @@ using Xunit;
 
 namespace Primacy.Tests.Hooks;
 
-/// <summary>The hook of pods under a real Patroni. db1 is started as in Spilo, and db2 has the settings for PGO.</summary>
+/// <summary>The hook of pods under a real Patroni. db1 is started as in Spilo, and db2 is set as by PGO.</summary>
 public sealed class PatroniPodHookTests
 {
     static readonly string? Patroni = Environment.GetEnvironmentVariable("PRIMACY_PATRONI");
@@ -34,7 +34,8 @@ public sealed class PatroniPodHookTests
             var copy = Assert.Single(Directory.GetDirectories($"{hosts.Home(lost)}/data.rescue", "rescue-*"));
             var primary = $"host={hosts.Home(kept)} user=postgres";
             var run = await CliRun.Of(["recover", "--yes", "--from", $"{copy}/pg_wal", "--primary", primary]);
-            Assert.True(run.Exit == 0, run.Out + run.Error);
+            // Without the service, it is unknown whether the server wrote more than these files.
+            Assert.True(run.Exit == 3, run.Out + run.Error);
             await hosts.UntilAsync(
                 async () => (await MarksAsync(lost)).Contains($"{lost}b"),
                 "the standby has the rows"

@@ -201,7 +201,7 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         return run.Out;
     }
 
-    /// <summary>There is no kubelet, so the commands for a pod run here, with Debian's PostgreSQL (PeerPrograms).</summary>
+    /// <summary>Without a kubelet, the commands for a pod run here, with the pg_ctl of PeerPrograms.</summary>
     async Task<string> ShellAsync(string commands, int exit = 0)
     {
         var prologue = $$"""

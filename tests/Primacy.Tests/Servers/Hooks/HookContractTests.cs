@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Primacy.Tests.Hooks;
 
-/// <summary>What the hook on hosts and the one in pods both promise. Each case gets a copy of a crashed primary.</summary>
+/// <summary>What the hooks on hosts and in pods promise. Each case gets a copy of a crashed primary.</summary>
 public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFixture<HookContractTests.Crash>
 {
     const int Orders = 6;
