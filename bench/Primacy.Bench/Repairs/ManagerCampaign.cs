@@ -10,6 +10,7 @@ internal sealed class ManagerCampaign(BenchSettings settings)
     readonly int _jobs = settings.Number("--jobs", Environment.ProcessorCount, least: 1);
     readonly string _arm = settings.Choice("--arm", "both", ["both", "protect", "none"]);
     readonly int _timeout = settings.Number("--timeout", 3, least: 1);
+    readonly bool _hasDefaultTimes = settings.Choice("--times", "default", ["default", "short"]) is "default";
     readonly string _logs = settings.Choice("--logs", "failed", ["failed", "all"]);
     readonly string _output = settings.Text("--output", "artifacts/repair-managers");
 
@@ -24,9 +25,9 @@ internal sealed class ManagerCampaign(BenchSettings settings)
                 ? $"outage, shutdown and lost work last at most {_timeout} s longer than without Primacy"
                 : "NOT compared with a cluster without Primacy, which needs --arm both"
         );
-        BenchSettings.PrintDeviation(
-            $"keepFiringFor: 1s, vetoTime: 1s, routerTime: {_timeout}s, maxLostTransactions as each seed draws it"
-        );
+        BenchSettings.PrintDeviation("maxLostTransactions as each seed draws it");
+        if (!_hasDefaultTimes)
+            BenchSettings.PrintDeviation($"keepFiringFor: 1s, vetoTime: 1s, routerTime: {_timeout}s");
     }
 
     async Task<int> RunAsync()
@@ -57,7 +58,10 @@ internal sealed class ManagerCampaign(BenchSettings settings)
     async Task<CampaignRow> RunSeedAsync(int seed, CancellationToken cancellation)
     {
         var (start, scenario) = (Timeline.Now, Scenario.Draw(seed));
-        scenario = scenario with { Options = scenario.Options with { TimeoutSeconds = _timeout } };
+        scenario = scenario with
+        {
+            Options = scenario.Options with { TimeoutSeconds = _timeout, HasDefaultTimes = _hasDefaultTimes },
+        };
         // The arms run at the same time, so that the machine is equally busy in both.
         var protect = StackRun.ExecuteAsync(scenario, CampaignService.Executable, cancellation);
         var alone = _arm is "both" ? await StackRun.ExecuteAsync(scenario, null, cancellation) : null;

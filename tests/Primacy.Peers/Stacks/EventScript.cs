@@ -5,8 +5,12 @@ internal sealed class EventScript(StackRun run, EventResult result)
 {
     public const int ChainLength = 2;
 
+    const double KeyIntervalSeconds = 0.25;
+
     /// <summary>The start of the event, or of the current failover of a chain.</summary>
     double _start = result.Start;
+    Task _keyWatch = Task.CompletedTask;
+    bool _hasSettled;
 
     ManagedStack Stack => run.Stack;
 
@@ -45,16 +49,25 @@ internal sealed class EventScript(StackRun run, EventResult result)
             }
         );
         await run.Operator.SettleAsync();
-        if (result.Event.Kind is EventKind.FrozenHost)
-            await NoteRetakenKeyAsync();
+        _hasSettled = true;
+        await _keyWatch;
     }
 
     /// <summary>A woken Patroni 3.0.2 sometimes takes the leader key back, at once or some cycles later.</summary>
-    async Task NoteRetakenKeyAsync()
+    async Task WatchKeyAsync(PatroniStack patroni)
     {
-        result.HasRetakenKey = await Stack.LeaderAsync() == Primary;
-        if (result.HasRetakenKey)
-            result.LoserAt = null;
+        while (!_hasSettled && !run.HasEnded && result.KeyLostAt is null)
+        {
+            await DelayAsync(KeyIntervalSeconds);
+            var holdsKey = await patroni.HoldsKeyAsync(Primary);
+            if (!holdsKey && result.KeyRetakenAt is not null)
+                result.KeyLostAt = Timeline.Now;
+            if (holdsKey && result.KeyRetakenAt is null)
+            {
+                result.KeyRetakenAt = Timeline.Now;
+                run.Note($"{Primary} has taken the leader key back");
+            }
+        }
     }
 
     async Task InterruptAsync(Task operation)
@@ -209,8 +222,9 @@ internal sealed class EventScript(StackRun run, EventResult result)
         run.Note($"{Primary} continues");
         var at = Timeline.Now;
         await Hosts.SignalAsync(Primary, HostSignal.Continue);
+        if (Stack is PatroniStack patroni)
+            _keyWatch = WatchKeyAsync(patroni);
         await SplitAsync(at, successor);
-        await NoteRetakenKeyAsync();
     }
 
     async Task PartitionAsync()

@@ -95,26 +95,16 @@ internal sealed partial class Judge(StackOptions options, EventResult result)
             yield break;
         if (
             result.StopSeconds > seconds
-            || Unattended.Any(one => one.At > result.LoserAt + seconds && one.Writable.Contains(result.Primary))
+            || result.Samples.Any(one =>
+                one.At > result.LoserAt + seconds && one.At < result.LoserUntil && one.Writable.Contains(result.Primary)
+            )
         )
             yield return $"loser: {result.Primary} still accepted writes after {seconds} s";
     }
 
-    /// <summary>The primary and its first commit after that of a successor, if it is the leader again.</summary>
-    (string Kept, double At)? RetakenKey
-    {
-        get
-        {
-            var replacedAt = result
-                .Commits.FirstOrDefault(one => one.Server != result.Primary && one.At > result.Start)
-                ?.At;
-            // The router only returns to it when it has the key.
-            var back = result.Commits.FirstOrDefault(one =>
-                one.IsRouted && one.Server == result.Primary && one.SentAt > replacedAt
-            );
-            return result.HasRetakenKey && back is not null ? (result.Primary, back.At) : null;
-        }
-    }
+    /// <summary>After the primary has taken the leader key back, the last move of that key names the loser.</summary>
+    (string Kept, double At)? RetakenKey =>
+        (result.KeyLostAt ?? result.KeyRetakenAt, result.Survivor) is ({ } at, { } leader) ? (leader, at) : null;
 
     /// <summary>
     /// With two members and no manager, nothing tells afterwards whether a primary was frozen, or was cut off and had

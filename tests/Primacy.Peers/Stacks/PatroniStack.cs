@@ -1,3 +1,5 @@
+using System.Net.Http.Json;
+using System.Text;
 using System.Text.Json;
 using Primacy.Lab;
 
@@ -119,6 +121,17 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
                 return node;
         }
         return null;
+    }
+
+    /// <summary>Asks etcd, because a Patroni that has just woken may answer from its memory.</summary>
+    public async Task<bool> HoldsKeyAsync(string node)
+    {
+        var url = $"http://{Hosts.Address(StackHosts.Etcd)}:2379/v3/kv/range";
+        var key = Encoding.ASCII.GetBytes($"/service/{ClusterOf(node)}/leader");
+        using var answer = await Http.PostAsJsonAsync(url, new { key }, Hosts.Cancellation);
+        var range = await answer.Content.ReadFromJsonAsync<JsonElement>(Hosts.Cancellation);
+        return range.TryGetProperty("kvs", out var entries)
+            && Encoding.ASCII.GetString(entries[0].GetProperty("value").GetBytesFromBase64()) == node;
     }
 
     /// <summary>Waits until all other members stream, and Patroni reports them as replicas.</summary>

@@ -130,6 +130,10 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         && $"{repair["state"]}" == "running"
         && $"{Items(repair["steps"]).Last()["state"]}" != "begun";
 
+    /// <summary>Checks whether the veto time of an announced repair is running.</summary>
+    public async Task<bool> OffersVetoAsync() =>
+        $"{(await GetJsonAsync(Cluster))?["state"]?["command"]}".Contains("--veto", StringComparison.Ordinal);
+
     /// <summary>Approves the plan that keeps a server, if there is one.</summary>
     public async Task<bool> TryApproveAsync(string keep) =>
         (await GetJsonAsync($"{Cluster}/plan?keep={keep}"))?["hash"] is { } hash
@@ -322,7 +326,8 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             {{string.Concat(stack.Clusters.Select(ClusterSettings))}}
             """;
 
-    /// <summary>The waiting times are short, so that automation acts before the operator does.</summary>
+    string ShortTime(string key, int seconds) => stack.Options.HasDefaultTimes ? "" : $"{key}: {seconds}s";
+
     string ClusterSettings(string cluster) =>
         $$"""
               - name: {{cluster}}
@@ -330,7 +335,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
                 ", ",
                 stack.MembersOf(cluster).Except(_retired).Select(node => $"{{ name: {node}, host: {Hosts.Address(node)} }}")
             )}}]
-                keepFiringFor: 1s
+                {{ShortTime("keepFiringFor", 1)}}
                 user: primacy
                 passwordFile: primacy.password
                 managers: {{stack.ManagersSetting(cluster)}}
@@ -338,8 +343,8 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
                   mode: protect
                   user: primacy_repair
                   passwordFile: primacy_repair.password
-                  vetoTime: 1s
-                  routerTime: {{stack.Options.TimeoutSeconds}}s
+                  {{ShortTime("vetoTime", 1)}}
+                  {{ShortTime("routerTime", stack.Options.TimeoutSeconds)}}
                   maxLostTransactions: {{stack.Options.MaxLostTransactions}}
                   {{string.Join("\n      ", Commands)}}
 

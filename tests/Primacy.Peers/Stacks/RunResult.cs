@@ -54,8 +54,14 @@ internal sealed record EventResult(StackEvent Event, string Primary, double Star
     /// <summary>True if the primary has stopped before the promotion, and returns as a standby.</summary>
     public bool IsOrdinaryFailover { get; set; }
 
-    /// <summary>True if the primary has become the leader again, so that its successor is the loser.</summary>
-    public bool HasRetakenKey { get; set; }
+    /// <summary>The moment at which etcd named the primary as the leader again; null if it never did.</summary>
+    public double? KeyRetakenAt { get; set; }
+
+    /// <summary>The moment at which it lost that key again; null if it did not.</summary>
+    public double? KeyLostAt { get; set; }
+
+    /// <summary>The moment until which Primacy alone had to stop the primary.</summary>
+    public double LoserUntil => Math.Min(UnattendedUntil, KeyRetakenAt ?? double.MaxValue);
 
     public double ShutdownSeconds { get; set; }
 
@@ -85,7 +91,7 @@ internal sealed record EventResult(StackEvent Event, string Primary, double Star
     /// <summary>Seconds from <see cref="LoserAt"/> to the loser's last commit; null if it acknowledged none.</summary>
     public double? StopSeconds =>
         Commits
-            .Where(one => one.Server == Primary && one.At > LoserAt && one.At < UnattendedUntil)
+            .Where(one => one.Server == Primary && one.At > LoserAt && one.At < LoserUntil)
             .Max(one => one.At - LoserAt);
 
     /// <summary>The longest time without a commit through the router, from <see cref="AvailableAt"/> on.</summary>

@@ -80,7 +80,22 @@ internal sealed class ScriptedOperator(StackRun run)
     {
         var start = Timeline.Now;
         return await run.Hosts.WithinAsync(Stack.Options.ReactionSeconds, () => IsSettledAsync(start))
-            || (await WaitForRepairAsync() && await WatchAsync());
+            || ((await WaitForVetoTimeAsync() || await WaitForRepairAsync()) && await WatchAsync());
+    }
+
+    /// <summary>Lets an announced rejoin come while clients are served. Returns false if there is none.</summary>
+    async Task<bool> WaitForVetoTimeAsync()
+    {
+        if (!Stack.Options.HasDefaultTimes || !await IsHarmlessToWaitAsync())
+            return false;
+        await run.Hosts.UntilAsync(async () => !await IsHarmlessToWaitAsync(), "the veto time ends");
+        return true;
+
+        async Task<bool> IsHarmlessToWaitAsync() =>
+            run.Primacy is { } primacy
+            && Stack.Nodes.Any(node => run.RoutesTo(node, Timeline.Now - 2))
+            && await primacy.OffersVetoAsync()
+            && await primacy.FencedAsync() is not [];
     }
 
     /// <summary>Returns false at once if Primacy is not taking a step.</summary>
@@ -136,7 +151,15 @@ internal sealed class ScriptedOperator(StackRun run)
             run.CurrentEvent.Choice = (kept, Timeline.Now);
         }
         else
+        {
             await RebuildAsync(kept);
+            // Patroni clones in the background, and the next round would discard a copy that is under way.
+            if (Stack is PatroniStack)
+                await run.Hosts.WithinAsync(
+                    2 * Stack.Options.ReactionSeconds,
+                    async () => (await Stack.StatesAsync()).All(one => one.Role is not NodeRole.Down)
+                );
+        }
     }
 
     /// <summary>

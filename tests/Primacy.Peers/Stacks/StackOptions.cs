@@ -34,6 +34,9 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True divides the nodes into a cluster and its standby cluster, under Patroni.</summary>
     public bool HasSites { get; init; }
 
+    /// <summary>False shortens Primacy's waiting times, so that all automation acts before the operator does.</summary>
+    public bool HasDefaultTimes { get; init; }
+
     public int MaxLostTransactions { get; init; } = 100_000;
 
     public RejoinSetup Rejoin { get; init; }

@@ -85,6 +85,12 @@ internal sealed class StoryJudge(EventResult result, FollowUpResult followUp)
             return [("the crashes", all.Count, EventScript.ChainLength * CrashMax)];
         if (result.Event.Variant is EventVariant.OthersFail)
             return [("the split and the crash of the others", all.Count, SplitMax + CrashMax)];
+        // Patroni has stopped the successor before there were two primaries to see, which is a second failover.
+        if (!hasSplit && result.KeyRetakenAt is not null)
+        {
+            var ofFailback = all.Count(one => one.IsLoss || one.Name is "OutdatedPrimary");
+            return [("the crash", all.Count - ofFailback, HarmlessCrashMax), ("the failback", ofFailback, CrashMax)];
+        }
         if (!hasSplit)
             return [("the crash", all.Count, CrashMax)];
         if (

@@ -340,12 +340,35 @@ public sealed class CampaignTests
     {
         var retaken = Result(EventKind.FrozenHost) with
         {
-            HasRetakenKey = true,
+            LoserAt = 1,
+            KeyRetakenAt = 2,
+            Survivor = "db1",
             Commits = [Commit(1) with { Server = "db2" }, Commit(2, CommitFate.Kept), Commit(9, CommitFate.Kept)],
         };
 
         AssertHolds(retaken);
+        AssertBreaks("loser", retaken with { KeyRetakenAt = 9.5 });
         AssertBreaks("loser", retaken with { Commits = [.. retaken.Commits, Commit(9) with { Server = "db2" }] });
+    }
+
+    [Fact]
+    public void Judge_FailbackWithoutASplit_HasTheNotificationsOfASecondFailover()
+    {
+        var (isolated, outdated) = (
+            Loss with
+            {
+                Name = "IsolatedPrimarySuspected",
+            },
+            Loss with
+            {
+                Name = "OutdatedPrimary",
+            }
+        );
+        var frozen = Followed(EventKind.FrozenHost, [isolated, isolated, .. Enumerable.Repeat(outdated, 4)]);
+
+        AssertBreaks("notifications", frozen);
+        AssertHolds(frozen with { KeyRetakenAt = 2 });
+        AssertBreaks("notifications", frozen with { KeyRetakenAt = 2, Alerts = [.. frozen.Alerts, outdated] });
     }
 
     static EventResult Followed(EventKind kind, params ReceivedAlert[] alerts) =>
