@@ -56,6 +56,12 @@ internal enum RecommendationBasis
     /// <summary>There is no majority, and the data does not decide.</summary>
     Open,
 
+    /// <summary>
+    /// Clients hang on the primary whose earlier commits would be lost. They are sent to the only one that can
+    /// acknowledge commits, and an operator chooses.
+    /// </summary>
+    Blocked,
+
     /// <summary>A majority of the declared members, while the WAL cannot be compared.</summary>
     MajorityAlone,
 

@@ -110,19 +110,25 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     }
 
     /// <summary>
-    /// Returns the only primary that can acknowledge commits, if it also has the most. A cancelled wait on the blocked
-    /// one ends the recommendation, but must not send clients back there.
+    /// Returns the only primary that can acknowledge commits, if the others serve no client or it has the most work. A
+    /// cancelled wait on a blocked one ends the recommendation, but must not send clients back there.
     /// </summary>
     static Member? FindUsedBesideBlocked(ClusterView view, Verdict split) =>
-        view is { Primaries.Count: > 1, PossiblyWritablePrimaries.Count: 0 }
-        && split.Recommendation is { IsPending: false }
-        && BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries) is { } able
-        && split.Split?.Sides.FirstOrDefault(side => side.Instance == able.Id)?.ClientCommits is { } own
+        split.Recommendation switch
+        {
+            _ when view is not { Primaries.Count: > 1, PossiblyWritablePrimaries.Count: 0 } => null,
+            { Basis: RecommendationBasis.Blocked } => BlockedPrimary.FindOnlyUnblocked(view, view.Primaries),
+            { IsPending: false }
+                when BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries) is { } able
+                    && HasMostCommits(split, able.Id) => able,
+            _ => null,
+        };
+
+    static bool HasMostCommits(Verdict split, InstanceId primary) =>
+        split.Split?.Sides.FirstOrDefault(side => side.Instance == primary)?.ClientCommits is { } own
         && split.Split.Sides.All(side =>
-            side.Instance == able.Id || (side.ClientCommits > 0 && side.ClientCommits < own)
-        )
-            ? able
-            : null;
+            side.Instance == primary || (side.ClientCommits > 0 && side.ClientCommits < own)
+        );
 
     /// <summary>Checks whether commits hang on a primary while another one could acknowledge them.</summary>
     static bool LetsClientsWait(ClusterView view, Member primary, Verdict split) =>

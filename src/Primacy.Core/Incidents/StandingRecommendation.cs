@@ -14,7 +14,10 @@ internal static class StandingRecommendation
     {
         if (assessment.Split is not { } split || Find(open, split, view) is not { } standing)
             return assessment;
-        var recommendation = HoldAfterFence(standing, split) ?? Select(standing, split.Recommendation!, split, view);
+        var recommendation =
+            HoldAfterFence(standing, split)
+            ?? HoldWhileBlocked(standing, split, view)
+            ?? Select(standing, split.Recommendation!, split, view);
         return recommendation == split.Recommendation ? assessment : assessment.With(recommendation);
     }
 
@@ -58,6 +61,15 @@ internal static class StandingRecommendation
         return new(kept, reason, RecommendationBasis.Fenced);
     }
 
+    static PrimaryRecommendation? HoldWhileBlocked(PrimaryRecommendation standing, Verdict split, ClusterView view) =>
+        standing.Basis switch
+        {
+            RecommendationBasis.Acknowledging => BlockedPrimary.KeepClientsAway(view, split),
+            RecommendationBasis.Blocked when split.Recommendation is { IsPending: false } now =>
+                BlockedPrimary.KeepClientsAway(view, split) ?? now,
+            _ => null,
+        };
+
     static PrimaryRecommendation Select(
         PrimaryRecommendation standing,
         PrimaryRecommendation now,
@@ -92,7 +104,8 @@ internal static class StandingRecommendation
 
     /// <summary>Checks for a stronger rule, or that the commits of the earlier choice only wait.</summary>
     static bool Outranks(PrimaryRecommendation standing, PrimaryRecommendation now, Verdict split, ClusterView view) =>
-        now.Basis is RecommendationBasis.Acknowledging && now.Favourite != standing.Favourite
+        now.Basis is RecommendationBasis.Acknowledging or RecommendationBasis.Blocked
+        && (now.Favourite ?? BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries)?.Id) != standing.Favourite
             ? standing.Basis < RecommendationBasis.OnlyManaged
             : now.Basis > standing.Basis && !RestsOnWaitingCommits(standing, now, split, view);
 

@@ -199,7 +199,14 @@ internal sealed record ConnectionUsage(
     string? ReadOnlyDatabases = null,
     string? ClientAddresses = null,
     DateTimeOffset? CountedAt = null
-);
+)
+{
+    /// <summary>The <see cref="ClientCommit.Transaction"/> of each waiting session. They are not stored.</summary>
+    public EquatableArray<uint> WaitingTransactions { get; init; }
+
+    /// <summary>The last transactions that were seen to wait for long, and no longer do. They are not stored.</summary>
+    public EquatableArray<uint> EndedWaits { get; init; }
+}
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>
 /// <param name="Own">The probe's session.</param>

@@ -91,10 +91,18 @@ internal sealed record TransactionCounts(
     /// <summary>The end of the last client commit; null if it is unknown.</summary>
     public Lsn? LastCommit { get; init; }
 
+    /// <summary>The last client commits, oldest first; empty if they are unknown. They are not stored.</summary>
+    public EquatableArray<ClientCommit> Newest { get; init; }
+
     /// <summary>Checks that no client has committed between two times of the server's clock.</summary>
     public bool HasPaused(DateTimeOffset from, DateTimeOffset until) =>
         !(LastCommitAt > from && FirstCommitAt < until) || (ResumedAt >= until && ResumedAt - LongestPause <= from);
 }
+
+/// <summary>A commit as its session shows it while it waits for standbys.</summary>
+/// <param name="Transaction">Its ID; 0 for COMMIT PREPARED, whose session has none.</param>
+/// <param name="At">Its time by the server's clock; null if its record has none.</param>
+internal readonly record struct ClientCommit(uint Transaction, DateTimeOffset? At);
 
 /// <summary>The relation between the WAL of two instances.</summary>
 internal enum WalRelation

@@ -13,6 +13,9 @@ internal sealed class TransactionCounter
     /// <summary>With more transactions in progress than this, every commit counts as a client transaction.</summary>
     public const int TransactionsMax = 1 << 20;
 
+    /// <summary>Enough to find the commit of each waiting session on all but the largest servers.</summary>
+    const int NewestMax = 1024;
+
     static readonly DateTimeOffset Epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     readonly HashSet<uint> _clientTransactions;
@@ -22,6 +25,7 @@ internal sealed class TransactionCounter
 
     readonly Lsn _start;
     readonly Bookkeeping? _bookkeeping;
+    Queue<ClientCommit> _newest = new();
     DateTimeOffset? _promotedAt;
     uint _lastClientTransaction;
     TransactionBaseline _baseline;
@@ -64,6 +68,13 @@ internal sealed class TransactionCounter
             LastCommit = _lastCommit,
         };
 
+    /// <summary>Returns the counts with a copy of <see cref="TransactionCounts.Newest"/>.</summary>
+    public TransactionCounts ListCommits() =>
+        Counts with
+        {
+            Newest = [.. _newest.TakeLast((int)Math.Min(_clientCommits, NewestMax))],
+        };
+
     /// <summary>Starts a new count at a fork, with the transactions in progress at that point.</summary>
     public TransactionCounter Branch(Lsn fork) => new(this, [.. _clientTransactions], fork, fork);
 
@@ -72,7 +83,7 @@ internal sealed class TransactionCounter
     /// <param name="firstAt">Time of the first client commit after it.</param>
     public TransactionCounter Excluding(TransactionCounter beginning, DateTimeOffset? firstAt)
     {
-        var rest = new TransactionCounter(this, _clientTransactions, beginning.To, To);
+        var rest = new TransactionCounter(this, _clientTransactions, beginning.To, To) { _newest = _newest };
         rest._commits = _commits - beginning._commits;
         rest._clientCommits = _clientCommits - beginning._clientCommits;
         if (rest._clientCommits > 0)
@@ -148,7 +159,11 @@ internal sealed class TransactionCounter
             return;
         _clientCommits++;
         _lastCommit = To;
-        if (!end.IsValid || Time(end.At) is not { } at)
+        var commit = new ClientCommit(end.WasPrepared ? 0 : end.TransactionId, end.IsValid ? Time(end.At) : null);
+        if (_newest.Count == NewestMax)
+            _newest.Dequeue();
+        _newest.Enqueue(commit);
+        if (commit.At is not { } at)
             return;
         if (at - _lastAt is { } pause && pause > _longestPause.Length)
             _longestPause = (pause, at);

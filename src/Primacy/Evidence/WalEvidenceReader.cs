@@ -160,8 +160,8 @@ internal sealed class WalEvidenceReader(
             },
             From = comparer?.From,
             To = comparer?.To,
-            OneWrote = comparer?.OneSinceFork?.Counts,
-            OtherWrote = comparer?.OtherSinceFork?.Counts,
+            OneWrote = comparer?.OneSinceFork?.ListCommits(),
+            OtherWrote = comparer?.OtherSinceFork?.ListCommits(),
             UnknownReason = why,
             MissingPrivileges = Missing(one).Concat(Missing(other)).Distinct().ToEquatableArray(),
         };

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -9,26 +10,51 @@ namespace Primacy.Monitoring;
 /// </summary>
 internal sealed class ClientCounter(TimeProvider time)
 {
+    const int EndedWaitsMax = 1024;
+
+    /// <summary>A client that cancels its waits sooner still gets its work done.</summary>
+    static readonly TimeSpan LongWait = TimeSpan.FromSeconds(1);
+
+    EquatableArray<uint> _endedWaits;
+    long _countedAt;
+
     /// <summary>The commits that waited at the last count, and when each was first seen waiting.</summary>
     Dictionary<string, long> _waiting = [];
 
     public ClientUsage Read(ResultRow row)
     {
         var now = time.GetTimestamp();
-        _waiting = ReadSessions(row, 2)
-            .ToDictionary(session => session, session => _waiting.GetValueOrDefault(session, now));
+        var sessions = ReadSessions(row, 2);
+        NoteEndedWaits(sessions);
+        _countedAt = now;
+        _waiting = sessions.ToDictionary(session => session, session => _waiting.GetValueOrDefault(session, now));
         var longest = _waiting.Count == 0 ? TimeSpan.Zero : time.GetElapsedTime(_waiting.Values.Min(), now);
         return new(
             row.GetInt32(0),
             new ConnectionUsage(row.GetInt32(1), _waiting.Count, longest.TotalSeconds)
             {
                 ClientAddresses = ReadAddresses(row),
+                WaitingTransactions = [.. _waiting.Keys.Select(ReadTransaction)],
+                EndedWaits = _endedWaits,
             },
             new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
             ReadManagers(row),
             ReadReplayWait(row.Text(7))
         );
     }
+
+    void NoteEndedWaits(string[] stillWaiting)
+    {
+        if (_waiting.Count == 0)
+            return;
+        var ended = _waiting
+            .Keys.Except(stillWaiting)
+            .Where(session => time.GetElapsedTime(_waiting[session], _countedAt) >= LongWait);
+        _endedWaits = [.. _endedWaits.Concat(ended.Select(ReadTransaction).Except([0u])).TakeLast(EndedWaitsMax)];
+    }
+
+    static uint ReadTransaction(string session) =>
+        uint.TryParse(session.Split('@')[0], CultureInfo.InvariantCulture, out var id) ? id : 0;
 
     static ReplayWait ReadReplayWait(string? wait) =>
         wait?.Split(' ') switch

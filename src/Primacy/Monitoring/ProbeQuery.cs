@@ -135,7 +135,8 @@ internal static class ProbeQuery
                (current_setting('max_connections')::int4 - current_setting('superuser_reserved_connections')::int4
                    - COALESCE(current_setting('reserved_connections', true)::int4, 0)
                    - count(*) FILTER (WHERE is_client))::int4,
-               string_agg(concat(id, '@', EXTRACT(EPOCH FROM xact_start)), ' ') FILTER (WHERE wait_event = 'SyncRep'),
+               string_agg(concat(backend_xid, '@', id, '@', EXTRACT(EPOCH FROM xact_start)), ' ')
+                   FILTER (WHERE wait_event = 'SyncRep'),
                string_agg(id, ' ') FILTER (WHERE pid = pg_backend_pid()),
                string_agg(id, ' ') FILTER (WHERE application_name = current_setting('application_name')),
                count(*) FILTER (WHERE {SessionQueries.IsPatroni}) > 0,

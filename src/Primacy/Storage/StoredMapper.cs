@@ -113,6 +113,13 @@ internal static partial class StoredMapper
     [MapProperty(nameof(counts.LongestPause), nameof(counts.LongestPause), Use = nameof(NullIfZero))]
     private static partial StoredTransactionCounts ToStored(TransactionCounts counts);
 
+    [MapperIgnoreTarget(nameof(TransactionCounts.Newest))]
+    private static partial TransactionCounts ToCounts(StoredTransactionCounts stored);
+
+    [MapperIgnoreTarget(nameof(ConnectionUsage.WaitingTransactions))]
+    [MapperIgnoreTarget(nameof(ConnectionUsage.EndedWaits))]
+    private static partial ConnectionUsage ToUsage(StoredConnectionUsage stored);
+
     [MapNestedProperties(nameof(Member.Instance))]
     [MapProperty(nameof(Member.Id), nameof(StoredMember.Name))]
     private static partial StoredMember ToStored(Member member);

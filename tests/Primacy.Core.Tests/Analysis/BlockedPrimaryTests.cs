@@ -28,15 +28,59 @@ public sealed class BlockedPrimaryTests
     }
 
     [Theory]
-    [InlineData(2, "b")]
-    [InlineData(1, "a")]
-    [InlineData(0, "a")]
-    public void Commits_CountAsWorkOfClients_UnlessTheyStillWait(int waiting, string kept)
+    [InlineData(2, "1@2s,2@1s", "b")]
+    [InlineData(0, "1@2s,2@1s", "a")]
+    [InlineData(2, "8@2s,9@1s", "a")]
+    public void Commits_CountAsWorkOfClients_UnlessTheirOwnSessionsWait(int waiting, string commits, string kept)
     {
-        var step = _cluster.Look($"{Former} waiting={waiting}", Follower, Count);
+        var step = _cluster.Look($"{Former} waiting={waiting}", Follower, $"{Count} commits={commits}");
 
         Assert.Equal((kept, kept), (KeptBy(step), RouteOf(step)));
     }
+
+    [Fact]
+    public void CancelledWaits_LeaveTheChoiceToTheOperator_AndSendNoClientBack()
+    {
+        Assert.Equal(("b", "b"), After(waiting: 2, "1@1s,2@1s"));
+        Assert.Equal(("b", "b"), After(waiting: 1, "1@2s,2@2s"));
+        Assert.Equal((null, "b"), After(waiting: 1, "1@8s,2@8s"));
+        Assert.Equal((null, "b"), After(waiting: 0, "1@9s,2@9s"));
+        _cluster.Now += TimeSpan.FromSeconds(20);
+        Assert.Equal("b", KeptBy(_cluster.Look("compare a b forked=0/5000 a=2/2 b=1/1 commits=1@9s,2@9s")));
+    }
+
+    [Fact]
+    public void Route_AfterAllWaitsEndTogether_OutlastsAGapOfTheStandby_ButNotTheBlock()
+    {
+        After(waiting: 2, "1@1s,2@1s");
+
+        Assert.Equal((null, "b"), After(waiting: 0, "1@9s,2@9s"));
+        Assert.Equal("b", RouteOf(_cluster.Look("c refused")));
+        Assert.Equal("a", RouteOf(_cluster.Look("a primary tl=1 lsn=0/5200 clients=2")));
+    }
+
+    [Fact]
+    public void WaitingCommits_DoNotMakeTheOtherPrimaryOutdated() =>
+        Assert.Equal(
+            (null, "b"),
+            After(waiting: 149, string.Join(',', Enumerable.Range(1, 150).Select(id => $"{id}@9s")))
+        );
+
+    [Fact]
+    public void BypassingClients_ThatPause_KeepTheirServerUntilOthersHangThere()
+    {
+        Assert.Equal(("a", "a"), After(waiting: 0, "8@1s,9@1s"));
+        Assert.Equal(("a", "a"), After(waiting: 0, "8@8s,9@8s"));
+        Assert.Equal(("a", "a"), After(waiting: 1, "8@9s,9@9s"));
+        Assert.Equal((null, "b"), After(waiting: 1, "8@9s,9@9s,1@1s"));
+    }
+
+    [Fact]
+    public void Route_WhileFurtherClientsArriveAndWait_DoesNotWaitForACompleteCount() =>
+        Assert.Equal(
+            "b",
+            RouteOf(_cluster.Look($"{Former} waiting=3", Follower, "compare a b forked=0/5000 a=2/2@0/5180 b=0/0"))
+        );
 
     [Fact]
     public void WaitingCommits_StayInTheCountOfTheirSide()
@@ -89,7 +133,7 @@ public sealed class BlockedPrimaryTests
     [Fact]
     public void Route_AfterWaitsWereCancelled_StaysWithThePrimaryInUse()
     {
-        const string Used = "compare a b forked=0/5000 a=2/2 b=9/9";
+        const string Used = "compare a b forked=0/5000 a=2/2 b=9/9 commits=1@9s,2@9s";
         _cluster.Look(
             $"{Former} waiting=2 waited=9s",
             "b primary tl=2 lsn=0/5100 recovered=0/5000 streamed",
@@ -101,6 +145,17 @@ public sealed class BlockedPrimaryTests
 
         Assert.Null(KeptBy(step));
         Assert.Equal("b", RouteOf(step));
+    }
+
+    (string? Kept, string? Route) After(int waiting, string commits)
+    {
+        var count = commits.Split(',').Length;
+        var step = _cluster.Look(
+            $"{Former} waiting={waiting}",
+            Follower,
+            $"compare a b forked=0/5000 a={count}/{count} b=0/0 commits={commits}"
+        );
+        return (KeptBy(step), RouteOf(step));
     }
 
     static string? KeptBy(ClusterStep step) =>

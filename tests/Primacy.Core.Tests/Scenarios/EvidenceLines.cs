@@ -100,6 +100,10 @@ sealed class EvidenceLines(ScenarioCluster cluster)
     WalComparison With(WalComparison read, string word) =>
         word.Split('=', 2) switch
         {
+            ["commits", var list] => read with
+            {
+                OneWrote = read.OneWrote! with { Newest = [.. list.Split(',').Select(one => Commit(one, read.At))] },
+            },
             ["forked", var at] => read with { Relation = WalRelation.Forked, Fork = Lsn.Parse(at) },
             ["apart"] => read with { Relation = WalRelation.Apart },
             ["apart", var at] => read with { Relation = WalRelation.Apart, Fork = Lsn.Parse(at) },
@@ -140,6 +144,13 @@ sealed class EvidenceLines(ScenarioCluster cluster)
         DateTimeOffset After(string time) => ObservationBuilder.Started + ScenarioDuration.Parse(time);
 
         long Number(int part) => long.Parse(counts[part], CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Reads an ID and an age: "7@2s". The sessions of "waiting=2" have the IDs 1 and 2.</summary>
+    static ClientCommit Commit(string text, DateTimeOffset now)
+    {
+        var parts = text.Split('@');
+        return new(uint.Parse(parts[0], CultureInfo.InvariantCulture), now - ScenarioDuration.Parse(parts[1]));
     }
 
     static ManagerReport ReportOf(string manager, DateTimeOffset now) =>

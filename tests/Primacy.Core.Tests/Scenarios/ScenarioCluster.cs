@@ -107,7 +107,12 @@ static class ObservationBuilder
             Clients = line.Clients,
             Managers = line.HasPatroni ? HaManagers.Patroni : HaManagers.None,
             HasArchive = line.HasArchive,
-            Usage = line.IsHidden ? null : new(line.Free, line.Waiting, line.Waited.TotalSeconds, line.IsDiskFull),
+            Usage = line.IsHidden
+                ? null
+                : new(line.Free, line.Waiting, line.Waited.TotalSeconds, line.IsDiskFull)
+                {
+                    WaitingTransactions = [.. Enumerable.Range(1, line.Waiting).Select(id => (uint)id)],
+                },
             Sessions = Sessions(line),
             NameAddresses = line.Addresses,
             IsBehindProxy = line.IsBehindProxy,

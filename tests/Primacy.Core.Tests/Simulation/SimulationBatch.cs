@@ -24,7 +24,9 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
     int _repairs;
     int _completed;
 
-    /// <summary>Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second or advice.</summary>
+    /// <summary>
+    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, advice or synchronous.
+    /// </summary>
     public static SimulationBatch Of(
         string kind,
         string directory,
@@ -40,7 +42,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "protect" => (seed, _) => Protection.ProtectionHistory.Run(seed),
                 "partition" => (seed, _) => Protection.ProtectionHistory.RunPartition(seed),
                 "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
-                "advice" => (seed, _) => Advice.AdviceHistory.Run(seed),
+                "advice" or "synchronous" => (seed, _) => Advice.AdviceHistory.Run(seed, kind is "synchronous"),
                 _ => SimulatedHistory.Wild,
             },
             kind
@@ -130,7 +132,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
         }
         catch (InvariantViolationException failure)
         {
-            if (kind is "protect" or "partition" or "advice")
+            if (kind is "protect" or "partition" or "advice" or "synchronous")
                 return $"Seed {seed}, {kind}: {failure.Message}";
             var path = Path.Combine(Directory, $"primacy-{kind}-{seed}.txt");
             File.WriteAllText(path, recorder.Scenario);

@@ -38,6 +38,10 @@ public sealed class SimulationTests
     public void Following_the_advice_ends_all_alerts_and_hides_no_loss() => Run("advice", Seed, Count / 8);
 
     [Fact]
+    public void Advice_in_a_synchronous_cluster_never_leads_to_hanging_commits() =>
+        Run("synchronous", Seed, Count / 16);
+
+    [Fact]
     public void Protection_reaches_every_phase_and_effect()
     {
         var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).ToArray();

@@ -28,6 +28,19 @@ public sealed class TransactionCounterTests
     }
 
     [Fact]
+    public void Listed_commits_are_those_of_clients_with_the_ID_that_their_session_shows()
+    {
+        var text = WithBaseline(10);
+        text.Insert(12, UserTable);
+        text.Commit(10, 12);
+        text.Commit(11);
+
+        var counted = WalReaderExtensions.Count(text, text.Start).ListCommits();
+
+        Assert.Equal(new(10, counted.LastCommitAt), Assert.Single(counted.Newest));
+    }
+
+    [Fact]
     public void Changes_of_a_subtransaction_belong_to_its_parent()
     {
         var text = WithBaseline(10);

@@ -7,17 +7,10 @@ namespace Primacy.Analysis.Splits;
 /// Recognises a primary that cannot acknowledge commits, because it has lost its synchronous standbys. A commit is in
 /// the WAL before it waits, so the count of a branch alone would take such a server for the one in use.
 /// </summary>
-/// <remarks>
-/// Each waiting session accounts for one commit, even after its client has left. Any further commit was acknowledged:
-/// by a standby, or to a client that has switched off or cancelled the wait.
-/// </remarks>
 internal static class BlockedPrimary
 {
     /// <summary>The time that standbys get to connect to one of the primaries.</summary>
     static readonly TimeSpan ConnectTime = TimeSpan.FromSeconds(30);
-
-    /// <summary>The time from the timestamp of a commit until its session waits for standbys.</summary>
-    static readonly TimeSpan FlushTime = TimeSpan.FromSeconds(1);
 
     /// <summary>Replaces a recommendation for which waiting commits have counted as the work of clients.</summary>
     public static PrimaryRecommendation Overrule(
@@ -46,12 +39,27 @@ internal static class BlockedPrimary
         if (choice.Favourite == able.Id && choice.Basis > RecommendationBasis.Acknowledging)
             return choice;
         Member[] blocked = [.. candidates.Where(one => one.Id != able.Id)];
-        // A promotion that no standby follows may be a drill, and the clients' roles may never wait.
-        if (!view.FollowersOf(able).Any() && blocked.All(one => one.State!.Usage!.WaitingForStandbys == 0))
-            return choice;
+        var hasWaiting = blocked.Any(one => one.State!.Usage!.WaitingForStandbys > 0);
         var names = HumanReadable.List(blocked.Select(one => one.Id));
-        var reason = $"commits on {names} wait for synchronous standbys that do not confirm them";
-        return blocked.Max(one => CommitsOf(view, one, able.Id, pairs)) switch
+        var reason = DescribeWait(blocked);
+        var commits = blocked.Max(one => BranchWaits.Of(view, one, able.Id, pairs));
+        if (commits is BranchCommits.PassedEarlier or BranchCommits.MayBePassing)
+        {
+            if (
+                choice.Favourite == able.Id
+                || pairs.Any(pair => pair.Newer == able.Id && BranchWaits.IsOutdated(view, pair))
+            )
+                return choice;
+            if (commits is BranchCommits.MayBePassing)
+                return IsRecent(view, candidates) ? Pending(names) : LeaveToOperator(blocked, RecommendationBasis.Open);
+            if (blocked.Any(one => pairs.Any(pair => BranchWaits.HasHangingClient(one, pair))))
+                return LeaveToOperator(blocked, RecommendationBasis.Blocked);
+            return choice.IsPending ? choice : LeaveToOperator(blocked, RecommendationBasis.Open);
+        }
+        // A promotion that no standby follows may be a drill, and the clients' roles may never wait.
+        if (!hasWaiting && !view.FollowersOf(able).Any())
+            return choice;
+        return commits switch
         {
             BranchCommits.OnlyWaiting => new PrimaryRecommendation.Keep(
                 able.Id,
@@ -69,10 +77,38 @@ internal static class BlockedPrimary
         };
     }
 
+    static PrimaryRecommendation.Undecidable LeaveToOperator(Member[] blocked, RecommendationBasis basis) =>
+        new($"{DescribeWait(blocked)}, but earlier ones may have been acknowledged", Basis: basis);
+
+    static string DescribeWait(Member[] blocked) =>
+        $"commits on {HumanReadable.List(blocked.Select(one => one.Id))} wait for synchronous standbys that do not confirm them";
+
+    /// <summary>
+    /// Keeps clients away from the blocked primaries that they have left, also when the waits there have ended or the
+    /// other primary lacks its standby for a moment. Returns null if that does not apply.
+    /// </summary>
+    public static PrimaryRecommendation? KeepClientsAway(ClusterView view, Verdict split)
+    {
+        if (
+            split.Recommendation is not { IsPending: false, Basis: < RecommendationBasis.OnlyManaged } now
+            || view.Primaries.Any(one => one.State!.IsFenced)
+            || FindOnlyUnblocked(view, view.Primaries) is not { } used
+            || now.Favourite == used.Id
+        )
+            return null;
+        Member[] blocked = [.. view.Primaries.Where(one => one.Id != used.Id)];
+        var commits = blocked.Max(one => (BranchCommits?)BranchWaits.Of(view, one, used.Id, split.Divergences));
+        return commits is BranchCommits.PassedEarlier or BranchCommits.MayBePassing
+            ? LeaveToOperator(blocked, RecommendationBasis.Blocked)
+            : null;
+    }
+
+    public static Member? FindOnlyUnblocked(ClusterView view, IReadOnlyList<Member> primaries) =>
+        primaries.Where(one => !IsBlocked(view, one)).ToArray() is [var only] ? only : null;
+
     /// <summary>Returns the primary that can acknowledge commits if all others are blocked; otherwise null.</summary>
     public static Member? FindOnlyAcknowledging(ClusterView view, IReadOnlyList<Member> primaries) =>
-        primaries.Where(one => !IsBlocked(view, one)).ToArray()
-            is [{ State: { Usage: not null, IsFenced: false, IsReadOnly: false } } only]
+        FindOnlyUnblocked(view, primaries) is { State: { Usage: not null, IsFenced: false, IsReadOnly: false } } only
         && CountResponding(view, only) >= CountRequired(only.State)
             ? only
             : null;
@@ -83,7 +119,9 @@ internal static class BlockedPrimary
         Member primary,
         InstanceId kept,
         EquatableArray<Divergence> pairs
-    ) => !primary.State!.IsFenced && CommitsOf(view, primary, kept, pairs) is BranchCommits.Acknowledged;
+    ) =>
+        !primary.State!.IsFenced
+        && BranchWaits.Of(view, primary, kept, pairs) is >= BranchCommits.PassedEarlier and not BranchCommits.Uncounted;
 
     /// <summary>Returns the clients of a primary, without those that wait on a blocked one; null if unknown.</summary>
     public static int? CountServedClients(ClusterView view, Member primary) =>
@@ -115,7 +153,7 @@ internal static class BlockedPrimary
 
     static bool HasLeft(ClusterView view, Member member, Member primary) =>
         member.State is { Role: ServerRole.Primary }
-        || member.State?.Timeline > primary.State!.Timeline
+        || (member.State?.Timeline ?? member.LastKnown?.Timeline) > primary.State!.Timeline
         || (view.Replication.RootOf(member) is { } root && root.Id != primary.Id);
 
     /// <summary>After a promotion, the standbys have yet to show which primary can acknowledge commits.</summary>
@@ -139,7 +177,7 @@ internal static class BlockedPrimary
             return null;
         var mayOnlyWait = candidates
             .Where(other => other.Id != favourite.Id)
-            .All(other => CommitsOf(view, favourite, other.Id, pairs) < BranchCommits.Uncounted);
+            .All(other => BranchWaits.Of(view, favourite, other.Id, pairs) < BranchCommits.PassedEarlier);
         return mayOnlyWait ? Pending(favourite.Id.Name) : null;
     }
 
@@ -147,40 +185,5 @@ internal static class BlockedPrimary
         (view.At - ManagerVotes.Since(candidates))?.Duration() < ConnectTime;
 
     static PrimaryRecommendation.Undecidable Pending(string names) =>
-        new($"the commits on {names} may all still wait for synchronous standbys", Basis: RecommendationBasis.Pending);
-
-    /// <summary>Compares the client commits that another primary lacks with the sessions that wait.</summary>
-    static BranchCommits CommitsOf(ClusterView view, Member primary, InstanceId other, EquatableArray<Divergence> pairs)
-    {
-        var pair = pairs.FirstOrDefault(one =>
-            (one.Older, one.Newer) == (primary.Id, other) || (one.Older, one.Newer) == (other, primary.Id)
-        );
-        if (pair is not { IsExact: true } || primary.State!.Usage is not { } usage)
-            return BranchCommits.Uncounted;
-        var (bytes, wrote) =
-            pair.Older == primary.Id ? (pair.OlderBytes, pair.OlderWrote) : (pair.NewerBytes, pair.NewerWrote);
-        if (wrote is null)
-            return bytes == 0 ? BranchCommits.OnlyWaiting : BranchCommits.Uncounted;
-        if (wrote.ClientCommits <= usage.WaitingForStandbys)
-            return wrote.Bytes >= bytes ? BranchCommits.OnlyWaiting : BranchCommits.OnlyWaitingSoFar;
-        var couldAllWait = wrote.ClientCommits <= usage.Free + primary.State.Clients;
-        var areSessionsOlder =
-            usage.CountedAt < view.WalComparisonOf(primary, view[other]!)?.At
-            && !(usage.CountedAt > wrote.LastCommitAt - primary.State.ClockOffset + FlushTime);
-        return couldAllWait && areSessionsOlder ? BranchCommits.NewerThanSessions : BranchCommits.Acknowledged;
-    }
-
-    /// <summary>The client commits of a branch, ordered by the risk of giving it up.</summary>
-    enum BranchCommits
-    {
-        OnlyWaiting,
-
-        /// <summary>The count has not reached the end of the WAL.</summary>
-        OnlyWaitingSoFar,
-
-        /// <summary>There are more commits than waiting sessions, but those were counted earlier.</summary>
-        NewerThanSessions,
-        Uncounted,
-        Acknowledged,
-    }
+        new($"the commits on {names} may still wait for synchronous standbys", Basis: RecommendationBasis.Pending);
 }

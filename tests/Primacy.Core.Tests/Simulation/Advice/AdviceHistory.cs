@@ -21,6 +21,7 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
     readonly SimulatedCluster _cluster;
     readonly SimulatedWatcher _watcher;
     readonly AdvisedOperator _operator;
+    readonly SynchronousClients? _synchronous;
     readonly List<(WalBranch Branch, ulong End)> _commits = [];
     readonly List<string> _trace = [];
     PrimarySuccession _succession = PrimarySuccession.None;
@@ -29,11 +30,12 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
     EquatableArray<Incident> _losses;
     bool _isSettled;
 
-    AdviceHistory(int seed)
+    AdviceHistory(int seed, bool isSynchronous)
     {
         _scheduler = new(seed);
-        _cluster = new(_scheduler, _scheduler.Random.Next(2, 5))
+        _cluster = new(_scheduler, _scheduler.Random.Next(isSynchronous ? 3 : 2, 5))
         {
+            IsSynchronous = isSynchronous,
             HasReplicationRight = true,
             ListsWalFiles = true,
             Activity = 0.02,
@@ -50,6 +52,8 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
             new(Lost: 0, Late: 0.05)
         );
         _operator = new(_scheduler, _cluster, Trace);
+        if (isSynchronous)
+            _synchronous = new(_scheduler, _cluster, (branch, end) => _commits.Add((branch, end)));
     }
 
     public int Fired { get; private set; }
@@ -58,9 +62,9 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
 
     public bool HasActed => false;
 
-    public static AdviceHistory Run(int seed)
+    public static AdviceHistory Run(int seed, bool isSynchronous)
     {
-        var history = new AdviceHistory(seed);
+        var history = new AdviceHistory(seed, isSynchronous);
         try
         {
             history.Run();
@@ -83,6 +87,7 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
             _succession.Undisputed
         );
         _step = step;
+        _synchronous?.Check(step, _succession);
         _losses = abandoned
             .Aggregate(Ledger, (ledger, loss) => ledger.Add(loss))
             .Observe(step.View, _branches)
@@ -119,7 +124,9 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
     {
         foreach (var primary in _cluster.Primaries)
         {
-            if (primary.HasClients && primary.TryCommit())
+            if (_synchronous is not null)
+                _synchronous.Commit(primary);
+            else if (primary.HasClients && primary.TryCommit())
                 _commits.Add((primary.Branch, primary.Lsn));
         }
     }

@@ -61,6 +61,9 @@ sealed partial class AdvisedOperator(EventScheduler scheduler, SimulatedCluster 
                 foreach (var subject in verdict.Subjects)
                     Rebuild(Find(subject));
                 break;
+            case VerdictCode.WritesBlocked:
+                Rebuild(cluster.Servers.First(one => one.Mode is not ServerMode.Primary));
+                break;
             default:
                 throw new InvariantViolationException($"The alert {verdict.Code} has no cause");
         }
@@ -71,6 +74,7 @@ sealed partial class AdvisedOperator(EventScheduler scheduler, SimulatedCluster 
     {
         trace($"{server.Name} stops at {new Lsn(server.Lsn)}");
         server.Mode = ServerMode.Down;
+        server.WaitingCommits.Clear();
     }
 
     public void Start(SimulatedServer server)

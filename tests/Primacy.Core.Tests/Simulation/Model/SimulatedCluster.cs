@@ -41,6 +41,9 @@ sealed class SimulatedCluster
     /// <summary>True if the role of the watcher may list pg_wal.</summary>
     public bool ListsWalFiles { get; init; }
 
+    /// <summary>True if commits wait for any one standby.</summary>
+    public bool IsSynchronous { get; init; }
+
     /// <summary>The probability that a primary writes WAL by itself in a tenth of a second.</summary>
     public double Activity { get; init; } = 0.4;
 

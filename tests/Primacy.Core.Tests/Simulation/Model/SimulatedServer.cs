@@ -78,6 +78,9 @@ sealed class SimulatedServer
     /// </summary>
     public int? Sessions { get; set; }
 
+    /// <summary>The commits that wait for a synchronous standby, oldest first.</summary>
+    public List<BranchCommit> WaitingCommits { get; } = [];
+
     public SimulatedFence Fence { get; set; }
 
     /// <summary>True if an operator has approved its fence.</summary>

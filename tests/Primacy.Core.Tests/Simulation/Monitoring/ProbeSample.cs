@@ -32,6 +32,8 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
             {
                 Outcome = new ProbeOutcome.Answered(WithApplication(state, server, at.Clock)),
             };
+        if (cluster.IsSynchronous && observation.State is { IsFenced: false } open)
+            observation = observation with { Outcome = new ProbeOutcome.Answered(WithWaits(open, server, at.Clock)) };
         return new(line, observation, server, at.Milliseconds);
     }
 
@@ -48,6 +50,22 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
             IsFenceChosen = server.IsFenceChosen,
             Setup = new() { IsDelayed = server.HasDelaySetting },
         };
+
+    /// <summary>The end of a commit serves as the ID of its transaction.</summary>
+    static ServerState WithWaits(ServerState state, SimulatedServer server, DateTimeOffset now)
+    {
+        var waiting = server.WaitingCommits;
+        var longest = waiting is [var oldest, ..] ? server.ClockMilliseconds - oldest.ClockMilliseconds : 0;
+        return state with
+        {
+            SynchronousStandbyNames = "ANY 1 (*)",
+            Standbys = [.. state.Standbys.Select(link => link with { SyncState = "quorum" })],
+            Usage = new(state.Usage!.Free, waiting.Count, longest / 1000.0, CountedAt: now)
+            {
+                WaitingTransactions = [.. waiting.Select(commit => (uint)commit.End)],
+            },
+        };
+    }
 
     /// <summary>A standby acknowledges what it has in common with its upstream.</summary>
     static StandbyLink Link(SimulatedServer upstream, (SimulatedServer Standby, long SilentMilliseconds) listed)

@@ -84,7 +84,7 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
             : Compare(known with { From = new(from), To = new(to) }, one, other);
     }
 
-    static WalComparison Compare(WalComparison known, SimulatedServer one, SimulatedServer other)
+    WalComparison Compare(WalComparison known, SimulatedServer one, SimulatedServer other)
     {
         var (from, to) = (known.From!.Value.Value, known.To!.Value.Value);
         var common = WalBranch.CommonEnd(WalOf(one, from), one.Lsn, WalOf(other, from), other.Lsn) ?? 0;
@@ -116,7 +116,7 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
             ? new WalBranch(leftover.Branch, leftover.End, server.Branch.Timeline)
             : server.Branch;
 
-    static TransactionCounts Count(SimulatedServer server, ulong fork)
+    TransactionCounts Count(SimulatedServer server, ulong fork)
     {
         var commits = server.Branch.Commits(fork, server.Lsn).ToArray();
         var clients = commits
@@ -138,6 +138,15 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
         {
             LongestPause = pause.Length,
             ResumedAt = pause.End,
+            Newest = cluster.IsSynchronous
+                ?
+                [
+                    .. commits
+                        .Where(c => c.IsOfClient)
+                        .Zip(clients, (c, at) => new ClientCommit((uint)c.End, at))
+                        .Reverse(),
+                ]
+                : [],
         };
     }
 
