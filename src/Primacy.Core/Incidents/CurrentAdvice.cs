@@ -35,10 +35,12 @@ internal static class CurrentAdvice
         )
             return late;
         var now = WithoutGonePrimaries(current.Verdict, view);
+        if (IsClosedSince(told, view))
+            return late with { Incident = Replace(told with { Repair = null }, now, view) };
         var holds = told.IsFiringSplit
             ? HasSameSides(told.Verdict, now) && !IsWithdrawn(told.Verdict, now) && !IsOvertaken(told.Verdict, now)
             : told.Verdict.Summary == now.Summary;
-        return holds ? late : late with { Incident = Replace(told, now, view) };
+        return holds && !HasFenceChanged(told, view) ? late : late with { Incident = Replace(told, now, view) };
     }
 
     /// <summary>Returns an incident for a new event, without the advice to keep a primary that is gone.</summary>
@@ -90,13 +92,14 @@ internal static class CurrentAdvice
             var silent => view.IsDown(silent) || view.At - silent.LastKnown?.SeenAt >= GoneAfter,
         };
 
+    /// <summary>A primary that is only silent may still accept writes.</summary>
+    static bool HasEnded(ClusterView view, InstanceId primary) =>
+        IsGone(view, primary) && !view.Unreachable.Any(silent => silent.Id == primary);
+
     /// <summary>Describes the servers of a split as they are now, if one no longer answers as a primary.</summary>
     static Verdict WithoutGonePrimaries(Verdict split, ClusterView view)
     {
-        // A loser that is only silent may still accept writes, so its alert stays as it is.
-        var hasOneEnded = split.Subjects.Any(one =>
-            IsGone(view, one) && !view.Unreachable.Any(silent => silent.Id == one)
-        );
+        var hasOneEnded = split.Subjects.Any(one => HasEnded(view, one));
         if (split.Code is not VerdictCode.MultiplePrimaries || !(hasOneEnded || IsKeptGone(split, view)))
             return split;
         var situation = string.Join(' ', split.Subjects.Select(one => $"{one} {DescribeState(view, one)}."));
@@ -138,6 +141,19 @@ internal static class CurrentAdvice
             OtherFindings = null,
         };
 
+    /// <summary>Checks whether a report calls a server open that has been fenced or has ended since.</summary>
+    static bool IsClosedSince(Incident told, ClusterView view)
+    {
+        return told.Repair switch
+        {
+            { Phase: RepairPhase.Lifted, Subject: { } reopened } => IsClosed(new(reopened)),
+            { Phase: RepairPhase.Suspended } => Writers(told.Verdict).Count(one => !IsClosed(one)) < 2,
+            _ => false,
+        };
+
+        bool IsClosed(InstanceId server) => HasEnded(view, server) || view[server]?.State is { IsFenced: true };
+    }
+
     /// <summary>Checks whether the report of a repair states a fence that no longer holds.</summary>
     static bool HasFenceChanged(Incident told, ClusterView view)
     {
@@ -154,25 +170,23 @@ internal static class CurrentAdvice
         bool IsOpen(InstanceId server) => view[server]?.State is { Role: ServerRole.Primary, IsFenced: false };
     }
 
-    /// <summary>Returns the report of a repair without withdrawn advice; null if it rests on that advice.</summary>
-    public static RepairProgress? FindValidProgress(Incident told, Verdict now)
+    /// <summary>Returns the report of a repair; null if it rests on advice that was withdrawn.</summary>
+    static RepairProgress? FindValidProgress(Incident told, Verdict now)
     {
-        if (told.Repair is not { } repair)
-            return null;
-        if (!IsWithdrawn(told.Verdict, now))
-            return repair;
-        var advice = told.Verdict.Recommendation!;
-        var sentence = $" {SplitDescription.Recommendation(advice)}";
-        var summary = repair.Summary.Replace(sentence, "", StringComparison.Ordinal);
-        var isAboutThePast = repair.Phase is RepairPhase.Fenced or RepairPhase.Failed or RepairPhase.Lifted;
-        if (isAboutThePast || advice.Favourite == now.Recommendation?.Favourite)
-            return repair with { Summary = summary };
-        // Its delivery starts the veto time, so an announcement is never left out.
-        return repair.IsAnnouncement
-            ? repair with
+        if (
+            told.Verdict.Recommendation is not PrimaryRecommendation.Keep { Instance: var kept }
+            || now.Recommendation?.Favourite == kept
+        )
+            return told.Repair;
+        return told.Repair switch
+        {
+            { Phase: RepairPhase.Fenced or RepairPhase.Failed or RepairPhase.Lifted } past => past,
+            // Its delivery starts the veto time, so an announcement is never left out.
+            { Phase: RepairPhase.Announced } announced => announced with
             {
-                Summary = $"Only if {advice.Favourite} is recommended again: {summary}",
-            }
-            : null;
+                Summary = $"Only if {kept} is recommended again: {announced.Summary}",
+            },
+            _ => null,
+        };
     }
 }

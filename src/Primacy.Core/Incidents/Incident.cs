@@ -92,20 +92,17 @@ internal sealed record Incident
 }
 
 /// <summary>Progress of the repair of an incident.</summary>
-/// <param name="Summary">What has happened, in sentences.</param>
+/// <param name="Summary">What has happened, in sentences. Only the verdict gives a recommendation.</param>
 /// <param name="Next">What the operator does next, in sentences.</param>
 /// <param name="Subject">The server that is or gets fenced, or a failure in a few words: "Rejoin failed."</param>
-internal sealed record RepairProgress(string Summary, string Next, RepairPhase Phase = default, string? Subject = null)
-{
-    /// <summary>The next step after a failure that automation follows with another attempt.</summary>
-    public const string AwaitRetry =
-        "Check the cause. While the split lasts, Primacy tries again by itself, and notifies you if it gives up.";
-
-    /// <summary>The beginning of the next step after the announcement of an automatic repair.</summary>
-    public const string VetoAdvice = "To prevent it, use the cluster's page or run:";
-
-    public bool IsAnnouncement => Next.StartsWith(VetoAdvice, StringComparison.Ordinal);
-}
+/// <param name="IsRetried">True for a failure that automation follows with another attempt.</param>
+internal sealed record RepairProgress(
+    string Summary,
+    string Next,
+    RepairPhase Phase = default,
+    string? Subject = null,
+    bool IsRetried = false
+);
 
 /// <summary>The phases of a repair that change the state of its incident.</summary>
 internal enum RepairPhase

@@ -73,15 +73,23 @@ internal static class DeliveryDecisions
         return DiscardOrSend(replaced, "it was replaced by a newer event");
     }
 
-    /// <summary>The announcement of a repair is false after its veto, its failure or a newer one.</summary>
     static bool IsOvertaken(IncidentEvent change, EquatableArray<UndeliveredEvent> undelivered) =>
-        change.Incident.Repair is { IsAnnouncement: true } or { Phase: RepairPhase.Fencing }
-        && undelivered.Any(later =>
-            later.Event.Incident.Repair
-                is { IsAnnouncement: true }
-                    or { Phase: RepairPhase.Declined or RepairPhase.Failed }
-            && later.Event.At - change.At >= CurrentAdvice.LateAfter
+        undelivered.Any(later =>
+            later.Event.At - change.At >= CurrentAdvice.LateAfter
+            && Refutes(later.Event.Incident.Repair?.Phase, change.Incident.Repair?.Phase)
         );
+
+    /// <summary>Checks whether a report makes an earlier one about what Primacy will or will not do false.</summary>
+    static bool Refutes(RepairPhase? later, RepairPhase? earlier) =>
+        earlier switch
+        {
+            RepairPhase.Announced or RepairPhase.Fencing => later
+                is RepairPhase.Announced
+                    or RepairPhase.Declined
+                    or RepairPhase.Failed,
+            RepairPhase.Suspended => later is not null,
+            _ => false,
+        };
 
     static DeliveryDecision DiscardOrSend(int count, string reason) =>
         count > 0 ? new DeliveryDecision.Discard(count, reason) : new DeliveryDecision.Send();

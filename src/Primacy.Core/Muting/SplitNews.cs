@@ -20,6 +20,12 @@ internal static class SplitNews
     public static bool IsCorrection(Incident split, Incident told) =>
         split.LastSeen >= told.LastSeen && CurrentAdvice.IsWithdrawn(told.Verdict, split.Verdict);
 
+    /// <summary>Checks whether the report of a fence continues one that waits. A repeated fence does not.</summary>
+    public static bool Completes(IncidentEvent fence, Incident waiting) =>
+        waiting.Repair is { } earlier
+        && earlier.Subject == fence.Incident.Repair?.Subject
+        && (earlier.Phase is RepairPhase.Fencing || (earlier.Phase is RepairPhase.Fenced && !fence.IsDelayed));
+
     /// <summary>Checks whether a change has to be sent.</summary>
     /// <param name="sent">The split in the receiver's earlier notifications, oldest first.</param>
     public static bool IsNews(Incident split, IReadOnlyList<Incident> sent)
@@ -44,8 +50,7 @@ internal static class SplitNews
     }
 
     /// <summary>Such a failure has asked for a person already.</summary>
-    static bool IsFinalFailure(RepairProgress repair) =>
-        repair is { Phase: RepairPhase.Failed, Next: not RepairProgress.AwaitRetry };
+    static bool IsFinalFailure(RepairProgress repair) => repair is { Phase: RepairPhase.Failed, IsRetried: false };
 
     /// <summary>Checks for a further primary, a new leak, or a primary that is no longer the one to keep.</summary>
     static bool HasChangedSides(Verdict known, Verdict now) =>

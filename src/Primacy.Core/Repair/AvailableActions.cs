@@ -31,7 +31,11 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>The reason why a restart is not offered, such as its failure; null if there is none.</summary>
     public ActionAvailability.Impossible? RestartObstacle { get; private init; }
 
-    bool CanBlockWrites =>
+    /// <summary>The lack of disk space that prevents a recording; null if there is none.</summary>
+    public ActionAvailability.Impossible? DiskShortage =>
+        BranchRecording is ActionAvailability.Impossible { LacksSpace: true } shortage ? shortage : null;
+
+    public bool CanBlockWrites =>
         Fences.Any(fence => fence is { Effect: FenceEffect.BlocksWrites, Availability: ActionAvailability.Possible });
 
     /// <summary>
@@ -150,7 +154,11 @@ internal abstract record ActionAvailability
     /// <summary>The action cannot be used.</summary>
     /// <param name="Reason">The reason, as a sentence.</param>
     /// <param name="Remedy">What would make it available, as a sentence.</param>
-    public sealed record Impossible(string Reason, string Remedy) : ActionAvailability;
+    public sealed record Impossible(string Reason, string Remedy) : ActionAvailability
+    {
+        /// <summary>True if the reason is the free space of Primacy's own disk.</summary>
+        public bool LacksSpace { get; init; }
+    }
 
     sealed record Inapplicable : ActionAvailability;
 }

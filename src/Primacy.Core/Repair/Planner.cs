@@ -9,10 +9,7 @@ internal static class Planner
 {
     public static PlanResult Plan(RepairCase repairCase, AvailableActions actions)
     {
-        actions =
-            repairCase.LoserSide.IsLeaking ? actions.OnlyStop() ?? actions
-            : LeavesSuccessor(repairCase, actions) ? actions.KeptRunning(WouldSplitAgain(repairCase))
-            : actions.LeftTo(repairCase.LockManager);
+        actions = Restrict(repairCase, actions);
         var selected = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         var (fences, rejoin) = selected;
         List<Refusal> refusals = [];
@@ -28,7 +25,7 @@ internal static class Planner
             if (!repairCase.IsOperatorDecision)
                 refusals.AddRange(dissent.Select(one => one with { Remedy = remedy ?? one.Remedy }));
         }
-        if (actions.BranchRecording is not ActionAvailability.Possible)
+        if (actions.BranchRecording is not ActionAvailability.Possible && !OnlyBlocksWrites(repairCase, actions))
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
         if (fences.Count == 0)
             refusals.Add(NoFence(repairCase, actions));
@@ -43,6 +40,12 @@ internal static class Planner
                     stuck.Remedy
                 )
             );
+        if (
+            refusals
+            is [{ Code: RefusalCode.BranchNotKept }]
+                or [{ Code: RefusalCode.BranchNotKept }, { Code: RefusalCode.NoFence }]
+        )
+            refusals[^1] = WithFenceByHand(refusals[^1], repairCase, actions);
         if (refusals.Count > 0)
             return new PlanResult.Refused([.. refusals]);
         var description = new PlanDescription(repairCase);
@@ -52,7 +55,7 @@ internal static class Planner
             {
                 Case = repairCase,
                 Steps = steps,
-                Loss = [.. description.Loss(), .. description.Replaced()],
+                Loss = [.. description.Loss(isRecorded: actions.DiskShortage is null), .. description.Replaced()],
                 RemainingWork =
                 [
                     .. description.RemainingWork(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
@@ -63,6 +66,32 @@ internal static class Planner
             }
         );
     }
+
+    static AvailableActions Restrict(RepairCase repairCase, AvailableActions actions) =>
+        repairCase.LoserSide.IsLeaking ? actions.OnlyStop() ?? actions
+        : OnlyBlocksWrites(repairCase, actions) ? actions.KeptRunning(NotRecorded(repairCase, actions.DiskShortage!))
+        : LeavesSuccessor(repairCase, actions) ? actions.KeptRunning(WouldSplitAgain(repairCase))
+        : actions.LeftTo(repairCase.LockManager);
+
+    /// <summary>A fence by SQL destroys nothing, so a full disk must not keep a second primary open.</summary>
+    static bool OnlyBlocksWrites(RepairCase repairCase, AvailableActions actions) =>
+        actions is { DiskShortage: not null, CanBlockWrites: true }
+        && repairCase.LoserSide is { IsFenced: false, IsLeaking: false };
+
+    static Refusal WithFenceByHand(Refusal last, RepairCase repairCase, AvailableActions actions) =>
+        actions.DiskShortage is null || repairCase.LoserSide.IsFenced
+            ? last
+            : last with
+            {
+                Remedy = $"{last.Remedy} {SuspendedRepair.DescribeFence(repairCase.Loser.Instance.Name)}",
+            };
+
+    static ActionAvailability.Impossible NotRecorded(RepairCase repairCase, ActionAvailability.Impossible shortage) =>
+        new(
+            $"The WAL of {repairCase.Loser.Instance} is not recorded, so do not rewind it yet. If an HA manager "
+                + $"would do that, pause the manager or copy the data directory now. {shortage.Reason}",
+            $"{shortage.Remedy} Then request a new plan."
+        );
 
     /// <summary>A successor is harmless if its pod is deleted together with the loser's.</summary>
     static bool LeavesSuccessor(RepairCase repairCase, AvailableActions actions)
@@ -115,17 +144,18 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
     {
         var (keep, loser) = (repairCase.Keep.Instance, repairCase.Loser.Instance);
         var (fences, rejoin) = selected;
-        var branch = (ActionAvailability.Possible)actions.BranchRecording;
-        yield return new(
-            PlanStepKind.KeepBranch,
-            null,
-            Sentences(LoserIdentity, branch.Precondition),
-            branch.Description,
-            $"The WAL that {loser} has written since the fork at {repairCase.Fork} is stored durably, and recording continues."
-        )
-        {
-            Availability = branch,
-        };
+        var branch = actions.BranchRecording as ActionAvailability.Possible;
+        if (branch is not null)
+            yield return new(
+                PlanStepKind.KeepBranch,
+                null,
+                Sentences(LoserIdentity, branch.Precondition),
+                branch.Description,
+                $"The WAL that {loser} has written since the fork at {repairCase.Fork} is stored durably, and recording continues."
+            )
+            {
+                Availability = branch,
+            };
         var blocking = fences.TakeWhile(fence => fence.Effect is FenceEffect.BlocksWrites).ToArray();
         foreach (var fence in blocking)
             yield return Fence(fence);
@@ -145,13 +175,14 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         };
         foreach (var fence in fences.Skip(blocking.Length))
             yield return Fence(fence);
-        yield return new(
-            PlanStepKind.CompleteBranch,
-            null,
-            $"{loser} is fenced.",
-            $"Waits until all WAL of {loser} is recorded.",
-            "The recording is complete."
-        );
+        if (branch is not null)
+            yield return new(
+                PlanStepKind.CompleteBranch,
+                null,
+                $"{loser} is fenced.",
+                $"Waits until all WAL of {loser} is recorded.",
+                "The recording is complete."
+            );
         if (rejoin is { Availability: ActionAvailability.Possible possible })
         {
             yield return new(
@@ -171,7 +202,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         yield return new(
             PlanStepKind.Verify,
             null,
-            "The recording is complete.",
+            branch is null ? $"{loser} is fenced." : "The recording is complete.",
             $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it.{routers}",
             !repairCase.Remaining.Any()
                 ? $"{keep} is the only primary, and {loser} streams from it."
@@ -224,7 +255,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
 internal sealed class PlanDescription(RepairCase repairCase)
 {
     /// <summary>Starts with a warning if the operator made the decision.</summary>
-    public IEnumerable<string> Loss()
+    public IEnumerable<string> Loss(bool isRecorded)
     {
         var loser = repairCase.Loser.Instance;
         foreach (var warning in repairCase.Warnings)
@@ -237,7 +268,9 @@ internal sealed class PlanDescription(RepairCase repairCase)
         if (repairCase.IsOperatorDecision)
             yield return $"YOU DECIDE WHICH DATA IS LOST: the evidence does not prove that {loser} can be discarded.";
         yield return $"{loser} has {repairCase.LoserSide.Harm}. None of this is on {repairCase.Keep.Instance}.";
-        yield return "It is recorded before any server is stopped, but not restored automatically.";
+        yield return isRecorded
+            ? "It is recorded before any server is stopped, but not restored automatically."
+            : $"Primacy has no space to record it, so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
     }
 
     /// <summary>Standbys change sides by themselves, so these names are not part of what is approved.</summary>

@@ -124,6 +124,9 @@ internal sealed record RepairLogEntry(
     string? Subject = null
 )
 {
+    /// <summary>The text for receivers, without a recommendation, which may be withdrawn before its delivery.</summary>
+    public string Report { get; init; } = Text;
+
     /// <inheritdoc cref="IncidentEvent.IsDelayed"/>
     public bool IsDelayed { get; init; }
 

@@ -94,14 +94,24 @@ internal static class RepairMessages
                 ? " A rejoin may follow without another announcement."
                 : "";
         var note = rows is null ? "" : $" {rows}";
-        RepairLogEntry entry = decision.Effect is { } effect
-            ? new(
-                "repair.announce",
-                $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s.{sequel} {effect.Reason}{note}",
-                $"{RepairProgress.VetoAdvice} primacy plan {cluster} --veto --reason TEXT"
+        var entry = decision.Effect is { } effect
+            ? Announce(
+                $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s.{sequel}",
+                effect.Reason
             )
             : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster), RepairPhase.Declined);
         return options.IsShadow ? new(ShadowAction, $"In shadow mode, this was not sent: {entry.Text}") : entry;
+
+        RepairLogEntry Announce(string intent, string reason) =>
+            new(
+                "repair.announce",
+                $"{intent} {reason}{note}",
+                $"To prevent it, use the cluster's page or run: primacy plan {cluster} --veto --reason TEXT",
+                RepairPhase.Announced
+            )
+            {
+                Report = intent + note,
+            };
     }
 
     /// <summary>Describes a decision as a verb and its object: "fence db1".</summary>
@@ -146,6 +156,7 @@ internal static class RepairMessages
         var text = $"Primacy has fenced {loser}. {effect.Reason} {result.Text}";
         return new(FenceAction, text, $"See what remains: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
         {
+            Report = $"Primacy has fenced {loser}. {result.Text}",
             // The decision about the rejoin follows, and one notification reports both. A silent server gets none.
             IsDelayed = view[loser]?.State is not null,
         };

@@ -7,7 +7,12 @@ namespace Primacy.Repair;
 /// <summary>Describes a split in which Primacy cannot act, because it cannot write its journal.</summary>
 internal static class SuspendedRepair
 {
-    const string EndWriters = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_xid IS NOT NULL;";
+    /// <summary>The correction for receivers that were asked to fence by hand.</summary>
+    public static RepairProgress Resumed(string cluster) =>
+        new(
+            "Primacy can write its journal again, so it can carry out repairs.",
+            $"Review the plan: primacy plan {cluster}"
+        );
 
     /// <summary>Returns the fault and the fence by hand; null unless several primaries accept writes.</summary>
     /// <param name="decision">That of automation. Unless it would act, the operator has to choose.</param>
@@ -24,21 +29,15 @@ internal static class SuspendedRepair
         var choice = isDecided
             ? $"Send all clients to {keep}."
             : "Choose the primary to keep, send all clients there, and fence only the others.";
-        var fences = open.Where(one => one.Id != keep).Select(DescribeFence);
+        var losers = isDecided ? HumanReadable.List(open.Select(one => one.Id).Where(id => id != keep)) : "a server";
         return new(
             $"Primacy will not fence any server, because it cannot write that down. {fault}{objections}",
-            $"{choice} {string.Join(' ', fences)} If a server rejects that, stop it.",
+            $"{choice} {DescribeFence(losers)}",
             RepairPhase.Suspended
         );
     }
 
-    /// <summary>It has the mark of Primacy's own fence, so that Primacy can verify and lift it later.</summary>
-    static string DescribeFence(Member loser)
-    {
-        // Lifting writes this value to postgresql.auto.conf, where it would override that of Patroni.
-        var standbyNames = loser.State!.Managers.HasFlag(HaManagers.Patroni) ? "" : loser.State.SynchronousStandbyNames;
-        var former = new FenceSettings(ReadOnly: null, standbyNames is "" ? null : standbyNames);
-        return $"To fence {loser.Id} by hand, enter in psql there as a superuser: "
-            + $"{string.Join("; ", former.SetStatements)}; SELECT pg_reload_conf(); {EndWriters}";
-    }
+    /// <summary>Nothing may follow this text: psql would take it for an argument.</summary>
+    public static string DescribeFence(string servers) =>
+        $"To fence {servers} by hand, stop it, or enter in psql there as a superuser: {FenceSettings.SetScript}";
 }

@@ -6,6 +6,10 @@ namespace Primacy.Postgres;
 /// Sends the queries of a connection without waiting for earlier answers, and reads the answers in the same order.
 /// Queries that are started together thus take one round trip. Each runs even if an earlier one reports an error.
 /// </summary>
+/// <remarks>
+/// Scrapes know all their queries in advance, and <see cref="Pipelining.PipelinedSession"/> sends those in one write,
+/// with a time limit and a retry for each. Both leave the protocol to <see cref="RowReader"/>.
+/// </remarks>
 internal sealed class QueryQueue(PostgresConnection connection)
 {
     readonly Lock _gate = new();

@@ -20,7 +20,7 @@ internal static partial class CommandText
     private static partial Regex Statements();
 
     [GeneratedRegex(
-        $@"(?<=:) ((?:primacy |kubectl |(?<={MissingPrivilege.GrantPrefix})).+?)(?:\. | (?=[A-Z][a-z]+ )|\.?$)"
+        $@"(?<=:) ((?:primacy |kubectl |SELECT format|(?<={MissingPrivilege.GrantPrefix})).+?)(?:\. | (?=[A-Z][a-z]+ )|\.?$)"
     )]
     private static partial Regex Command();
 }

@@ -61,6 +61,9 @@ internal sealed partial class RepairLog(
         }
     }
 
+    /// <inheritdoc cref="IRepairStore.Reserve"/>
+    public ReserveState Reserve => store.Reserve;
+
     public RepairInstructions InstructionsFor(string cluster) =>
         Instructions.GetValueOrDefault(cluster) ?? new(cluster);
 
@@ -97,7 +100,7 @@ internal sealed partial class RepairLog(
         if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
             feed.Report(cluster, new(new(fenced), time.GetUtcNow()));
         if (incident is not null && entry.Next is { } next)
-            notifier.Notify(cluster, incident, new(entry.Text, next, entry.Phase, entry.Subject), entry.IsDelayed);
+            notifier.Notify(cluster, incident, new(entry.Report, next, entry.Phase, entry.Subject), entry.IsDelayed);
     }
 
     /// <summary>Records the result of an export once, however many steps wait for it.</summary>

@@ -27,32 +27,58 @@ internal sealed class RepairNotifier(
         {
             { State: not RepairRunState.Running } => true,
             { Steps: [.., { Slug: "rejoin" } rejoin, _] } when rejoin.State is not RepairStepState.Waiting =>
-                rejoin.State is RepairStepState.Begun && !run.WasFenced,
+                rejoin.State is RepairStepState.Begun && !run.WasFenced && FindExportAfterApprovedFence(run) is null,
             { IsVerifying: true } => true,
             _ => !run.IsAutomatic && run.Steps.All(step => step.State is RepairStepState.Waiting),
         };
-        if (isNew && RepairDescription.Of(run) is { } progress)
+        if (RepairDescription.Of(run) is not { } progress)
+            return;
+        if (isNew)
             Notify(run.Cluster, run.Incident, progress, isDelayed: progress.Phase is RepairPhase.Fencing);
+        // It replaces the delayed approval. If the repair ends soon, one notification reports all three.
+        else if (FindExportAfterApprovedFence(run) is { State: RepairStepState.Begun })
+            Send(
+                run.Cluster,
+                run.Incident,
+                progress with
+                {
+                    Next = $"See what remains: primacy plan {run.Cluster}",
+                },
+                isDelayed: true
+            );
     }
 
     /// <summary>Sends a notification about an incident, if it is known.</summary>
     public void Notify(string cluster, string key, RepairProgress progress, bool isDelayed = false)
+    {
+        if (
+            Send(cluster, key, progress, isDelayed) is
+            { IsDelayed: true, Incident.Repair.Phase: RepairPhase.Fenced } fence
+        )
+            _delayedFences[cluster] = fence;
+    }
+
+    static RepairRunStep? FindExportAfterApprovedFence(RepairRun run) =>
+        run is { IsAutomatic: false, WasFenced: false }
+            ? run.Steps.SkipWhile(step => step.Slug is not "fence").FirstOrDefault(step => step.Slug is "count-rows")
+            : null;
+
+    IncidentEvent? Send(string cluster, string key, RepairProgress progress, bool isDelayed)
     {
         var snapshot = feed.Newest.GetValueOrDefault(cluster);
         var open = snapshot?.Incidents.FirstOrDefault(one => one.Key == key);
         if (open is not null)
             open = ReportedFence.Apply(open, feed.FencesOf(cluster), snapshot!.View);
         if ((open ?? find(key)) is not { } incident)
-            return;
+            return null;
         var kind = incident.Phase is IncidentPhase.Resolved ? IncidentEventKind.Resolved : IncidentEventKind.Changed;
         var now = time.GetUtcNow();
         incident = incident with { Repair = WithDelayedFence(incident, progress, now) };
         if (open is not null)
             incident = CurrentAdvice.Of(incident, snapshot!.View);
         var change = new IncidentEvent(kind, now, incident) { IsDelayed = isDelayed };
-        if (isDelayed && incident.Repair is { Phase: RepairPhase.Fenced })
-            _delayedFences[cluster] = change;
         send(change);
+        return change;
     }
 
     /// <summary>Adds the report of a fence whose notification still waits, because the new one replaces it.</summary>
@@ -61,7 +87,7 @@ internal sealed class RepairNotifier(
         && fence.Incident.Key == incident.Key
         && now - fence.At < IncidentEvent.Delay
         && progress.Phase is not RepairPhase.Lifted
-        && CurrentAdvice.FindValidProgress(fence.Incident, incident.Verdict) is { } report
+        && fence.Incident.Repair is { } report
             ? progress with
             {
                 Summary = $"{progress.Summary} Before that: {report.Summary}",
@@ -80,10 +106,11 @@ internal static class RepairDescription
             { State: not RepairRunState.Running } => new(
                 run.Outcome ?? "",
                 run.IsRetriedOnFailure
-                    ? RepairProgress.AwaitRetry
+                    ? "Check the cause. While the split lasts, Primacy tries again by itself, and notifies you if it gives up."
                     : $"Correct the cause, and retry: primacy plan {run.Cluster}",
                 RepairPhase.Failed,
-                $"{run.FailedStep?.Slug switch { "fence" => "Fence", "rejoin" => "Rejoin", _ => "Repair" }} failed."
+                $"{run.FailedStep?.Slug switch { "fence" => "Fence", "rejoin" => "Rejoin", _ => "Repair" }} failed.",
+                run.IsRetriedOnFailure
             ),
             { FenceOutcomes: not "" } => new(
                 $"{run.Loser} is fenced.{run.FenceOutcomes}",

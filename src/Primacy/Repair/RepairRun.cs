@@ -133,6 +133,9 @@ internal sealed record RepairRun
 /// </summary>
 internal interface IRepairStore
 {
+    /// <summary>The reserve of disk space for decisions, as of the last write that failed.</summary>
+    ReserveState Reserve { get; }
+
     /// <summary>Adds or updates a run.</summary>
     void Save(RepairRun run, AuditEntry entry);
 
@@ -151,6 +154,18 @@ internal interface IRepairStore
 
     /// <summary>Returns the runs that have not ended, as last saved.</summary>
     IReadOnlyList<RepairRun> GetUnfinished();
+}
+
+internal enum ReserveState
+{
+    /// <summary>No write has failed, or not for lack of space.</summary>
+    Unused,
+
+    /// <summary>The disk is full, but decisions can be written.</summary>
+    InUse,
+
+    /// <summary>The disk is full, and the reserve is used up or could never be made.</summary>
+    Spent,
 }
 
 internal enum RepairRunState

@@ -15,6 +15,8 @@ internal sealed class DiskReserve(string directory)
     readonly string _path = Path.Combine(directory, "primacy.reserve");
     bool _isComplete;
 
+    public bool HasSpace => new FileInfo(_path) is { Exists: true, Length: > 0 };
+
     /// <summary>Completes the reserve, unless that would leave the journal less space than the reserve has.</summary>
     public void Fill()
     {

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.Data.Sqlite;
 using Primacy.Monitoring;
+using Primacy.Repair;
 
 namespace Primacy.Storage;
 
@@ -49,6 +50,9 @@ internal sealed class JournalFile : IDisposable
 
     /// <summary>True if nothing is read or written until a restart.</summary>
     public bool IsAbandoned => _abandoned is not null;
+
+    /// <inheritdoc cref="IRepairStore.Reserve"/>
+    public ReserveState Reserve { get; private set; }
 
     /// <inheritdoc cref="JournalThread.HasHung"/>
     public bool HasHung => _thread.HasHung;
@@ -142,13 +146,27 @@ internal sealed class JournalFile : IDisposable
     public T Read<T>(Func<SqliteConnection, T> read) => Use(() => read(_connection!));
 
     /// <summary>Runs the writes in one transaction, which is durable when this method returns.</summary>
-    public void Write(Action<SqliteConnection> write) =>
-        Use(() =>
+    public void Write(Action<SqliteConnection> write)
+    {
+        try
         {
-            Commit(write);
-            _reserve.Fill();
-            return true;
-        });
+            Use(() =>
+            {
+                Commit(write);
+                _reserve.Fill();
+                return true;
+            });
+        }
+        catch (JournalException fault)
+        {
+            var isFull = fault.InnerException is SqliteException cause && JournalErrors.MayLackSpace(cause);
+            Reserve =
+                !isFull ? ReserveState.Unused
+                : _reserve.HasSpace ? ReserveState.InUse
+                : ReserveState.Spent;
+            throw;
+        }
+    }
 
     /// <summary>
     /// Writes a decision about a repair, which may use the <see cref="DiskReserve"/>. It must never take place after it

@@ -27,6 +27,8 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
             incidentEvent.Kind is IncidentEventKind.Resolved ? ReceiversOf(connection, incidentEvent.Incident.Key) : [];
         foreach (var receiver in routing.ReceiversOf(incidentEvent, notified))
         {
+            if (TryCompleteFence(connection, receiver, eventId, incidentEvent, now))
+                continue;
             if (FindDueTime(connection, receiver, incidentEvent, now) is not { } due)
                 continue;
             // Muted deliveries of this incident are evaluated again: a newer event replaces them, or the incident has
@@ -220,6 +222,34 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
     }
 
     static Delivery ReadPending(SqliteDataReader row) => DeliveryRows.Delivery(row) with { HeldBy = row.Text(8) };
+
+    /// <summary>Replaces the delayed report of the same fence; false if none is waiting.</summary>
+    static bool TryCompleteFence(
+        SqliteConnection connection,
+        string receiver,
+        long eventId,
+        IncidentEvent change,
+        DateTimeOffset now
+    )
+    {
+        if (!SplitNews.AppliesTo(change) || change.Incident.Repair is not { Phase: RepairPhase.Fenced })
+            return false;
+        var waiting = connection.Query(
+            $"""
+            SELECT d.id, e.body FROM delivery d JOIN event e ON e.id = d.event
+            WHERE d.receiver = {receiver} AND d.incident = {change.Incident.Key} AND d.outcome IS NULL
+                AND d.attempts = 0 AND d.held_by IS NULL AND d.next_attempt > max(d.created_at, {now})
+            """,
+            row => (Id: row.GetInt64(0), Split: StoredIncident.Read(row.GetString(1)))
+        );
+        if (waiting is not [var (id, split)] || !SplitNews.Completes(change, split))
+            return false;
+        var due = change.IsDelayed ? now + IncidentEvent.Delay : now;
+        connection.Execute(
+            $"UPDATE delivery SET event = {eventId}, created_at = {now}, next_attempt = {due} WHERE id = {id}"
+        );
+        return true;
+    }
 
     /// <summary>Returns when a receiver gets an event; null if it has no news.</summary>
     static DateTimeOffset? FindDueTime(

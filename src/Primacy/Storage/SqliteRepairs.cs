@@ -16,6 +16,8 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
         FROM repair
         """;
 
+    public ReserveState Reserve => file.Reserve;
+
     public void Save(RepairRun run, AuditEntry entry) =>
         file.WriteDecision(connection =>
         {

@@ -40,7 +40,8 @@ internal sealed record StoredRepairProgress(
     string Summary,
     string Next,
     [property: JsonIgnore(Condition = WhenWritingDefault)] RepairPhase Phase = default,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? Subject = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Subject = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsRetried = false
 );
 
 /// <summary>Stored form of a divergence: LSNs in PostgreSQL's notation, bytes as decimal text.</summary>

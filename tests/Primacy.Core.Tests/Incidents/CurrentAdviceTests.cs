@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Muting;
+using Primacy.Repair;
 using Primacy.Scenarios;
 using Xunit;
 
@@ -12,19 +13,18 @@ public sealed class CurrentAdviceTests
     const string Kept = "b primary tl=2 lsn=0/5300 recovered=0/5000 streamed";
 
     readonly PollingSequence _cluster = new("a,b");
-    readonly IncidentEvent _report;
+    IncidentEvent _report;
 
     public CurrentAdviceTests()
     {
         var step = _cluster.Look($"{Former} fenced", Kept, "compare a b forked=0/5000 a=0/0 b=3/3");
         var split = step.State.Incidents.Single(one => one.IsFiringSplit);
-        var text = $"Primacy has fenced a. {SplitDescription.Recommendation(split.Verdict.Recommendation!)}";
         _report = new(
             IncidentEventKind.Changed,
             _cluster.Now,
             split with
             {
-                Repair = new(text, "Wait", RepairPhase.Fenced, "a"),
+                Repair = new("Primacy has fenced a.", "Wait", RepairPhase.Fenced, "a"),
             }
         );
     }
@@ -73,12 +73,17 @@ public sealed class CurrentAdviceTests
         Assert.True(SplitNews.IsNews(restored, [_report.Incident, correction]));
     }
 
-    [Fact]
-    public void UndeliveredAnnouncement_AfterItsVeto_IsDiscarded()
+    [Theory]
+    [InlineData(nameof(RepairPhase.Announced), nameof(RepairPhase.Declined))]
+    [InlineData(nameof(RepairPhase.Suspended), nameof(RepairPhase.None))]
+    public void UndeliveredIntent_ThatALaterReportRefutes_IsDiscarded(string earlier, string later)
     {
         Assert.IsType<DeliveryDecision.Discard>(
             DeliveryDecisions.Decide(
-                [Progress(new("", RepairProgress.VetoAdvice), 0), Progress(new("", "", RepairPhase.Declined), 9)],
+                [
+                    Progress(new("", "", Enum.Parse<RepairPhase>(earlier)), 0),
+                    Progress(new("", "", Enum.Parse<RepairPhase>(later)), 9),
+                ],
                 wasNotified: true,
                 mute: null
             )
@@ -101,13 +106,47 @@ public sealed class CurrentAdviceTests
     [Fact]
     public void Announcement_WhileTheKeptPrimaryIsGone_IsConditionalAndKeepsItsVeto()
     {
-        var announced = _report.Incident with { Repair = new("Primacy will rejoin a.", RepairProgress.VetoAdvice) };
+        var announced = _report.Incident with { Repair = new("Primacy will rejoin a.", "Veto", RepairPhase.Announced) };
 
         var sent = CurrentAdvice.Of(announced, _cluster.Look("b refused").View).Repair!;
 
+        Assert.Equal(("Only if b is recommended again: Primacy will rejoin a.", "Veto"), (sent.Summary, sent.Next));
+    }
+
+    [Theory]
+    [InlineData(nameof(RepairPhase.Lifted))]
+    [InlineData(nameof(RepairPhase.Suspended))]
+    public void LateReportOfAnOpenServer_AfterItsFence_ReportsTheFence(string phase)
+    {
+        var open = _cluster.Look(Former).State.Incidents.Single(one => one.IsFiringSplit);
+        _report = _report with { Incident = open with { Repair = new("", "", Enum.Parse<RepairPhase>(phase), "a") } };
+        Assert.NotNull(SentAfter().Repair);
+
+        var sent = SentAfter($"{Former} fenced");
+
+        Assert.Equal("a is fenced. No more writes are lost.", IncidentStatus.Of(sent).Headline);
+    }
+
+    [Fact]
+    public void Reports_LeaveTheRecommendationToTheVerdict()
+    {
+        var view = _cluster.Look().View;
+        var loser = RepairCaseFinder.TargetOnAnyTimeline(view, view.Members[0]);
+        var fence = new RepairEffect(RepairAction.Fence, RepairAuthority.Automation, loser) { Reason = "Keep b." };
+
+        var announced = RepairMessages.Announcement(
+            "orders",
+            new(fence, []),
+            _report.Incident.Verdict,
+            new(RepairMode.Fence, RepairOptions.Default),
+            null
+        );
+        var fenced = RepairMessages.Outcome(new(fence, EffectStatus.Done, "Done."), null, view, null)!;
+
+        Assert.Equal(("Primacy will fence a in 30 s.", RepairPhase.Announced), (announced.Report, announced.Phase));
         Assert.Equal(
-            ("Only if b is recommended again: Primacy will rejoin a.", true),
-            (sent.Summary, sent.IsAnnouncement)
+            ("Primacy has fenced a. Done.", "Primacy has fenced a. Keep b. Done."),
+            (fenced.Report, fenced.Text)
         );
     }
 

@@ -262,6 +262,18 @@ public sealed class PlannerTests
     }
 
     [Fact]
+    public void Plan_OnAFullDisk_OnlyBlocksWrites_OrGivesTheFenceByHand()
+    {
+        var full = new ActionAvailability.Impossible("The disk is full.", "Free space.") { LacksSpace = true };
+
+        var plan = Plan(Written(2, 0x200), full, Sql, Pod);
+
+        Assert.Equal(["fence sql", "count-rows ", "verify "], plan.Steps.Select(step => $"{step.Slug} {step.Method}"));
+        Assert.Contains("do not rewind it yet", plan.ManualRejoin, StringComparison.Ordinal);
+        Assert.EndsWith(FenceSettings.SetScript, Assert.Single(Refused(full, Pod)), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Refusal_codes_have_unique_slugs() =>
         Assert.Equal(
             "nothing-to-mend unreachable undecidable not-a-primary partners-disagree last-primary "

@@ -42,7 +42,10 @@ internal sealed class BranchRecorder(
                 return new ActionAvailability.Impossible(
                     shortage,
                     $"Free space in {root}, or configure another state directory."
-                );
+                )
+                {
+                    LacksSpace = true,
+                };
             await TestStreamingAsync(source, connection, fork);
             return new ActionAvailability.Possible(
                 $"Records the WAL of {loser.Instance} from {source.GetSegmentStart(fork)} on in {root}.",

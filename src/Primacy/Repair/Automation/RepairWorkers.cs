@@ -17,13 +17,16 @@ internal sealed partial class RepairWorkers(
     ILogger<RepairWorkers> logger
 )
 {
+    /// <summary>A journal that fails again within this time causes no further notifications.</summary>
+    static readonly TimeSpan ResumeAfter = TimeSpan.FromSeconds(5);
+
     readonly ConcurrentDictionary<string, RepairWorker> _workers = new();
 
     /// <summary>The clusters whose last step could not be written down.</summary>
     readonly ConcurrentDictionary<string, Suspension> _suspensions = new();
 
     /// <summary>The last advice that receivers got, by cluster. It outlasts a missed probe.</summary>
-    readonly Dictionary<string, (string Incident, string Advice)> _notified = [];
+    readonly Dictionary<string, (string Incident, string Advice, DateTimeOffset HeldAt)> _notified = [];
 
     /// <summary>Completes when no effect is in progress.</summary>
     public Task Idle => Task.WhenAll(_workers.Values.Select(worker => worker.Idle));
@@ -50,6 +53,13 @@ internal sealed partial class RepairWorkers(
 
     /// <summary>Returns the advice for a split whose repair the journal prevents; otherwise null.</summary>
     public RepairProgress? FindSuspension(string cluster) => _suspensions.GetValueOrDefault(cluster)?.Advice;
+
+    /// <summary>Adds the objection to a plan whose approval could not be written down.</summary>
+    public RepairStatus WithSuspension(RepairStatus status) =>
+        status with
+        {
+            Objection = status.Objection ?? FindSuspension(status.Cluster)?.Next,
+        };
 
     /// <summary>Returns the state of automation for a cluster; null if it is not configured.</summary>
     public AutomationStatus? GetStatus(ClusterOptions cluster)
@@ -85,11 +95,10 @@ internal sealed partial class RepairWorkers(
             var hasWork = HasWork(cluster, snapshot);
             if (hasWork)
                 _workers.GetOrAdd(cluster.Name, _ => createWorker()).Step(snapshot, stop);
-            // A plan records WAL before its fence, which needs more space than the journal has in reserve.
-            if (snapshot.JournalError is { } error && !AutomationRules.Of(cluster.Repair).FencesFirst)
+            if (FindKnownFault(cluster, snapshot) is { } error)
                 Suspend(cluster, snapshot, error);
             else
-                _suspensions.TryRemove(cluster.Name, out _);
+                Resume(snapshot);
             return hasWork;
         }
         // Nothing is done that cannot be written down.
@@ -106,20 +115,53 @@ internal sealed partial class RepairWorkers(
         }
     }
 
+    /// <summary>Automation finds other faults by its own entries, but an operator must know in advance.</summary>
+    string? FindKnownFault(ClusterOptions cluster, ClusterSnapshot snapshot) =>
+        (snapshot.JournalError, log.Reserve) switch
+        {
+            ({ } error, ReserveState.Spent) => $"No reserve of disk space is left. {error}",
+            ({ } error, ReserveState.Unused) when !AutomationRules.Of(cluster.Repair).IsAutomatic => error,
+            _ => null,
+        };
+
+    /// <summary>Ends a suspension, and takes back the request to fence by hand if no one has followed it.</summary>
+    void Resume(ClusterSnapshot snapshot)
+    {
+        var (cluster, now) = (snapshot.Cluster, snapshot.View.At);
+        _suspensions.TryRemove(cluster, out _);
+        if (!_notified.TryGetValue(cluster, out var told))
+            return;
+        // Without a decision, no write is tried, and so the journal may still fail.
+        var mayFail =
+            snapshot.JournalError is not null || _workers.GetValueOrDefault(cluster)?.Decision is { IsWaiting: true };
+        if (mayFail || snapshot.Assessment.Split is not { Recommendation.IsPending: false, Split.Sides: var sides })
+            _notified[cluster] = told with { HeldAt = now };
+        else if (now - told.HeldAt >= ResumeAfter)
+        {
+            _notified.Remove(cluster);
+            if (snapshot.FindSplit()?.Key == told.Incident && sides.Count(side => !side.IsFenced) > 1)
+                notifier.Notify(cluster, told.Incident, SuspendedRepair.Resumed(cluster));
+        }
+    }
+
     /// <summary>Notifies the receivers of a split once for each advice, if this replica would otherwise act.</summary>
     void Suspend(ClusterOptions cluster, ClusterSnapshot snapshot, string fault)
     {
         var mayAct = policy.FindObjection(cluster.Name) is null && !cluster.RepairOptions.IsShadow;
-        var incident = mayAct ? snapshot.FindSplit()?.Key : null;
-        var decision = _workers.GetValueOrDefault(cluster.Name)?.Decision;
+        var worker = _workers.GetValueOrDefault(cluster.Name);
+        // A fence whose intent was the last entry that fitted is still carried out.
+        var isFencing = worker is { Idle.IsCompleted: false } && worker.State.FindUnverified() is not null;
+        var incident = mayAct && !isFencing ? snapshot.FindSplit()?.Key : null;
         var advice = incident is null
             ? null
-            : SuspendedRepair.Describe(fault, snapshot.View, snapshot.Assessment.Split, decision);
+            : SuspendedRepair.Describe(fault, snapshot.View, snapshot.Assessment.Split, worker?.Decision);
         _suspensions[cluster.Name] = new(fault, advice);
-        if (incident is null || advice is null || _notified.GetValueOrDefault(cluster.Name) == (incident, advice.Next))
+        if (incident is null || advice is null)
             return;
-        _notified[cluster.Name] = (incident, advice.Next);
-        notifier.Notify(cluster.Name, incident, advice);
+        var told = _notified.GetValueOrDefault(cluster.Name);
+        _notified[cluster.Name] = (incident, advice.Next, snapshot.View.At);
+        if ((told.Incident, told.Advice) != (incident, advice.Next))
+            notifier.Notify(cluster.Name, incident, advice);
     }
 
     bool HasWork(ClusterOptions cluster, ClusterSnapshot snapshot) =>

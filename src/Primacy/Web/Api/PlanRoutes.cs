@@ -52,10 +52,8 @@ internal sealed class PlanRoutes(
         var status =
             await repairs.GetStatusAsync(name, request.Query("keep"), request.Aborted) ?? throw clusters.NotFound(name);
         var cluster = lookup.FindCluster(name);
-        var report = PlanReport.From(status, rows);
-        return report with
+        return PlanReport.From(automation.WithSuspension(status), rows) with
         {
-            Objection = report.Objection ?? automation.FindSuspension(name)?.Next,
             Automation = cluster is null ? null : AutomationReport.From(automation.GetStatus(cluster)),
             State = StateReport.From(states.Read(clusters.Get(name)).Status),
             StandingOrder = log.InstructionsFor(name).Order?.Description,

@@ -25,7 +25,12 @@ internal sealed class RepairFragments(
         try
         {
             if (snapshot.FindSplit() is not null)
-                return new(snapshot.Cluster, run, repairs.GetCachedStatus(snapshot), divergences.GetForPlan(snapshot))
+                return new(
+                    snapshot.Cluster,
+                    run,
+                    repairs.GetCachedStatus(snapshot) is { } status ? automation.WithSuspension(status) : null,
+                    divergences.GetForPlan(snapshot)
+                )
                 {
                     HasSavedRows = log.HasSavedRows(snapshot),
                 };

@@ -2,6 +2,7 @@ using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Repair.Automation;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Pages;
@@ -11,6 +12,7 @@ internal sealed class PlanPages(
     Forms forms,
     Authorization authorization,
     RepairCoordinator repairs,
+    RepairWorkers automation,
     DivergenceMonitor divergences,
     ClusterLookup clusters
 ) : IEndpoints
@@ -58,7 +60,7 @@ internal sealed class PlanPages(
         {
             throw new RequestException(503, [.. errors, fault.Message]);
         }
-        var plan = new PlanSection(cluster, null, status, rows);
+        var plan = new PlanSection(cluster, null, automation.WithSuspension(status), rows);
         var model = new ApprovePlanPage(forms.For(typed.Actor), plan, typed, errors);
         return Templates.Of(model).WithStatusOf(errors);
     }

@@ -84,6 +84,11 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await FailOverAsync();
         await LabPolling.UntilAsync(() => service.RoutesAsync("primary/node-2"));
         AlterJournal(service, "PRAGMA query_only = on");
+        await File.AppendAllTextAsync(
+            Path.Combine(_lab.Instances[0].DataDirectory, "postgresql.conf"),
+            "synchronous_standby_names = 'managed'\n",
+            Cancellation
+        );
 
         await _lab.StartAsync(1, Cancellation);
 
@@ -91,18 +96,50 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await service.NotifiedAsync("Send all clients to node-2. To fence node-1 by hand");
         await service.PlanShowsAsync("Automation: disarmed");
         await service.PlanShowsAsync("To fence node-1 by hand");
-        await SellAsync(1, "unfenced");
+        await RunAsync(1, "SET synchronous_commit = local; INSERT INTO sold VALUES ('unfenced')");
+        Assert.DoesNotContain(
+            "name=\"hash\"",
+            await service.GetAsync("/plan?cluster=orders"),
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain("--execute", (await service.PlanAsync()).Out, StringComparison.Ordinal);
+        await service.PageShowsAsync("/plan?cluster=orders", "gexec</code>");
         var status = await service.RunAsync(["status"]);
-        var statements = Regex.Matches(status.Out, @"(ALTER\s+SYSTEM|SELECT)[^;]+;");
-        Assert.True(statements.Count > 0, status.Out);
-        foreach (Match statement in statements)
-            await _lab.ExecuteAsync(1, statement.Value, Cancellation);
+        using var laptop = new TemporaryDirectory();
+        await File.WriteAllTextAsync(
+            laptop["fence.sql"],
+            Regex.Match(status.Out, @"SELECT[^\\]+\\gexec").Value,
+            Cancellation
+        );
+        await LabPsql.RunAsync(_lab, 1, "postgres", laptop["fence.sql"], [], Cancellation);
         await service.PageShowsAsync("/clusters/orders", "node-1 is fenced");
         AlterJournal(service, "PRAGMA query_only = off");
         await service.NotifiedAsync("node-1 stays fenced");
         await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
         await SellAsync(2, "later");
+        // Lifting it resets the setting, because its value is not from postgresql.auto.conf.
+        Assert.Equal(
+            "primacy_fence",
+            await _lab.QueryScalarAsync<string>(1, "SHOW synchronous_standby_names", Cancellation)
+        );
+    }
+
+    [Fact]
+    public async Task Primary_WhoseOnlyCommitWaitsForItsPromotedStandby_LosesItsClients()
+    {
+        await using var service = await StartAsync("vetoTime: 1h");
+        await _lab.ExecuteAsync(1, "ALTER SYSTEM SET synchronous_standby_names = 'standby'", Cancellation);
+        await _lab.StopAsync(1, Cancellation);
+        await _lab.StartAsync(1, Cancellation);
+        await _lab.PromoteAsync(2, Cancellation);
+
+        var hanging = SellAsync(1, "waits");
+
+        await service.PlanShowsAsync("Keep node-2: commits on node-1 wait");
+        Assert.True(await service.RoutesAsync("primary/node-2"));
+        await SellAsync(2, "served");
+        await _lab.KillAsync(1, Cancellation);
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => hanging);
     }
 
     [Fact]

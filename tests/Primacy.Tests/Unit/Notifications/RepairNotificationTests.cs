@@ -59,18 +59,8 @@ public sealed class RepairNotificationTests : IDisposable
     public void Repair_GivesUpAfterItsRetries_AsksForAPersonOnce()
     {
         _notifier.Notify(
-            new RepairRun
+            CreateRun() with
             {
-                Id = "run",
-                Cluster = _split.Cluster,
-                Incident = _split.Key,
-                Hash = "hash",
-                Keep = "db2",
-                Loser = "db1",
-                Actor = RepairRun.Automation,
-                Reason = "of a rule",
-                StartedAt = _time.GetUtcNow(),
-                Steps = [],
                 State = RepairRunState.NotVerified,
                 Outcome = "No route.",
                 IsRetriedOnFailure = true,
@@ -81,6 +71,38 @@ public sealed class RepairNotificationTests : IDisposable
         Report("Disarmed.", RepairPhase.Declined);
 
         Assert.Equal(["No route.", "Disarmed."], _sent);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(20)]
+    public void ApprovedFence_WithAShortOrLongExport_IsReportedOnce(int seconds)
+    {
+        var run = CreateRun() with
+        {
+            Actor = new("anna", "token", "local"),
+            Steps =
+            [
+                new("fence", "sql", "") { Outcome = "Done." },
+                new("count-rows", null, ""),
+                new("verify", null, ""),
+            ],
+        };
+
+        _notifier.Notify(run);
+        Finish(step: 0);
+        Pass(seconds);
+        Finish(step: 1);
+        Pass(0);
+
+        Assert.Equal(["db1 is fenced. Done."], _sent);
+
+        void Finish(int step)
+        {
+            run = run.WithStep(step, one => one with { State = RepairStepState.Done })
+                .WithStep(step + 1, one => one with { State = RepairStepState.Begun });
+            _notifier.Notify(run);
+        }
     }
 
     [Fact]
@@ -117,6 +139,21 @@ public sealed class RepairNotificationTests : IDisposable
     }
 
     static PrimaryRecommendation.Keep Keep(string name) => new(new(name), "of a rule");
+
+    RepairRun CreateRun() =>
+        new()
+        {
+            Id = "run",
+            Cluster = _split.Cluster,
+            Incident = _split.Key,
+            Hash = "hash",
+            Keep = "db2",
+            Loser = "db1",
+            Actor = RepairRun.Automation,
+            Reason = "of a rule",
+            StartedAt = _time.GetUtcNow(),
+            Steps = [],
+        };
 
     void Fence()
     {

@@ -103,6 +103,21 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Run_OnAFullDisk_FencesWithoutARecordingOrARejoin()
+    {
+        _fence.Recording = new ActionAvailability.Impossible("It is full.", "Free space.") { LacksSpace = true };
+        _fence.Breach = "It ends the run.";
+        _rejoiners.Add(new FailingRejoiner());
+
+        var ended = await WaitForEndAsync(await ApproveAsync());
+
+        Assert.Equal(
+            ["fence Done", "count-rows Done", "verify Failed"],
+            ended.Steps.Select(one => $"{one.Slug} {one.State}")
+        );
+    }
+
+    [Fact]
     public async Task Run_FenceIsBreached_EndsAndNotifies()
     {
         const string InEffect = " In effect when it ended: fence (sql): " + ScriptedFence.Evidence;
@@ -126,10 +141,11 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             _notified.Select(one => one.Incident.Repair!.Summary),
             approved =>
                 Assert.StartsWith("anna approved a repair: keep db2, stop db1", approved, StringComparison.Ordinal),
+            delayed => Assert.StartsWith("db1 is fenced. ", delayed, StringComparison.Ordinal),
             stopped => Assert.StartsWith("db1 is fenced. ", stopped, StringComparison.Ordinal),
             failed => Assert.Contains(_fence.Breach, failed, StringComparison.Ordinal)
         );
-        Assert.Contains("primacy rejoin -D DIR", _notified[1].Incident.Repair!.Next, StringComparison.Ordinal);
+        Assert.Contains("primacy rejoin -D DIR", _notified[2].Incident.Repair!.Next, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -414,6 +430,8 @@ sealed class ScriptedFence : IFence, IBranchRecorder, IBranchRecording
     /// <summary>Returns why the fence refuses; null if it succeeds.</summary>
     public Func<FenceRequest, Task<string?>>? Fence { get; set; }
 
+    public ActionAvailability Recording { get; set; } = new ActionAvailability.Possible("Records.", "");
+
     public string? CatchUp { get; set; }
 
     /// <summary>The reason why the fence no longer holds.</summary>
@@ -459,7 +477,7 @@ sealed class ScriptedFence : IFence, IBranchRecorder, IBranchRecording
         RepairTarget loser,
         Lsn fork,
         CancellationToken cancellation
-    ) => new(new ActionAvailability.Possible("Records.", ""));
+    ) => new(Recording);
 
     public Task<RecordingStart> StartAsync(RepairTarget loser, Lsn fork, CancellationToken cancellation) =>
         Task.FromResult<RecordingStart>(new RecordingStart.Started(this));

@@ -80,7 +80,7 @@ static class FullDiskProcess
         Console.WriteLine(reopened.Load("c").Incidents.Count == 0 ? "continues" : "lost acknowledged data");
     }
 
-    static string AppendUntilFull(SqliteJournal journal)
+    public static string AppendUntilFull(SqliteJournal journal)
     {
         try
         {
@@ -140,6 +140,9 @@ static class DiskReserveProcess
             "c",
             "Fencing a."
         );
+        FullDiskProcess.Fill(Path.Combine(directory, "filler-first"));
+        FullDiskProcess.AppendUntilFull(journal);
+        Assert.Equal(ReserveState.InUse, journal.Repairs.Reserve);
         for (var count = 0; ; count++)
         {
             FullDiskProcess.Fill(Path.Combine(directory, $"filler-{count}"));
@@ -149,6 +152,8 @@ static class DiskReserveProcess
             }
             catch (JournalException)
             {
+                FullDiskProcess.AppendUntilFull(journal);
+                Assert.Equal(ReserveState.Spent, journal.Repairs.Reserve);
                 return count;
             }
         }
