@@ -58,6 +58,9 @@ internal sealed record Incident
     /// <summary>The transactions of a split that were merged into <see cref="Kept"/> before its end.</summary>
     public long MergedCommits { get; init; }
 
+    /// <summary>True if the ledger had an open entry for a side of a split at its end.</summary>
+    public bool HasOpenLoss { get; init; }
+
     /// <summary>True if it ended because its cluster is no longer monitored. The fault may still exist.</summary>
     public bool IsClusterRemoved { get; init; }
 

@@ -156,11 +156,13 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             return new("The cluster is no longer monitored. It may still be split.", NextAction.None);
         var (lost, count, isFinal) = SplitLoss.Of(incident.Verdict, incident.Kept);
         var names = HumanReadable.List(lost.Select(side => side.Instance));
-        var isLossless = incident.Kept is not null && lost.All(side => side.HasNoCommits);
+        var hadNoCommits = incident.Kept is not null && lost.All(side => side.HasNoCommits);
+        // A count ends before the last moments of an unfenced server, so only the ledger can rule out a loss.
+        var isLossless = hadNoCommits && isFinal && !incident.HasOpenLoss;
         var isMerged = incident.MergedCommits > 0 && incident.MergedCommits >= count;
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."
-            : isLossless ? $"{(isFinal ? "Nothing was lost" : "No loss was observed")} with {names}."
+            : isLossless ? $"Nothing was lost with {names}."
             : DescribeMissing(count, incident.MergedCommits, isFinal, names, kept);
         var headline = $"{(incident.Kept is null ? "The split is over." : "One primary again.")} {loss}";
         var failure = incident.Repair is { Phase: RepairPhase.Failed } failed ? failed : null;
@@ -169,9 +171,10 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var rejoin = $"Rejoin {names} by hand, unless a later failover has chosen it as the primary";
         IncidentStatus status =
             failure is not null ? new($"{headline} {failure.Subject}", NextAction.None, rejoin)
-            : isLossless || (isMerged && isFinal) ? new(headline, NextAction.None)
+            : isLossless || (isMerged && isFinal && !incident.HasOpenLoss) ? new(headline, NextAction.None)
+            : hadNoCommits ? new(headline, NextAction.None, "See whether a loss is open", "primacy status")
             : new(headline, NextAction.Recover, "Get the rows back", recover);
-        return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless && isFinal };
+        return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless };
     }
 
     static string DescribeMissing(long count, long merged, bool isFinal, string losers, InstanceId kept)

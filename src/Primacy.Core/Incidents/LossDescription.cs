@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Losses;
+using Primacy.Topology;
 
 namespace Primacy.Incidents;
 
@@ -19,8 +20,27 @@ internal static class LossDescription
             return new(outcome.Text, NextAction.None, rest.Next, rest.Command);
         }
         var (next, command) = NextOf(cluster, key, loss);
-        return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = DetailOf(loss) };
+        var detail = FindWayOut(cluster, key, loss) is { } way ? $"{DetailOf(loss)} {way}" : DetailOf(loss);
+        return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = detail };
     }
+
+    /// <summary>Returns the kind of the next step for an open loss.</summary>
+    public static LossStep StepOf(Loss loss) =>
+        (loss.FindSource(), loss) switch
+        {
+            (LossSource.Service or LossSource.Replica, _) => LossStep.Merge,
+            (LossSource.Host, _) => LossStep.Rescue,
+            (_, { HasOnlyUnknownRest: true, Copies.AwaitsHook: true }) => LossStep.Wait,
+            (_, { Copies.FetchObstacle: not null, IsMerged: false } or { Copies.AwaitsHook: true, Merges: [] }) =>
+                LossStep.Wait,
+            // A standby overwrites its WAL when it connects to a reverted primary, so a rescue would find nothing.
+            (LossSource.StoppedMember, { Branch.Revert: null }) or (_, { Copies.Failure: not null }) => LossStep.Rescue,
+            _ => LossStep.Dismiss,
+        };
+
+    public static string DescribeRefusedFetch(bool inPods) =>
+        "Primacy's role may not read the WAL that a rewind leaves, or see the hooks. "
+        + $"To allow that, {PlatformAdvice.Grant(inPods)}.";
 
     public static Verdict VerdictOf(Loss loss) =>
         new()
@@ -34,9 +54,14 @@ internal static class LossDescription
         };
 
     public static string AmountOf(Loss loss) =>
-        loss is { Branch.RecoveryTarget: { } target, IsMerged: false }
-            ? $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}"
-            : LostAmountOf(loss, SourceOf(loss));
+        loss switch
+        {
+            { Branch.RecoveryTarget: { } target, IsMerged: false } =>
+                $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}",
+            { IsOfRestore: true, IsMerged: false } =>
+                $"{loss.Kept} has returned with an earlier state of its data. {RestoredAmountOf(loss)}",
+            _ => LostAmountOf(loss, SourceOf(loss)),
+        };
 
     static string RestoredAmountOf(Loss loss) =>
         loss.Missing > 0
@@ -79,7 +104,13 @@ internal static class LossDescription
         var failure = loss.Export?.Host is null ? loss.Copies.Failure : null;
         return string.Join(
             ' ',
-            CopiesOf(loss).Prepend(ShortfallOf(loss)).Prepend(catchUp).Append(failure).Append(caveat).OfType<string>()
+            CopiesOf(loss)
+                .Concat(WarningsOf(loss))
+                .Prepend(ShortfallOf(loss))
+                .Prepend(catchUp)
+                .Append(failure)
+                .Append(caveat)
+                .OfType<string>()
         );
     }
 
@@ -96,7 +127,10 @@ internal static class LossDescription
         var holders = HumanReadable.List(loss.Copies.Holders);
         foreach (var export in new[] { loss.Export, loss.LocalExport }.OfType<LossExport>().Distinct())
             yield return $"The export in {export.Path} on {HostOf(export.Host, export.IsOnReplica)} has "
-                + HumanReadable.Count(export.Commits, "transaction")
+                + HumanReadable.Count(
+                    export.Commits - (export.Commits == loss.Count.Commits ? loss.Count.Bookkeeping : 0),
+                    "transaction"
+                )
                 + (
                     loss.IsCountMerged ? ", which are merged."
                     : export.Gaps.Count > 0 ? ", and may be incomplete."
@@ -104,7 +138,7 @@ internal static class LossDescription
                 );
         if (loss.FindUnexportedWal() is { } wal)
         {
-            var saved = loss.Copies.FetchObstacle is null ? "Its WAL" : "A part of its WAL";
+            var saved = loss.Copies.FetchObstacle is null && !wal.IsPartial ? "Its WAL" : "A part of its WAL";
             yield return $"{saved} is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
             yield return wal.Obstacle;
             yield return loss.Copies.FetchObstacle;
@@ -118,9 +152,20 @@ internal static class LossDescription
             yield return loss.Copies.Holders.Count > 0
                 ? $"The last copy is on {holders}, and a rewind or a new clone destroys it."
                 : "No member is known to have a copy, and no export was reported.";
-        else if (loss.Copies.Holders.Count > 0 && !IsSaved(loss))
+        else if (loss.Copies.Holders.Count > 0 && loss.Branch.Revert is null && !IsSaved(loss))
             yield return $"More may be on {holders}.";
-        if (loss.HasOnlyUnknownRest && (loss.Copies.AwaitsHook || loss.Copies.Holders.Count > 0))
+    }
+
+    static IEnumerable<string> WarningsOf(Loss loss)
+    {
+        var (copies, isReverted) = (loss.Copies, loss.Branch.Revert is not null);
+        if (isReverted && copies.Holders.Count > 0 && !loss.IsMerged)
+            yield return $"Do not clone or rewind {HumanReadable.List(copies.Holders)} until the rows are back: the missing commits are still there.";
+        if (copies.IsFetchRefused)
+            yield return DescribeRefusedFetch(loss.Platform is ClusterPlatform.Pods);
+        if (loss is { HasOnlyUnknownRest: true, IsCutOff: true })
+            yield return "Its WAL went on after the saved part.";
+        if (loss.HasOnlyUnknownRest && !isReverted && (copies.AwaitsHook || copies.Holders.Count > 0))
             yield return $"If the disk of {loss.Instance} is lost, dismiss this warning.";
     }
 
@@ -137,11 +182,19 @@ internal static class LossDescription
                 $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again",
                 null
             ),
-            { Copies.Holders: [var holder, ..] } => PlatformAdvice.SaveRows(loss.Platform, cluster, holder),
+            { Copies.Holders: [var holder, ..], Branch.Revert: null } => PlatformAdvice.SaveRows(
+                loss.Platform,
+                cluster,
+                holder
+            ),
             _ => ($"{FindWal(loss)}, and compare with the records of the application", null),
         };
 
-    static string FindWal(Loss loss) => PlatformAdvice.FindWal(loss.Platform, WriterOf(loss));
+    /// <summary>A host that was removed or restored has nothing left to search.</summary>
+    static string FindWal(Loss loss) =>
+        loss.Copies.IsWriterGone || loss.IsOfRestore
+            ? "Look for archived WAL"
+            : PlatformAdvice.FindWal(loss.Platform, WriterOf(loss));
 
     /// <summary>A branch that only a history shows is named after its timeline.</summary>
     static string WriterOf(Loss loss) =>
@@ -154,42 +207,70 @@ internal static class LossDescription
     static (string Next, string? Command) NextOf(string cluster, string key, Loss loss)
     {
         var recover = $"primacy recover {cluster}";
-        // With the cluster's name, a command from an old alert could dismiss a later loss.
-        var count = loss.FindCountToConfirm() is { } missing ? $" --transactions {missing}" : "";
-        var dismiss = $"primacy dismiss {key} --comment TEXT{count}";
         var action =
             loss.Merges.Sum(merge => merge.Held) is > 0 and var held
                 ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
             : loss.Branch.RecoveryTarget is not null ? "Choose the transactions that stay out, and get the others back"
             : "Get the rows back";
-        return loss.FindSource() switch
+        return (StepOf(loss), loss.FindSource()) switch
         {
-            LossSource.Service => (action, recover),
-            LossSource.Replica => ($"{action} at that replica", recover),
-            LossSource.Host => ($"{action} on that host", $"{recover} --from DIR"),
-            _ when loss is { HasOnlyUnknownRest: true, Copies.AwaitsHook: true } => (
+            (LossStep.Merge, LossSource.Replica) => ($"{action} at that replica", recover),
+            (LossStep.Merge, _) => (action, recover),
+            (LossStep.Rescue, LossSource.Host) => ($"{action} on that host", $"{recover} --from DIR"),
+            (LossStep.Rescue, LossSource.StoppedMember) => PlatformAdvice.SaveRows(
+                loss.Platform,
+                cluster,
+                loss.Copies.Holders[0]
+            ),
+            (LossStep.Rescue, _) => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
+            (LossStep.Wait, _) when loss.HasOnlyUnknownRest => (
                 $"Let {loss.Instance} rejoin, so that Primacy can read the end of its WAL",
                 null
             ),
-            LossSource.None when loss is { HasOnlyUnknownRest: true, Copies.Failure: null } => (
-                "Compare the last moments with the records of the application, and then close this warning",
-                dismiss
-            ),
-            _ when loss is { Copies.FetchObstacle: not null, IsMerged: false } => (
+            (LossStep.Wait, _) when loss.Copies.FetchObstacle is not null => (
                 "Let Primacy fetch the WAL, and then get the rows back",
                 recover
             ),
-            _ when loss is { Copies.AwaitsHook: true, Merges: [] } => (
+            (LossStep.Wait, _) => (
                 $"Let {loss.Instance} rejoin, and get the rows back when its WAL is fetched",
                 recover
             ),
-            LossSource.StoppedMember => PlatformAdvice.SaveRows(loss.Platform, cluster, loss.Copies.Holders[0]),
-            _ when loss.Copies.Failure is not null => (
-                "Look for the WAL that the rescue has kept",
-                $"{recover} --from DIR"
-            ),
-            _ => ($"{FindWal(loss)}. If there is none, accept the loss", dismiss),
+            _ => (LastCheckOf(loss), DismissalOf(key, loss)),
         };
+    }
+
+    static string LastCheckOf(Loss loss) =>
+        loss switch
+        {
+            { HasOnlyUnknownRest: true } =>
+                "Compare the last moments with the records of the application, and then close this warning",
+            { Copies.Holders: [var holder, ..] } =>
+                $"Copy the missing rows from {holder} by hand, and then close this alert",
+            _ => $"{FindWal(loss)}. If there is none, accept the loss",
+        };
+
+    /// <summary>Returns how the alert ends if its next step may be impossible or unwanted; otherwise null.</summary>
+    static string? FindWayOut(string cluster, string key, Loss loss)
+    {
+        var condition = StepOf(loss) switch
+        {
+            LossStep.Dismiss => null,
+            LossStep.Wait when loss.Copies.FetchObstacle is not null => null,
+            LossStep.Merge when loss.FindUnexportedWal() is { HasNoScript: true } =>
+                $"Its rows can only be read, after 'primacy divergence {cluster} --export DIR'. Then",
+            LossStep.Merge when loss.IsOfRestore => "If the restore was meant to discard them,",
+            LossStep.Merge when loss.Merges.Count > 0 => "If the rest cannot be merged,",
+            LossStep.Merge when loss.FindSource() is LossSource.Service => null,
+            _ => "If that copy is gone for good,",
+        };
+        return condition is null ? null : $"{condition} end the alert with '{DismissalOf(key, loss)}'.";
+    }
+
+    /// <summary>With the cluster's name, a command from an old alert could dismiss a later loss.</summary>
+    static string DismissalOf(string key, Loss loss)
+    {
+        var count = loss.FindCountToConfirm() is { } missing ? $" --transactions {missing}" : "";
+        return $"primacy dismiss {key} --comment TEXT{count}";
     }
 
     static IEnumerable<string> EvidenceOf(Loss loss)
@@ -211,4 +292,18 @@ internal static class LossDescription
         )
             yield return $"No merge has run in {string.Join(", ", rest.Take(TablesMax))}.";
     }
+}
+
+/// <summary>The kinds of next steps for an open loss.</summary>
+internal enum LossStep
+{
+    /// <summary>Merge a copy that Primacy has.</summary>
+    Merge,
+
+    /// <summary>Use a copy on the host of a member.</summary>
+    Rescue,
+
+    /// <summary>Let Primacy fetch a copy.</summary>
+    Wait,
+    Dismiss,
 }

@@ -137,14 +137,16 @@ internal sealed record BranchTracker
         view.HistoryOf(primary) is null && Lineage.Of(view, primary) is null && !IsWaitOver(view.At);
 
     /// <summary>
-    /// A cluster that was created again, or upgraded in place, has new timelines and has lost nothing.
+    /// A cluster that was created again, upgraded in place or moved to other servers has lost nothing.
     /// </summary>
     BranchTracker WithoutOtherSystems(ClusterStep step)
     {
         if (step.View.System is not { } system || Branches.Count == 0 || Branches.Any(one => one.System == system))
             return this;
         var replaced = Branches.Where(one =>
-            one.System != step.State.DeletedSystem && step.View.Primaries.All(primary => primary.Id != one.Instance)
+            one.System != step.State.DeletedSystem
+            && !LossObservation.IsRetired(step.View, one.Instance)
+            && step.View.Primaries.All(primary => primary.Id != one.Instance)
         );
         return new() { Branches = [.. replaced] };
     }
@@ -199,6 +201,15 @@ internal sealed record BranchTracker
     {
         if (before.Instances.FirstOrDefault(branch.IsWrittenBy) is { } last && last.Lsn >= branch.Reached)
             branch = branch.At(last) with { Synchronous = branch.Synchronous?.ConfirmedAt(last.SeenAt) };
+        branch = branch with { Followers = FindFollowers(branch, before) };
+        // A snapshot that includes the memory goes back without a new postmaster.
+        if (
+            view[branch.Instance]?.LastKnown is { } now
+            && branch.IsWrittenBy(now)
+            && now.ReachableSince > branch.SeenAt
+            && branch.IsBeyond(now.Lsn)
+        )
+            return branch with { WentBackAt = view.At };
         if (view[branch.Instance] is not { } member || !view.IsDown(member))
             return branch;
         var hasJustAnswered = branch.IsWatched && (view.At - branch.SeenAt)?.Duration() <= ForkDetection.UnobservedMax;
@@ -208,6 +219,15 @@ internal sealed record BranchTracker
             WasSeenToStop = branch.WasSeenToStop || hasJustAnswered,
         };
     }
+
+    static EquatableArray<(InstanceId, Lsn)> FindFollowers(LiveBranch branch, LastKnownCluster before) =>
+        [
+            .. before
+                .Instances.Where(one => one is { Role: ServerRole.Standby, IsStreaming: true })
+                .Where(one => one.FollowedPrimary == branch.Instance && one.Timeline == branch.Timeline)
+                .Select(one => (Standby: one.Instance, Replayed: one.Lsn))
+                .UnionBy(branch.Followers, one => one.Standby),
+        ];
 
     static LiveBranch WithSplit(LiveBranch branch, Incident? split) =>
         split?.Verdict.Split?.Sides.FirstOrDefault(one =>

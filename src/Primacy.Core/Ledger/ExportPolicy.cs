@@ -3,13 +3,19 @@ using Primacy.Topology;
 
 namespace Primacy.Ledger;
 
-/// <summary>
-/// Decides when running servers are exported. <see cref="RecordingPolicy"/> does the same for recordings.
-/// </summary>
+/// <summary>Decides when running servers are exported.</summary>
 internal static class ExportPolicy
 {
     /// <summary>A terminated session or a restarting standby makes one reading incomplete.</summary>
     const int AttemptsMax = 3;
+
+    /// <summary>Checks whether diverged servers are counted again, and exported if they have something new.</summary>
+    public static bool IsReadingDue(SavingPolicy saving, SideReadings sides, ClusterView view)
+    {
+        // The first reading is at the fork, and an operator is about to choose a side by it.
+        var isUrgent = sides.IsFarBehind || (saving.ExportsContinuously && view.Primaries.Count > 1);
+        return sides.Age is not { } age || (age > sides.PauseForLoad && (isUrgent || age > sides.PauseMin));
+    }
 
     /// <summary>Checks whether the sides of a split have something that no export has.</summary>
     /// <param name="counted">The sides in the latest reading without rows.</param>
@@ -45,3 +51,14 @@ internal static class ExportPolicy
     static bool HasAllOf(SavedCopy export, SavedCopy side) =>
         export.Gaps is [] && (export.Instance, export.From, export.Commits) == (side.Instance, side.From, side.Commits);
 }
+
+/// <summary>The last reading of diverged servers, which a person may have requested.</summary>
+/// <param name="Age">The time since its end; zero while it runs, and null if the incident had none.</param>
+/// <param name="PauseForLoad">The shortest pause that keeps the share of the time spent reading.</param>
+/// <param name="IsFarBehind">True if it lacks most of the commits by now.</param>
+internal sealed record SideReadings(
+    TimeSpan? Age,
+    TimeSpan PauseMin,
+    TimeSpan PauseForLoad = default,
+    bool IsFarBehind = false
+);

@@ -58,7 +58,7 @@ internal static class FencedSplit
         return ledger;
     }
 
-    /// <summary>Adds to the resolution of a split the transactions that were merged while it lasted.</summary>
+    /// <summary>Adds to the resolution of a split what the ledger has: merged transactions, and open entries.</summary>
     public static IncidentEvent WithMerges(this LossLedger ledger, IncidentEvent change)
     {
         if (change.Incident is not { Phase: IncidentPhase.Resolved, Verdict.Split: { } details, Kept: { } kept } split)
@@ -70,6 +70,9 @@ internal static class FencedSplit
             where loss.Outcome is null or { Kind: not LossEnding.Restored }
             let applied = loss.IsCountMerged ? loss.Count.Commits ?? 0 : loss.Merges.Sum(merge => merge.Carried)
             select Math.Min(applied, side.ClientCommits ?? applied);
-        return change with { Incident = split with { MergedCommits = merged.Sum() } };
+        var hasOpenLoss = ledger.Losses.Any(loss =>
+            loss.Outcome is null && loss.Branch.Split == split.Key && loss.Instance != kept
+        );
+        return change with { Incident = split with { MergedCommits = merged.Sum(), HasOpenLoss = hasOpenLoss } };
     }
 }

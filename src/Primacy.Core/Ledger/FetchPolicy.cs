@@ -24,7 +24,7 @@ internal static class FetchPolicy
         var hasRows =
             loss.Count.Commits == 0
             || (loss.LocalExport is { HasAllRows: true } own && own.Commits >= loss.Count.Commits);
-        return loss is { Fork: not null, Timeline: not null }
+        return loss is { Fork: not null, Timeline: not null, Branch.Revert: null, Branch.Until: null }
             && loss.Outcome?.Kind is not LossEnding.Restored
             && !(loss.Count.ReachesEnd && (hasRows || loss.Outcome is not null));
     }
@@ -47,7 +47,7 @@ internal static class FetchPolicy
     /// <summary>Checks that the former primary has written nothing after the WAL that was found.</summary>
     public static bool IsComplete(FoundWal found, Loss loss)
     {
-        if (found.Member != loss.Instance || found.End < loss.Branch.Reached)
+        if (found.Member != loss.Instance || found.From is not null || found.End < loss.Branch.Reached)
             return false;
         // A copy from before the rewind has the server's own files. With a later timeline, it is from after it.
         if (!found.IsLeftover)
@@ -68,7 +68,7 @@ internal static class FetchPolicy
     {
         var (isComplete, counted) = (IsComplete(found, loss), loss.Count.To ?? loss.Fork);
         // A member's copy has the page images that the decoder of a recording has lacked.
-        var offersImages = found is { IsLeftover: false, LastCommit: not null } && LacksRows(loss);
+        var offersImages = found is { IsLeftover: false, LastCommit: not null, From: null } && LacksRows(loss);
         if (copies.Any(Covers))
             return false;
         return loss.Outcome is null
@@ -78,7 +78,7 @@ internal static class FetchPolicy
         bool Covers(SavedCopy copy) =>
             copy.Kind is CopyKind.Wal
             && copy.IsOf(loss)
-            && copy.From <= loss.Fork
+            && copy.From <= (found.From ?? loss.Fork)
             && !(copy.IntactFrom > loss.Fork)
             && copy.To >= found.End
             && (copy.ReachesEnd || !isComplete)
@@ -91,7 +91,7 @@ internal static class FetchPolicy
     /// <summary>
     /// Notes that a branch goes on after the commits that were found, so that their merge does not close the entry.
     /// What a rewind has cut off fills its last segment, and lacks the shutdown that precedes every rewind. After a
-    /// switch, the next segment may have had only that shutdown, so further commits are merely possible.
+    /// switch, the next segment may have had only that shutdown, so further commits are only a warning.
     /// </summary>
     public static LossLedger AddContinuation(LossLedger ledger, Loss loss, FoundWal found)
     {
@@ -99,11 +99,21 @@ internal static class FetchPolicy
             found is
             { IsLeftover: true, Ending: BranchEnding.EndOfFile, EndsWithShutdown: false, EndsWithSwitch: false };
         var goesOn = isCutOff || found.HasLaterSegment;
-        if (!goesOn || found.LastCommit is null || ledger.Find(loss) is not { } incident)
+        if (found.LastCommit is not { } commit || ledger.Find(loss) is not { } incident)
             return ledger;
+        // Such WAL yields no export, which would count it.
+        if (found.From is not null)
+            return ledger.Update(
+                incident.Key,
+                one => one.WithEstimate(found.Commits, commit, isExact: false, to: null)
+            );
         // Another copy has shown more of the branch already.
         if (found.End < incident.Loss?.Count.To)
             return ledger;
+        if (!goesOn)
+            return found is { Ending: not BranchEnding.EndOfWal, EndsWithShutdown: false }
+                ? ledger.Update(incident.Key, one => one with { Branch = one.Branch with { CutOffAt = found.End } })
+                : ledger;
         var beyond = new Lsn(found.End.Value + 1);
         return ledger.Update(
             incident.Key,
@@ -127,10 +137,16 @@ internal static class FetchPolicy
     }
 }
 
-/// <summary>The WAL of a branch in one directory of a member, from the fork on.</summary>
+/// <summary>The WAL of a branch in one directory of a member.</summary>
 /// <param name="IsLeftover">True in the pg_wal of the running server; false in a copy of the stopped one.</param>
 internal sealed record FoundWal(InstanceId Member, bool IsLeftover, Lsn End, BranchEnding Ending)
 {
+    /// <summary>Its first segment if the member no longer has the WAL between the fork and that.</summary>
+    public Lsn? From { get; init; }
+
+    /// <inheritdoc cref="BranchScan.Commits"/>
+    public long Commits { get; init; }
+
     /// <inheritdoc cref="BranchScan.LastCommit"/>
     public Lsn? LastCommit { get; init; }
 

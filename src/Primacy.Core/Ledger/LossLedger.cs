@@ -46,6 +46,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     /// <summary>Adds an account of an abandoned branch to its entry, or opens one.</summary>
     public LossLedger Add(Loss account)
     {
+        account = this.AfterReverts(account);
         if (Find(account) is { Loss: { Outcome.Kind: not LossEnding.Restored } or { Outcome: null } } known)
             return Update(known.Key, loss => loss.With(account));
         // A second promotion from the same timeline shows that timeline again, and says nothing new about it.
@@ -115,8 +116,13 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         // An entry is stored before the view that has led to it is published.
         foreach (var (incident, loss) in Entries.Where(one => one.Incident.Since <= view.At))
         {
-            if (IsRestored(loss) || branches.IsLive(loss) || !loss.IsOfSystem(view.System))
+            if (IsRestored(loss) || branches.IsLive(loss))
                 continue;
+            if (!loss.IsOfSystem(view.System))
+            {
+                ledger = ledger.Update(incident.Key, one => AfterCutover(one, view));
+                continue;
+            }
             if (branches.Undisputed is { } id && view[id] is { } primary)
                 ledger = ledger.CompareWithPrimary(incident.Key, loss, view, primary);
             if (loss.Outcome is null)
@@ -216,12 +222,40 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var ledger = this;
         foreach (var (incident, loss) in Entries.Where(entry => entry.Loss.Outcome is null))
         {
-            if (!Losses.Any(later => later.Outcome is null && later.HasSavedAllOf(loss)))
+            var later = ledger.Losses.FirstOrDefault(one =>
+                one.Outcome is null && one.FindSavedPartOf(loss) is not null
+            );
+            if (later?.FindSavedPartOf(loss) is not { } end)
                 continue;
-            var text = $"{loss.Instance} has continued that branch, and its later loss includes these commits.";
+            // Only the server that has written a branch continues it at its very end.
+            var isWhole = !loss.GoesBeyond(end) && (later.Instance == loss.Instance || loss.IsExact);
+            if (!isWhole && (later.Instance == loss.Instance || loss.Merges.Count > 0))
+                continue;
+            var text = $"{later.Instance} has continued that branch, and its later loss includes these commits";
+            text += isWhole ? "." : $" up to {end}. Later commits of {loss.Instance} cannot be ruled out.";
+            var rest = loss.RestAfter(end);
+            if (!isWhole)
+                ledger = ledger.Add(rest with { Branch = rest.Branch with { IsRest = true } });
             ledger = ledger.Update(incident.Key, one => one with { Outcome = new(LossEnding.Restored, text) });
         }
         return ledger;
+    }
+
+    /// <summary>Closes the entry of a primary that another database system has replaced, once it is removed.</summary>
+    static Loss AfterCutover(Loss loss, ClusterView view)
+    {
+        if (loss.Outcome is not null || !LossObservation.IsRetired(view, loss.Instance))
+            return loss;
+        var text = $"{loss.Kept} is another database system, and {loss.Instance} was removed from the cluster.";
+        return loss with
+        {
+            Copies = loss.Copies with
+            {
+                Holders = [.. loss.Copies.Holders.Where(one => view[one] is not null)],
+                IsWriterGone = true,
+            },
+            Outcome = loss is { Fork: null, IsCertain: false } ? new(LossEnding.Accepted, text) : null,
+        };
     }
 
     /// <summary>A later primary may have all of a branch, or a part of it.</summary>
@@ -229,20 +263,14 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     {
         if (loss.IsContinuedBy(view, primary))
             return Restore($"{primary.Id} is the primary again, and has its commits.");
-        var fork = loss.Branch.Lineage?.FindFork(Lineage.Of(view, primary));
+        var promotedAt = loss.Timeline is { } timeline ? view.HistoryOf(primary)?.SwitchPointOf(timeline) : null;
+        var isTakenOver = loss.IsTakenOverBy(primary.Id, promotedAt);
+        var fork = isTakenOver ? promotedAt : loss.Branch.Lineage?.FindFork(Lineage.Of(view, primary));
         if (!(fork > loss.Fork))
             return Update(key, one => one.WithRestore(view.HistoryOf(primary)));
-        var rest = new Loss(loss.Instance, primary.Id, loss.Timeline, fork)
-        {
-            Branch = new()
-            {
-                System = loss.Branch.System,
-                Lineage = loss.Branch.Lineage,
-                Reached = loss.Branch.Reached,
-                SeenAt = loss.Branch.SeenAt,
-            },
-            Copies = new() { Holders = loss.Copies.Holders },
-        };
+        var rest = loss.RestAfter(fork) with { Kept = primary.Id };
+        if (isTakenOver)
+            rest = rest with { Copies = new() };
         return Restore($"{primary.Id} is the primary now, and has the WAL of {loss.Instance} up to {fork}.").Add(rest);
 
         LossLedger Restore(string text) => Update(key, one => one with { Outcome = new(LossEnding.Restored, text) });

@@ -53,6 +53,7 @@ internal static class LossNews
     /// </summary>
     static bool HasProgress(Loss known, Loss next) =>
         (next.HasSavedCopy() && !known.HasSavedCopy())
+        || (known.IsReminder && next.IsCutOff)
         || (
             next.Branch.Split is null
                 ? next.News != known.News

@@ -124,6 +124,10 @@ internal static class CopyPolicy
         return lost.Count == 0 ? sides.Any(side => side.IsMerged) : lost.TrueForAll(loss => loss.IsMerged);
     }
 
+    /// <summary>Checks whether an export has transactions that a person has left out of its merge.</summary>
+    public static bool HasSkipped(IEnumerable<SavedCopy> sides, IEnumerable<Loss> losses) =>
+        losses.Any(loss => loss.Merges.Any(merge => merge.Skipped > 0) && sides.Any(side => side.IsOf(loss)));
+
     /// <summary>
     /// Returns the exports to merge: the best of each open loss. In a split, or without an open loss, it adds the
     /// newest directory that is not stale.
@@ -170,8 +174,15 @@ internal static class CopyPolicy
     /// which shares most of its history. From an earlier fork, a script would repeat what that primary has.
     /// </summary>
     public static Lsn? FindFork(SavedCopy wal, IEnumerable<Loss> losses, ClusterView view) =>
-        losses.LastOrDefault(loss => loss is { Outcome: null, Branch.Lineage: not null } && wal.IsOf(loss))?.Fork
+        FindRevert(wal, losses)?.Fork
+        ?? losses.LastOrDefault(loss => loss is { Outcome: null, Branch.Lineage: not null } && wal.IsOf(loss))?.Fork
         ?? view.Primaries.Max(one => wal.Lineage?.FindFork(Lineage.Of(view, one)));
+
+    /// <summary>Returns the entry of the revert that has abandoned saved WAL; null if none has.</summary>
+    public static Loss? FindRevert(SavedCopy wal, IEnumerable<Loss> losses) =>
+        losses.FirstOrDefault(loss =>
+            loss.Branch.Revert is not null && loss.Outcome?.Kind is not LossEnding.Restored && wal.IsOf(loss)
+        );
 
     /// <summary>Returns the primary that shares most of a history, and so has the definitions of its tables.</summary>
     public static Member? FindNearestPrimary(Lineage? lineage, ClusterView view) =>

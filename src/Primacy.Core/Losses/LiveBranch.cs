@@ -8,6 +8,9 @@ namespace Primacy.Losses;
 /// <param name="Instance">Its primary; a name for the timeline if only a history shows that it had one.</param>
 internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, TimelineId? Timeline)
 {
+    /// <summary>The most WAL that is taken for the written part of an unfinished record.</summary>
+    const ulong UnfinishedBytesMax = (1 << 20) - 1;
+
     public Lineage? Lineage { get; init; }
 
     /// <inheritdoc cref="LostBranch.Reached"/>
@@ -30,6 +33,12 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     /// <summary>Its part in a split that is not settled yet; null if there is none.</summary>
     public BranchInSplit? Split { get; init; }
 
+    /// <summary>The position up to which each standby was seen to replay it.</summary>
+    public EquatableArray<(InstanceId Standby, Lsn Replayed)> Followers { get; init; }
+
+    /// <summary>The time at which its own postmaster answered with an earlier position; null if it never did.</summary>
+    public DateTimeOffset? WentBackAt { get; init; }
+
     public static LiveBranch Of(LastKnownState primary) =>
         new LiveBranch(primary.Instance, primary.System, primary.Timeline).At(primary);
 
@@ -44,7 +53,8 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
 
     /// <summary>Checks for the same postmaster on the same timeline.</summary>
     public bool IsWrittenBy(LastKnownState server) =>
-        server.Role is ServerRole.Primary
+        WentBackAt is null
+        && server.Role is ServerRole.Primary
         && server.Instance == Instance
         && server.StartedAt == StartedAt
         && server.Timeline == Timeline;
@@ -59,10 +69,9 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
             return lineage == Lineage;
         if (primary.Id != Instance)
             return state.StartedAt == StartedAt && state.Timeline == Timeline && view[Instance] is null;
-        // A crash cuts off an unfinished record, whose written part ends with a page.
+        // The server may have overtaken its last position before its first answer.
         if (state.Timeline == Timeline)
-            return Lineage?.FindFork(lineage) is null
-                && (state.Lsn >= reached || reached.Value % WalReader.PageBytes == 0);
+            return WentBackAt is null && Lineage?.FindFork(lineage) is null && !IsBeyond(FindRestart(state));
         // Patroni restarts a primary as a standby, and promotes it at the end of its own WAL.
         return IsWatched
             && Split is null
@@ -73,6 +82,14 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
             && (Lineage?.FindFork(lineage) ?? end) >= reached;
     }
 
+    /// <summary>
+    /// Checks whether it has a whole record after a position. A crash cuts off an unfinished one, whose written part
+    /// ends with a page.
+    /// </summary>
+    public bool IsBeyond(Lsn end) =>
+        Reached is { } reached
+        && reached.BytesSince(end) > (reached.Value % WalReader.PageBytes == 0 ? UnfinishedBytesMax : 0);
+
     /// <summary>Returns what another primary lacks. The server may have written more after its last answer.</summary>
     /// <param name="knownFork">The fork if the histories would show a wrong one.</param>
     public Loss AbandonFor(ClusterView view, Member primary, Lsn? knownFork = null)
@@ -81,7 +98,11 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
         var fork = knownFork ?? Split?.FindFork(primary.Id, ofHistories) ?? ofHistories ?? InferFork(view, primary);
         // A standby that was restarted for its promotion has not streamed, and its history may not be readable.
         var end = fork ?? (primary.LastKnown?.OtherRoleSeenAt >= SeenAt ? primary.State?.RecoveryEnd : null);
-        var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id);
+        var revert = ofHistories is null ? FindRevert(view, primary) : null;
+        var target = view.HistoryOf(primary)
+            ?.Switches?.Where(one => one.IsAtTarget && one.At >= fork)
+            .Select(one => one.Reason)
+            .LastOrDefault();
         var loss = new Loss(Instance, primary.Id, Timeline, fork)
         {
             Branch = new()
@@ -91,13 +112,57 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 Reached = Reached,
                 SeenAt = SeenAt,
                 WasSeenToStop = WasSeenToStop,
+                Revert = revert,
+                RecoveryTarget = target,
+                IsDisplacedByRestore = revert is not null || IsOlderCopy(view, primary, fork),
                 WasSynchronous =
                     Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
             },
             Platform = view.Platform.ToStorable(),
-            Copies = new() { Holders = Reached is null ? [.. stopped] : [Instance] },
+            Copies = new() { Holders = FindHolders(view, primary, revert, fork) },
         };
         return Split?.AddTo(loss) ?? loss;
+    }
+
+    /// <summary>Returns the position at which a server has continued this timeline, or an upper bound.</summary>
+    Lsn FindRestart(ServerState state) => state.StartedAt == StartedAt ? state.Lsn : state.RecoveryEnd ?? state.Lsn;
+
+    BranchRevert? FindRevert(ClusterView view, Member primary) =>
+        primary.Id == Instance && primary.State is { } state && (state.System, state.Timeline) == (System, Timeline)
+            ? new(WentBackAt ?? primary.LastKnown?.StartObservedAt ?? view.At, StartedAt)
+            : null;
+
+    /// <summary>
+    /// Checks for a primary that was started from a backup: it has not streamed, and it either has had more of this
+    /// branch itself, or has taken its server's place in the configuration.
+    /// </summary>
+    bool IsOlderCopy(ClusterView view, Member primary, Lsn? fork)
+    {
+        if (Split is not null || primary.State is not { WasStreaming: false } || fork is not { } at || !IsBeyond(at))
+            return false;
+        var isReplacement = !view.InPods && view[Instance] is null && primary.LastKnown?.FollowedPrimary is null;
+        return primary.Id == Instance
+            || isReplacement
+            || Followers.Any(one => one.Standby == primary.Id && one.Replayed > at);
+    }
+
+    EquatableArray<InstanceId> FindHolders(ClusterView view, Member primary, BranchRevert? revert, Lsn? fork)
+    {
+        if (Reached is null)
+            return [.. view.Members.Where(one => one.State is null).Select(one => one.Id)];
+        if (revert is null)
+            return primary.Id == Instance ? [] : [Instance];
+        // A standby that was behind the fork may have passed it with the WAL of the reverted server.
+        return
+        [
+            .. from member in view.Members
+            where
+                member.LastKnown is { Role: ServerRole.Standby } known
+                && (known.System, known.Timeline ?? Timeline) == (System, Timeline)
+                && (member.State?.WalEnd ?? known.Lsn) > fork
+                && !LossObservation.FollowsAfter(revert, member)
+            select member.Id,
+        ];
     }
 
     /// <summary>Returns the fork without two different histories; null if it is unknown.</summary>
@@ -109,7 +174,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
             return left;
         // An older copy of the data directory was started in its place.
         if (state.Timeline == timeline)
-            return primary.Id == Instance ? state.RecoveryEnd ?? state.Lsn : state.PromotionLsn;
+            return primary.Id == Instance ? FindRestart(state) : state.PromotionLsn;
         // There may have been further promotions while Primacy was down.
         return state.Timeline?.Value == timeline.Value + 1 ? state.PromotionLsn : null;
     }

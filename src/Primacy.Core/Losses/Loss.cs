@@ -72,8 +72,20 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
 
     public bool IsCounted => Count.Commits > 0;
 
+    /// <summary>The counted transactions as people see them; null if they were not counted.</summary>
+    public long? Transactions => Count.Commits - Count.Bookkeeping;
+
+    /// <summary>True if a restore has left it out, which a maintenance window expects.</summary>
+    public bool IsOfRestore => Branch.IsDisplacedByRestore || Branch.RecoveryTarget is not null;
+
+    /// <summary>True if the server is known to have written WAL after all that was counted.</summary>
+    public bool IsCutOff => !Count.ReachesEnd && Branch.CutOffAt >= (Count.To ?? Fork);
+
+    /// <summary>True if the end of an alert has named this unknown rest, and nothing shows that there is one.</summary>
+    public bool IsReminder => (HasOnlyUnknownRest || (Branch.IsRest && !IsCertain)) && !IsCutOff;
+
     /// <summary>The counted transactions that no merge has applied, and no person has left out.</summary>
-    public long Missing => Math.Max(0, (Count.Commits ?? 0) - Merges.Sum(merge => merge.Carried + merge.Skipped));
+    public long Missing => Math.Max(0, (Transactions ?? 0) - Merges.Sum(merge => merge.Carried + merge.Skipped));
 
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
     public bool IsCertain =>
@@ -84,7 +96,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// </summary>
     bool ExpectsNoCommit =>
         Branch.Split is null
-            ? Branch.WasSynchronous && Branch.LowestSetting is CommitSetting.Unknown or CommitSetting.Remote
+            ? Branch.WasSynchronous
+                && !IsOfRestore
+                && Branch.LowestSetting is CommitSetting.Unknown or CommitSetting.Remote
             : Count.Commits == 0;
 
     /// <summary>True if it may have shut down at the fork. A server that answered there was started again.</summary>
@@ -97,7 +111,10 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool IsOnlyReported => Branch.Reached is null && Branch.Lineage is null;
 
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
-    public string Label => IsTwin ? $"{Instance}/{Timeline}@{Fork}" : $"{Instance}/{Timeline}";
+    public string Label =>
+        !IsTwin ? $"{Instance}/{Timeline}"
+        : Branch.Revert is { FormerStart: { } start } ? $"{Instance}/{Timeline}@{start.ToUnixTimeSeconds()}"
+        : $"{Instance}/{Timeline}@{Fork}";
 
     /// <summary>The facts whose change is notified, such as the host of a rescue. Growing numbers are not.</summary>
     public (bool IsCertain, bool IsSaved, string? Host, bool HasFailed) News =>
@@ -136,33 +153,64 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool IsSameBranch(Loss other) =>
         Timeline == other.Timeline
         && IsOfSystem(other.Branch.System)
-        && (Fork is null || other.Fork is null ? Outcome is null : Fork == other.Fork)
+        && HasSameFork(other)
         && (Branch.Lineage is null || other.Branch.Lineage is null || Branch.Lineage == other.Branch.Lineage)
         // Two members on one timeline can have a branch each. Without a position, the name is not that of a member.
         && (Instance == other.Instance || Branch.Reached is null || other.Branch.Reached is null);
 
     /// <summary>
-    /// Checks whether its export has all of an earlier branch. A crashed primary that is promoted again, as by Patroni,
-    /// continues its own WAL on a new timeline.
+    /// Returns the position up to which its export has an earlier branch; null if it has none of it. A member that is
+    /// promoted on an abandoned branch, as by the Patroni of a site that returns, continues it on a new timeline.
     /// </summary>
-    public bool HasSavedAllOf(Loss earlier) =>
-        Instance == earlier.Instance
-        && IsOfSystem(earlier.Branch.System)
+    public Lsn? FindSavedPartOf(Loss earlier) =>
+        IsOfSystem(earlier.Branch.System)
         && Fork <= earlier.Fork
         && Branch.Lineage is { Switches: [.., var last] } own
         && own.Before(last) == earlier.Branch.Lineage
         && last.At > earlier.Fork
-        && !(earlier.Branch.Reached > last.At || earlier.Count.LastCommit > last.At || earlier.Count.To > last.At)
         && Count.To >= last.At
         && Copies.Exports.Any(export =>
             export is { HasAllRows: true } and ({ Host: null } or { IsOnReplica: true })
             && export.Commits >= Count.Commits
-            && !(earlier.Count.Commits > export.Commits)
-        );
+            && (earlier.GoesBeyond(last.At) || !(earlier.Count.Commits > export.Commits))
+        )
+            ? last.At
+            : null;
+
+    /// <summary>Checks for known WAL after a position.</summary>
+    public bool GoesBeyond(Lsn position) =>
+        Branch.Reached > position || Count.LastCommit > position || Count.To > position;
+
+    /// <summary>Returns the part after a later fork, which has no count and no saved copy yet.</summary>
+    public Loss RestAfter(Lsn? fork) =>
+        new(Instance, Kept, Timeline, fork)
+        {
+            Branch = new()
+            {
+                System = Branch.System,
+                Lineage = Branch.Lineage,
+                Reached = Branch.Reached,
+                SeenAt = Branch.SeenAt,
+                Until = Branch.Revert?.At ?? Branch.Until,
+            },
+            Copies = new() { Holders = Copies.Holders },
+        };
 
     /// <summary>A cluster that is created again under its name has the same timelines and positions.</summary>
     public bool IsOfSystem(SystemIdentifier? system) =>
         Branch.System is null || system is null || Branch.System == system;
+
+    /// <summary>
+    /// The fork of a revert is at first an estimate, and a snapshot can be started many times. So two reverts are the
+    /// same if the server was away at the same time.
+    /// </summary>
+    bool HasSameFork(Loss other) =>
+        (Branch.Revert, other.Branch.Revert) switch
+        {
+            ({ } own, { } others) => own == others || (Branch.SeenAt < others.At && other.Branch.SeenAt < own.At),
+            (null, null) => Fork is null || other.Fork is null ? Outcome is null : Fork == other.Fork,
+            _ => Fork == other.Fork && (IsOnlyReported || other.IsOnlyReported),
+        };
 
     bool IsMergedDatabase(string database) =>
         Merges.Any(merge => merge.Database == database && merge.Exported >= Count.Commits);

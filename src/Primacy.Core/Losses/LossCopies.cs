@@ -17,6 +17,12 @@ internal sealed record LossCopies
     /// <summary>The reason why WAL that was found on a member is not saved, in sentences; null if none is.</summary>
     public string? FetchObstacle { get; init; }
 
+    /// <summary>True if a member may have kept its WAL, but Primacy's role may not read that.</summary>
+    public bool IsFetchRefused { get; init; }
+
+    /// <summary>True if the former primary was removed from the cluster.</summary>
+    public bool IsWriterGone { get; init; }
+
     /// <summary>
     /// The start of a reading that may still add to it: a fetch, a decoding, or the first questions to the servers.
     /// Null if none is running. It is not stored.
@@ -50,4 +56,11 @@ internal sealed record LossExport(string? Host, string Path, long Commits, Equat
 /// <summary>A directory with WAL of a loss.</summary>
 /// <param name="Replica">The replica of Primacy that has it; null for this one.</param>
 /// <param name="Obstacle">The reason why it has yielded no script, as a sentence; null if none is known.</param>
-internal sealed record LossRecording(string? Replica, string Path, string? Obstacle);
+internal sealed record LossRecording(string? Replica, string Path, string? Obstacle)
+{
+    /// <summary>True if the saved WAL begins after the fork, or ends before a position that was observed.</summary>
+    public bool IsPartial { get; init; }
+
+    /// <summary>True if it was decoded, and its rows can be read but not merged.</summary>
+    public bool HasNoScript { get; init; }
+}

@@ -8,6 +8,9 @@ internal sealed record LossCount
     /// <summary>The transactions of clients; null if they were not counted.</summary>
     public long? Commits { get; init; }
 
+    /// <summary>Those of <see cref="Commits"/> that an export has shown to be the work of an HA manager.</summary>
+    public long Bookkeeping { get; init; }
+
     /// <summary>Set while <see cref="Commits"/> may include transactions that have changed no row.</summary>
     public LossEstimate? Estimate { get; init; }
 

@@ -20,7 +20,7 @@ internal static class LossEvidence
             { MayBeSwitchover: true, Branch.IsShutdownAtFork: true } =>
                 $"{loss.Kept} has all WAL up to the shutdown of {loss.Instance}",
             { IsExact: true } => $"{loss.Instance} has no commit after the fork",
-            { Branch.WasSynchronous: true, Branch.LowestSetting: CommitSetting.Remote } =>
+            { IsOfRestore: false, Branch.WasSynchronous: true, Branch.LowestSetting: CommitSetting.Remote } =>
                 $"commits on {loss.Instance} were synchronous",
             _ => null,
         };
@@ -34,7 +34,7 @@ internal static class LossEvidence
         var rest = loss switch
         {
             { IsExact: true } => "",
-            { Copies.Holders.Count: > 0, Copies.AwaitsHook: false } =>
+            { Copies.Holders.Count: > 0, Copies.AwaitsHook: false, Branch.Revert: null } =>
                 $" More may be on {HumanReadable.List(loss.Copies.Holders)}: rescue its rows before a rewind.",
             _ => " Commits that the export lacks cannot be ruled out.",
         };
@@ -75,7 +75,11 @@ internal static class LossEvidence
                 WasSeenToStop = hasContinued ? other.Branch.WasSeenToStop : named.Branch.WasSeenToStop,
                 CaughtUp = Math.Max(loss.Branch.CaughtUp, other.Branch.CaughtUp),
             },
-            Fork = loss.Fork ?? other.Fork,
+            // Only the replica that has counted a revert has compared its WAL.
+            Fork =
+                loss is { Branch.Revert: not null, Count.Commits: null } && other.IsCounted
+                    ? other.Fork
+                    : loss.Fork ?? other.Fork,
             Count = loss.Count with
             {
                 ReachesEnd = loss.Count.ReachesEnd && !hasContinued,
@@ -97,7 +101,9 @@ internal static class LossEvidence
             ? combined
                 .WithCount(estimate.Confirmed, isExact: false, other.Count.Tables)
                 .WithEstimate(commits, estimate.LastCommit, isExact, other.Count.To)
-            : combined.WithCount(commits, isExact, other.Count.Tables, other.Count.Databases, other.Count.To);
+            : combined
+                .WithCount(commits, isExact, other.Count.Tables, other.Count.Databases, other.Count.To)
+                .WithBookkeeping(other.Count.Bookkeeping, commits);
     }
 
     /// <summary>Adds a count that errs upwards, as <see cref="LossEstimate"/> describes.</summary>
@@ -161,6 +167,7 @@ internal static class LossEvidence
             Count = loss.Count with
             {
                 Commits = commits,
+                Bookkeeping = isSame ? loss.Count.Bookkeeping : 0,
                 To = Later(loss.Count.To, to < loss.Fork ? loss.Fork : to),
                 ReachesEnd = isExact || (loss.Count.ReachesEnd && (isSame || to <= loss.Count.To)),
                 Tables = tables.Count > (isSame ? loss.Count.Tables.Count : 0) ? tables : loss.Count.Tables,
@@ -185,25 +192,40 @@ internal static class LossEvidence
     /// </summary>
     public static Loss WithCopies(this Loss loss, IEnumerable<SavedCopy> copies)
     {
+        loss = loss.WithComparedFork(copies);
         var own = copies.Where(copy => copy.IsOf(loss)).ToLookup(copy => copy.Kind is CopyKind.Wal);
-        var recordings = own[true].OrderBy(wal => wal.To ?? new(ulong.MaxValue)).ToList();
+        // After a revert, only the comparison shows whose commits a copy has.
+        var recordings = own[true]
+            .Where(wal => loss.Branch.Revert is null || wal.Comparison is not null)
+            .OrderBy(wal => (wal.To ?? new(ulong.MaxValue), !wal.HasNoScript))
+            .ToList();
         var counted = recordings.Aggregate(own[false].Aggregate(loss, WithCountOf), WithWal);
         var exports = loss.Copies.Exports.Where(one => one.Host is not null);
         if (counted.IsCounted && CopyPolicy.FindBest(own[false]) is { } best)
             exports = exports.Append(best.ToExport());
-        var withCommits = recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork));
         var onReplica = loss.Copies.Recording is { Replica: not null } ? loss.Copies.Recording : null;
+        var furthest =
+            recordings.FindLast(wal => !(wal.LastCommit <= loss.Fork))
+            ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss));
         return counted with
         {
             Copies = counted.Copies with
             {
                 Exports = BestOfEachHost(exports),
-                Recording = (withCommits ?? copies.FirstOrDefault(wal => onReplica is null && wal.HasStartOf(loss)))
-                    is { } last
-                    ? new(null, last.Path, last.Gaps is [var obstacle, ..] ? obstacle.Text : null)
-                    : onReplica,
+                Recording = furthest is null ? onReplica : Describe(furthest),
             },
         };
+
+        LossRecording Describe(SavedCopy wal) =>
+            new(null, wal.Path, wal.Gaps is [var obstacle, ..] ? obstacle.Text : null)
+            {
+                IsPartial =
+                    recordings.TrueForAll(one => one.From > loss.Fork)
+                    || wal.IntactFrom > loss.Fork
+                    || wal.To < loss.Branch.Reached
+                    || wal.Comparison is { Fork: null },
+                HasNoScript = wal.HasNoScript,
+            };
     }
 
     /// <summary>Adds the transactions that a copy of its branch has.</summary>
@@ -217,7 +239,8 @@ internal static class LossEvidence
         )
             return loss;
         var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Branch.Reached;
-        return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To);
+        return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To)
+            .WithBookkeeping(copy.Bookkeeping, copy.Commits);
     }
 
     /// <summary>Adds the results in some databases. A database that could not be read keeps its last result.</summary>
@@ -255,6 +278,27 @@ internal static class LossEvidence
         return lost.Count == 0 ? loss : loss with { Kept = primary, Merges = [.. loss.Merges.Except(lost)] };
     }
 
+    /// <summary>Another count may have left those transactions out already.</summary>
+    static Loss WithBookkeeping(this Loss loss, long bookkeeping, long ofCommits) =>
+        loss.Count.Commits == ofCommits && bookkeeping > loss.Count.Bookkeeping
+            ? loss with
+            {
+                Count = loss.Count with { Bookkeeping = bookkeeping },
+            }
+            : loss;
+
+    /// <summary>Replaces the estimated fork of a revert. A merge is known by its fork, which then stays.</summary>
+    static Loss WithComparedFork(this Loss loss, IEnumerable<SavedCopy> copies) =>
+        loss is { Branch.Revert: not null, Merges: [], Outcome: null }
+        && copies.Where(copy => copy.IsOf(loss)).Min(copy => copy.Comparison?.Fork) is { } fork
+        && fork != loss.Fork
+            ? loss with
+            {
+                Fork = fork,
+                Count = new(),
+            }
+            : loss;
+
     /// <summary>Returns the first reading of a result in the same history, which is nearest to its commit.</summary>
     static LossMerge? FindUnchanged(Loss loss, LossMerge read) =>
         loss.Merges.FirstOrDefault(known =>
@@ -269,7 +313,8 @@ internal static class LossEvidence
         if (last > counted)
             return loss with { Count = loss.Count with { LastCommit = Later(loss.Count.LastCommit, last) } };
         var isExact = wal.ReachesEnd && wal.To >= loss.Branch.Reached && wal.To >= counted;
-        return wal.From <= counted ? Raise(loss, loss.Count.Commits ?? 0, isExact, wal.To) : loss;
+        var hasFork = wal.From <= counted && wal.Comparison is not { Fork: null };
+        return hasFork ? Raise(loss, loss.Count.Commits ?? 0, isExact, wal.To) : loss;
     }
 
     static EquatableArray<LossExport> BestOfEachHost(IEnumerable<LossExport> exports) =>

@@ -8,13 +8,18 @@ internal static class LossObservation
     /// <summary>Longer than a WAL receiver takes to show the timeline that it has switched to.</summary>
     static readonly TimeSpan SwitchTime = TimeSpan.FromSeconds(1);
 
+    /// <summary>A standby that cannot replay connects again and again, and streams for a moment each time.</summary>
+    static readonly TimeSpan ProgressAgeMax = TimeSpan.FromSeconds(5);
+
     public static Loss WithView(this Loss loss, ClusterView view)
     {
         var diverged = view
-            .DivergedMembers.Where(one => one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept)
+            .DivergedMembers.Where(one =>
+                loss.Branch.Revert is null && one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept
+            )
             .Where(one => view[one.Instance] is { } member && !HasOtherHistory(loss, view, member))
             .ToArray();
-        var remaining = loss.Copies.Holders.Where(id => view[id] is not { } member || !HasRejoined(loss, member));
+        var remaining = loss.Copies.Holders.Where(id => view[id] is { } member && !HasLeftBranch(loss, view, member));
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
@@ -32,14 +37,25 @@ internal static class LossObservation
             Copies = loss.Copies with
             {
                 Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
+                IsWriterGone = loss.Branch.Reached is not null && view[loss.Instance] is null,
                 IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
             },
         };
     }
 
+    /// <summary>Checks whether a person has removed a member. A pod can vanish by itself.</summary>
+    public static bool IsRetired(ClusterView view, InstanceId member) => !view.InPods && view[member] is null;
+
+    /// <summary>Checks whether a standby replays the WAL that its primary has written since a revert.</summary>
+    public static bool FollowsAfter(BranchRevert revert, Member standby) =>
+        standby is { State.Upstream.IsStreaming: true, LastKnown: { } known }
+        && known.LsnAdvancedAt >= revert.At
+        && known.SeenAt - known.LsnAdvancedAt < ProgressAgeMax;
+
     /// <summary>Checks whether a primary writes this branch again.</summary>
     public static bool IsContinuedBy(this Loss loss, ClusterView view, Member primary) =>
-        IsOnBranch(loss, primary)
+        loss.Branch.Revert is null
+        && IsOnBranch(loss, primary)
         && (
             loss.Branch.Lineage is { } lineage
                 ? lineage == Lineage.Of(view, primary) && (primary.Id == loss.Instance || loss.Branch.SeenAt is null)
@@ -75,7 +91,15 @@ internal static class LossObservation
     static bool IsOnBranch(Loss loss, Member member) =>
         member.State is { } state && state.Timeline == loss.Timeline && !(state.Lsn < loss.Branch.Reached);
 
-    static bool HasRejoined(Loss loss, Member member) =>
-        member.State is { Upstream.IsStreaming: true }
-        || (member.State is { Role: ServerRole.Primary } && !IsOnBranch(loss, member));
+    static bool HasLeftBranch(Loss loss, ClusterView view, Member member) =>
+        member.State switch
+        {
+            null => false,
+            { System: var system } when !loss.IsOfSystem(system) => true,
+            { WalEnd: var end } when loss.Branch.Revert is { } revert => end <= loss.Fork
+                || FollowsAfter(revert, member),
+            { Role: ServerRole.Primary } => !IsOnBranch(loss, member)
+                || loss.Branch.Lineage?.FindFork(Lineage.Of(view, member)) <= loss.Fork,
+            var standby => standby.Upstream is { IsStreaming: true },
+        };
 }

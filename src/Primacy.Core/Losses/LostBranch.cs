@@ -19,6 +19,24 @@ internal sealed record LostBranch
     /// </summary>
     public string? RecoveryTarget { get; init; }
 
+    /// <summary>True if an older copy of the data has replaced it, with or without a target.</summary>
+    public bool IsDisplacedByRestore { get; init; }
+
+    /// <summary>Set if the primary has left it without a new timeline, so that no history shows the fork.</summary>
+    public BranchRevert? Revert { get; init; }
+
+    /// <summary>The last earlier revert of its timeline. WAL that was recorded before is of another branch.</summary>
+    public DateTimeOffset? Since { get; init; }
+
+    /// <summary>The revert that has ended it, if a history shows its fork all the same.</summary>
+    public DateTimeOffset? Until { get; init; }
+
+    /// <summary>True if another entry has the commits between the primary's history and this fork.</summary>
+    public bool IsRest { get; init; }
+
+    /// <summary>The end of a copy after which the server has written more; null if none was found.</summary>
+    public Lsn? CutOffAt { get; init; }
+
     /// <summary>The last observed position of the branch; null if it was never observed.</summary>
     public Lsn? Reached { get; init; }
 
@@ -39,6 +57,11 @@ internal sealed record LostBranch
     /// <summary>The transactions that <see cref="Loss.Kept"/> received from Primacy before its promotion.</summary>
     public long CaughtUp { get; init; }
 }
+
+/// <summary>The return of a primary behind its last position, as from a snapshot.</summary>
+/// <param name="At">The time of its first answer afterwards, by Primacy's clock.</param>
+/// <param name="FormerStart">The start of the former postmaster, which a snapshot with memory keeps.</param>
+internal sealed record BranchRevert(DateTimeOffset At, DateTimeOffset? FormerStart);
 
 /// <summary>The lowest value of synchronous_commit that the server, a database or a role has.</summary>
 internal enum CommitSetting

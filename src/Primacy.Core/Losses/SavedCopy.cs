@@ -36,6 +36,18 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>True for saved WAL whose decoder can read the WAL before it on a member.</summary>
     public bool HasEarlierWal { get; init; }
 
+    /// <summary>A time at which saved WAL was that of the primary, which tells the branches of reverts apart.</summary>
+    public DateTimeOffset? CurrentAt { get; init; }
+
+    /// <summary>The comparison of saved WAL with a reverted primary; null if there was none.</summary>
+    public RevertComparison? Comparison { get; init; }
+
+    /// <inheritdoc cref="LossRecording.HasNoScript"/>
+    public bool HasNoScript { get; init; }
+
+    /// <inheritdoc cref="LossCount.Bookkeeping"/>
+    public long Bookkeeping { get; init; }
+
     /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
     public long Commits { get; init; }
 
@@ -90,9 +102,23 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         var isOfWriter = Timeline is null
             ? Instance == loss.Instance || loss.Copies.Holders.Contains(Instance)
             : Timeline == loss.Timeline && (Instance == loss.Instance || IsOfStandby || loss.Branch.Reached is null);
-        return isOfWriter && (Kind is CopyKind.Wal ? !(To < loss.Fork) : From == loss.Fork);
+        if (!isOfWriter || !IsFromTimeOf(loss.Branch))
+            return false;
+        if (Kind is not CopyKind.Wal)
+            return From == loss.Fork;
+        // The fork of a revert may be earlier than its estimate.
+        return loss.Branch.Revert is null ? !(To < loss.Fork) : Comparison is not { IsContained: true };
     }
+
+    /// <summary>The branches before and after a revert have the same member, timeline and positions.</summary>
+    bool IsFromTimeOf(LostBranch branch) =>
+        !((CurrentAt ?? At) < branch.Since) && !(CurrentAt >= (branch.Revert?.At ?? branch.Until));
 }
+
+/// <summary>The result of comparing saved WAL with that of a primary which has the same history.</summary>
+/// <param name="Fork">The end of their common WAL; null if the copy does not show it.</param>
+/// <param name="IsContained">True if the primary has all of the copy.</param>
+internal sealed record RevertComparison(Lsn? Fork, bool IsContained = false);
 
 /// <summary>What the scripts of an export have, for copies whose summaries cannot be compared.</summary>
 /// <param name="Commits">The ID and the time of each commit, which are the same in every copy of a branch.</param>

@@ -44,7 +44,7 @@ internal static class DeliveryDecisions
 
     /// <summary>Returns the mute that makes the warning after a merge a reminder; null for other incidents.</summary>
     public static Mute? FindReminderDelay(Incident incident, DateTimeOffset now) =>
-        incident is { Loss.HasOnlyUnknownRest: true, Verdict.IsUnconfirmed: true }
+        incident is { Loss.IsReminder: true, Verdict.IsUnconfirmed: true }
         && (now - incident.Since).Duration() < ReminderDelay
             ? new(MuteKind.Merge, incident.Key, By: "", Reason: "", incident.Since + ReminderDelay)
             : null;

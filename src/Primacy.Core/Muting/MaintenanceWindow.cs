@@ -29,7 +29,7 @@ internal sealed record MaintenanceWindow
         incident.Cluster == Cluster
         && incident.Code is not VerdictCode.MultiplePrimaries
         && !UnexpectedPrimary.IsBetweenSites(incident.Verdict)
-        && incident.Loss is not { IsCertain: true, Branch.RecoveryTarget: null };
+        && incident.Loss is not { IsCertain: true, IsOfRestore: false };
 
     /// <summary>Returns the window ended now, or never started if it has not begun.</summary>
     public MaintenanceWindow Ended(DateTimeOffset now) =>

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Detectors;
+using Primacy.Incidents;
 using Primacy.Sites;
 using Primacy.Topology;
 
@@ -155,6 +156,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfAutomation(),
             .. OfRows(),
             .. OfHooks(),
+            .. OfFetch(),
             .. OfSenders(),
             .. OfProbes(),
             .. OfMissingCheck(),
@@ -282,6 +284,14 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         facts
             .Coverage.FindFaults()
             .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At));
+
+    /// <summary>A role that cannot see the hooks cannot read their copies, or what a rewind leaves.</summary>
+    IEnumerable<ProtectionGap> OfFetch()
+    {
+        var isRefused = facts.Readiness?.Members.Any(one => one.Hooks?.Rewind is HookState.Unknown) is true;
+        if (isRefused && facts.SavesRows && View.Members.Count > 1)
+            yield return new("fetch", LossDescription.DescribeRefusedFetch(View.InPods));
+    }
 
     IEnumerable<ProtectionGap> OfSenders() =>
         from primary in View.Primaries

@@ -26,6 +26,9 @@ internal sealed record RecordingNeed(Lsn From)
     /// <summary>True while no WAL is overdue, so that only the newest segments are kept.</summary>
     public bool IsRolling { get; init; }
 
+    /// <summary>True to end the stream at the server's present position, as when a plan streams the rest.</summary>
+    public bool EndsWhenCurrent { get; init; }
+
     /// <summary>The bytes after <see cref="From"/> that some members have, while others lack them.</summary>
     public ulong SharedBytes { get; init; }
 

@@ -32,6 +32,9 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
     /// <summary>The end of the last commit after the fork; null if there is none.</summary>
     public Lsn? LastCommit { get; private set; }
 
+    /// <summary>The number of commits after the fork.</summary>
+    public long Commits { get; private set; }
+
     /// <summary>The start of the last checkpoint before the fork; null if none was read.</summary>
     public Lsn? Checkpoint { get; private set; }
 
@@ -93,7 +96,7 @@ internal sealed class BranchScan(Lsn start, Lsn fork, ulong segmentBytes)
             && TransactionEnd.TryRead(record, out var end)
             && end.IsCommit
         )
-            LastCommit = End;
+            (LastCommit, Commits) = (End, Commits + 1);
     }
 
     /// <summary>The recovery before a rewind logs in, which sets hints and prunes pages, and then switches.</summary>

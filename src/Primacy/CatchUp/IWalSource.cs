@@ -42,7 +42,7 @@ internal sealed class RecordingSource(BranchManifest manifest, string[] director
             System = manifest.SystemIdentifier,
             Timeline = new(manifest.Timeline),
         };
-        var segments = SplitStore.FindSegments(directories, new(manifest.Instance), server, withPartial: true);
+        var segments = RecordedSegments.Find(directories, new(manifest.Instance), server, withPartial: true);
         for (var at = from.SegmentStart(size); segments.TryGetValue(at, out var path); at = new(at.Value + size))
         {
             await using var file = SegmentFile.Open(path);

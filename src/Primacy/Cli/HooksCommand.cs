@@ -144,7 +144,10 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         if (!isConfirmed && stays[false].FirstOrDefault(one => !one.HasNoCommits) is { } only)
             throw new HookException($"{only.Path} may be the only copy of lost commits: add --yes to delete it");
         // With PRIMACY_RESCUE_DIR, the entries are links.
-        var paths = stays[false].SelectMany(one => new[] { RejoinDirectories.ResolveLinks(one.Path), one.Path });
+        var paths = stays[false]
+            .SelectMany(one =>
+                one.IsForeignLink ? [one.Path] : new[] { RejoinDirectories.ResolveLinks(one.Path), one.Path }
+            );
         changes.AddRange(paths.Distinct().Select(member.Delete));
         changes.Add(
             member.Run(

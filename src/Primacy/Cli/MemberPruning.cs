@@ -79,6 +79,8 @@ internal static class MemberPruning
 
     static PrunedEntry Prune(KeptRescue kept, PruneBody body, bool isOld)
     {
+        if (kept.IsForeignLink || new DirectoryInfo($"{kept.Path}/pg_wal").LinkTarget is not null)
+            return new(kept.Path, PrunedEntry.Linked, 0, 0);
         var (bytes, state) = ((long)kept.Bytes, kept.IsExported ? "spare" : "unmerged");
         var target =
             !isOld ? null

@@ -16,6 +16,13 @@ internal sealed record KeptRescue(string Path)
     public ulong Bytes =>
         (ulong)new DirectoryInfo(Path).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
 
+    /// <summary>
+    /// True for a link that was made by hand. With PRIMACY_RESCUE_DIR, the wrapper links a directory of the same name.
+    /// </summary>
+    public bool IsForeignLink =>
+        new DirectoryInfo(Path) is { LinkTarget: not null } link
+        && link.ResolveLinkTarget(returnFinalTarget: true)?.Name != link.Name;
+
     public static List<KeptRescue> List(ManagedMember member) => List(member.KeptDirectory);
 
     public static List<KeptRescue> List(string directory) =>

@@ -37,6 +37,29 @@ internal static class BackgroundLoops
             );
         });
 
+    /// <summary>Ends the work of a singleton when all loops have stopped, in the reverse order of these calls.</summary>
+    public static void EndWithHost<T>(this IServiceCollection services)
+        where T : IAsyncDisposable =>
+        services.AddSingleton<IHostedService>(provider => new Ending(provider.GetRequiredService<T>()));
+
+    sealed class Ending(IAsyncDisposable owner) : IHostedLifecycleService
+    {
+        /// <summary>A host may be stopped twice at once, and both calls have to wait.</summary>
+        readonly Lazy<Task> _end = new(() => owner.DisposeAsync().AsTask());
+
+        public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StoppedAsync(CancellationToken cancellationToken) => _end.Value;
+    }
+
     sealed class Loop<T>(Func<CancellationToken, Task> run, IHostApplicationLifetime lifetime, ILogger logger)
         : DeferredService(lifetime)
     {

@@ -27,32 +27,45 @@ internal static class LossServices
                 FindLosses = () => losses.All.Select(one => one.Loss).OfType<Loss>(),
             };
         });
-        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider)));
+        services.AddSingleton(provider =>
+        {
+            var catalog = ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider));
+            provider.GetRequiredService<LossRegistry>().ListCopies = catalog.List;
+            return catalog;
+        });
         services.AddSingleton<FindSavingPolicy>(provider =>
         {
             var lookup = provider.GetRequiredService<IServerLookup>();
             return cluster => options.Splits.PolicyOf(lookup.FindCluster(cluster));
         });
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<ServerExports>(provider, state));
-        services.AddSingleton<UnreplicatedWalTracker>();
-        services.AddSingleton(provider =>
-            ActivatorUtilities.CreateInstance<EndedRecordings>(provider, AllSites(provider))
-        );
+
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<SavedData>(provider, state));
         services.AddSingleton(new DecisionStore(state));
         services.AddSingleton(CreateRecorder);
         services.AddSingleton(provider =>
         {
             var policy = provider.GetRequiredService<RepairPolicy>();
-            return ActivatorUtilities.CreateInstance<WalRetainer>(provider, () => policy.IsLeader);
+            return ActivatorUtilities.CreateInstance<SavingFactsReader>(provider, () => policy.IsLeader);
         });
         services.AddSingleton<FindEarlierWal>(provider =>
             (manifest, directory) => new MemberWal(manifest, directory, provider.GetRequiredService<IServerLookup>())
         );
         services.AddSingleton<LossEvidenceReader>();
-        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<WalFetcher>(provider, AllSites(provider)));
-        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<LossWorker>(provider, AllSites(provider)));
-        services.AddLoop<LossWorker>((worker, stop) => worker.RunAsync(stop));
+        services.AddSingleton<WalRetainer>();
+        services.AddSingleton<WalFetcher>();
+        services.AddSingleton<StandbyCopier>();
+        services.AddSingleton<RecordingSteps>();
+        services.AddSingleton<PlanTakeovers>();
+        services.AddSingleton<StoreUpkeep>();
+        services.AddSingleton<SavingRequests>();
+        services.AddSingleton<SavingExecutor>();
+        services.AddSingleton<SavingWorker>();
+        services.AddLoop<SavingWorker>((worker, stop) => worker.RunAsync(stop));
+        // A plan ends before the exports that it waits for.
+        services.EndWithHost<ServerExports>();
+        services.EndWithHost<DivergenceMonitor>();
+        services.EndWithHost<RepairCoordinator>();
         services.AddSingleton<ArchiveWatch>();
         services.AddSingleton<CatchUpService>();
         services.AddSingleton<CatchUpListenerState>();
@@ -63,14 +76,12 @@ internal static class LossServices
     /// <summary>A primary may lack the commits of another site.</summary>
     static SnapshotFeed AllSites(IServiceProvider provider) => provider.GetRequiredService<SnapshotFeed>().AcrossSites;
 
-    static SplitRecorder CreateRecorder(IServiceProvider provider)
+    static WalRecorder CreateRecorder(IServiceProvider provider)
     {
-        var policy = provider.GetRequiredService<RepairPolicy>();
         var notifier = provider.GetRequiredService<RepairNotifier>();
-        return ActivatorUtilities.CreateInstance<SplitRecorder>(
+        return ActivatorUtilities.CreateInstance<WalRecorder>(
             provider,
             AllSites(provider),
-            () => policy.IsLeader,
             (Incident incident, RepairProgress progress) => notifier.Notify(incident.Cluster, incident.Key, progress)
         );
     }

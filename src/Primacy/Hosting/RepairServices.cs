@@ -146,7 +146,10 @@ internal static class RepairServices
             branches,
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<BranchRecorder>>()
-        ));
+        )
+        {
+            Takeovers = provider.GetRequiredService<PlanTakeovers>(),
+        });
         services.AddSingleton<SequenceMover>();
         services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());
         services.AddSingleton<IFence, CommandFence>();

@@ -35,9 +35,6 @@ internal sealed partial class WatchHost : IAsyncDisposable
     WatchOptions? _configured;
     EquatableArray<ClusterTarget> _discovered;
 
-    /// <summary>Services whose work outlasts the stop, and needs the container until it ends.</summary>
-    IAsyncDisposable[] _lastWorkers = [];
-
     WatchHost(WebApplication app, SqliteJournal journal) =>
         (_app, _journal, _stopped) = (app, journal, app.Lifetime.ApplicationStopped);
 
@@ -79,12 +76,6 @@ internal sealed partial class WatchHost : IAsyncDisposable
             host.Apply(options);
             // After the receivers are known, which are notified, and before requests are served.
             host.Restore(app.Services.GetRequiredService<RepairCoordinator>().RestoreRuns);
-            host._lastWorkers =
-            [
-                app.Services.GetRequiredService<RepairCoordinator>(),
-                app.Services.GetRequiredService<DivergenceMonitor>(),
-                app.Services.GetRequiredService<ServerExports>(),
-            ];
             await host.ListenAsync(options.Listen, cancellation);
             host.Address = options.Listen is null ? null : host.GetUrl();
             host.CreateLocalToken(options);
@@ -182,8 +173,6 @@ internal sealed partial class WatchHost : IAsyncDisposable
         {
             if (!_stopped.IsCancellationRequested)
                 await StopAsync();
-            foreach (var worker in _lastWorkers)
-                await worker.DisposeAsync();
         }
     }
 

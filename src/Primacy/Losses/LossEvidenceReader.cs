@@ -6,6 +6,7 @@ using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Rows.Merging;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Losses;
@@ -29,26 +30,11 @@ internal sealed class LossEvidenceReader(
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>The time after a merge in which its undo is noticed without a request.</summary>
-    static readonly TimeSpan UndoTime = TimeSpan.FromDays(1);
-
-    /// <summary>The time after a proof in which settings and late exports are still compared with it.</summary>
-    static readonly TimeSpan ReviewTime = TimeSpan.FromMinutes(5);
-
-    public static bool IsWanted(Incident incident, DateTimeOffset now) =>
-        incident.Loss?.Outcome?.Kind switch
-        {
-            null => true,
-            LossEnding.Merged => now - incident.ResolvedAt < UndoTime,
-            LossEnding.NothingLost => now - incident.ResolvedAt < ReviewTime,
-            _ => false,
-        };
-
     /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the primary does not answer.</remarks>
     public Task ReadAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
         ReadAsync(
             snapshot,
-            one => IsWanted(one, time.GetUtcNow()) || MayHaveLostMerge(one, snapshot.View),
+            one => CopyJobs.NeedsEvidence(one, time.GetUtcNow()) || MayHaveLostMerge(one, snapshot.View),
             cancellation
         );
 
@@ -116,11 +102,15 @@ internal sealed class LossEvidenceReader(
         var (merges, unmerged) = await MergeHistory.ReadAsync(settings, DatabasesOf(loss), fork, loss.Timeline, stop);
         var lineage = Lineage.Of(snapshot.View, primary);
         var lacking = snapshot.Branches.Undisputed == primary.Id ? unmerged : [];
-        losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, WithResults));
+        losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, one => WithResults(ledger, one)));
 
-        Loss WithResults(Loss one) =>
+        Loss WithResults(LossLedger ledger, Loss one) =>
             one.WithoutLostMerges(primary.Id, lineage, lacking)
-                .WithMerges([.. merges.Select(merge => merge with { Lineage = lineage })]);
+                .WithMerges([
+                    .. merges
+                        .Where(merge => !ledger.MayBeOfAnother(one, merge))
+                        .Select(merge => merge with { Lineage = lineage }),
+                ]);
     }
 
     static bool MayHaveLostMerge(Incident incident, ClusterView view) =>

@@ -18,6 +18,8 @@ internal sealed class MergeRunner(
     /// <summary>The limit of -2 marks a database whose DROP was interrupted.</summary>
     const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1";
 
+    static readonly TimeSpan SlowCommit = TimeSpan.FromSeconds(3);
+
     public Task<MergeResult> DryRunAsync(
         SavedScript script,
         MergeOptions options,
@@ -126,6 +128,18 @@ internal sealed class MergeRunner(
             later
         );
 
+    async Task CommitAsync(MergeSession session, MergeOptions options)
+    {
+        var standbys = await session.ListAsync("SHOW synchronous_standby_names", row => row[0]);
+        var commit = session.RunAsync(new MergeStatement(MergeStatements.End(options)));
+        await commit.WaitAsync(SlowCommit, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!commit.IsCompleted && standbys is [[_, ..] names])
+            warn(
+                $"the commit waits for a synchronous standby ({names}). Start it, or change synchronous_standby_names"
+            );
+        await commit;
+    }
+
     Task<MergeSession> OpenAsync(string database) =>
         MergeSession.OpenAsync(primary with { Database = database }, time, cancellation);
 
@@ -147,7 +161,7 @@ internal sealed class MergeRunner(
             await session.RunAsync(statements(options));
             var result = await read(new(session, database));
             isCommitting = mayCommit(result);
-            await session.RunAsync(new MergeStatement(isCommitting ? MergeStatements.End(options) : "ROLLBACK"));
+            await (isCommitting ? CommitAsync(session, options) : session.RunAsync(new MergeStatement("ROLLBACK")));
             return result with { Committed = isCommitting };
         }
         catch (Exception fault)

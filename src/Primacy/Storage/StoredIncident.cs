@@ -23,6 +23,7 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredRepairProgress? Repair = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Kept = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] long MergedCommits = 0,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasOpenLoss = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null

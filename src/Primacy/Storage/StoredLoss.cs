@@ -46,7 +46,16 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] int UndoneDismissals = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? FetchObstacle = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasUnsentNews = false,
-    [property: JsonIgnore(Condition = WhenWritingNull)] StoredLossEstimate? Estimate = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredLossEstimate? Estimate = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsDisplacedByRestore = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] StoredBranchRevert? Revert = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? Since = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? Until = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsRest = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? CutOffAt = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long Bookkeeping = 0,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsFetchRefused = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsWriterGone = false
 );
 
 internal sealed record StoredLossEstimate(string LastCommit, long Confirmed);
@@ -63,7 +72,15 @@ internal sealed record StoredLossExport(
     bool IsOnReplica = false
 );
 
-internal sealed record StoredLossRecording(string? Replica, string Path, string? Obstacle);
+internal sealed record StoredLossRecording(
+    string? Replica,
+    string Path,
+    string? Obstacle,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsPartial = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasNoScript = false
+);
+
+internal sealed record StoredBranchRevert(string At, string? FormerStart);
 
 internal sealed record StoredLossMerge(
     string Database,

@@ -205,6 +205,8 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(LiveBranch.WasSeenToStop))]
     [MapperIgnoreTarget(nameof(LiveBranch.Synchronous))]
     [MapperIgnoreTarget(nameof(LiveBranch.Split))]
+    [MapperIgnoreTarget(nameof(LiveBranch.Followers))]
+    [MapperIgnoreTarget(nameof(LiveBranch.WentBackAt))]
     private static partial LiveBranch ToBranch(StoredLiveBranch stored);
 
     [MapPropertyFromSource(nameof(LossCopies.Exports), Use = nameof(ExportsOf))]

@@ -49,7 +49,12 @@ public sealed class IncidentStatusTests
     [InlineData("a b", "b", 2L, $"One primary again. At least 2 transactions are not on b. {Recover}")]
     [InlineData("a B", "a", null, $"One primary again. Writes of b may be missing on a. {Recover}")]
     [InlineData("a B", "a", 0L, "One primary again. Nothing was lost with b. None: : ")]
-    [InlineData("a b", "a", 0L, "One primary again. No loss was observed with b. None: : ")]
+    [InlineData(
+        "a b",
+        "a",
+        0L,
+        "One primary again. Writes of b may be missing on a. None: See whether a loss is open: primacy status"
+    )]
     [InlineData("a b", null, 0L, $"The split is over. Writes may be missing. {Recover}")]
     public void Split_Resolved_StatesTheLossAsFarAsProven(string sides, string? kept, long? commits, string expected) =>
         Assert.Equal(expected, Text(Resolved(sides, kept, commits)));

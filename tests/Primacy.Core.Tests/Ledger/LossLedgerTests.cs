@@ -3,6 +3,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Muting;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Topology;
 using Xunit;
 
@@ -428,9 +429,13 @@ public sealed class LossLedgerTests
         var view = new ClusterView("orders", _cluster.Now, state.System, [member], SupplementaryEvidence.None);
         var wal = new SavedCopy(CopyKind.Wal, new("b"), "wal", default) { LastCommit = new(0x5100) };
 
-        var step = RecordingPolicy.Decide(wal, new(IsAllowed: true, IsDone: false, null), [], view, BranchTracker.None);
+        var facts = new SavingFacts(view, BranchTracker.None, _cluster.Ledger, new(true, true, false, false), default);
 
-        Assert.Equal(isFenced ? RecordingStep.Wait : RecordingStep.Decode, step);
+        var step = new RecordingPolicy(SavingState.Initial, facts).Decide(
+            new(wal with { System = view.System }, RecordingState.Surveyed, default)
+        );
+
+        Assert.Equal(isFenced ? null : RecordingStep.Decode, step);
     }
 
     [Fact]

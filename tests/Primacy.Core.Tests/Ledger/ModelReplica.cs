@@ -1,4 +1,5 @@
 using Primacy.Losses;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Ledger;
@@ -132,14 +133,18 @@ sealed class ModelReplica(string name)
     void Process(SavedCopy wal)
     {
         var (losses, export) = (Service.Ledger.Losses, FindExport(wal));
-        var step = RecordingPolicy.Decide(
-            wal,
-            new(!IsFull, export is not null, export?.From),
-            losses,
+        var facts = new SavingFacts(
             Service.View,
-            Service.Branches
+            Service.Branches,
+            Service.Ledger,
+            new(true, !IsFull, false, false),
+            default
         );
-        if (step is RecordingStep.Release)
+        var state = export is null ? RecordingState.Surveyed : RecordingState.Decoded;
+        var step = new RecordingPolicy(SavingState.Initial, facts).Decide(
+            new(wal, state, default) { DecodedFor = export?.From }
+        );
+        if (step is RecordingStep.MarkSpare)
             Files.Remove(wal);
         else if (step is RecordingStep.Decode && CopyPolicy.FindFork(wal, losses, Service.View) is { } fork)
             Decode(wal, fork);

@@ -169,10 +169,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     }
 
     /// <summary>Checks whether the service advises another step than repeating this command, or giving up.</summary>
-    static bool HasBetterCopy(LossReport loss) =>
-        loss is { Merged: false, State.Command: { } command }
-        && command != $"primacy recover {loss.Cluster}"
-        && !command.StartsWith("primacy dismiss ", StringComparison.Ordinal);
+    static bool HasBetterCopy(LossReport loss) => loss is { Merged: false, Step: LossReport.Rescue };
 
     /// <summary>Keys are final only after the commit, since clients draw from the same sequences.</summary>
     void WriteKeys(MergeResult result)

@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Primacy.Files;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -220,26 +221,54 @@ internal sealed record BranchManifest
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public MemberPlace? EarlierWal { get; init; }
 
+    /// <summary>The last revert that its postmaster had outlasted when it began; null if there was none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public DateTimeOffset? AfterRevert { get; init; }
+
+    /// <summary>For fetched WAL, the last answer of its primary; null for a recording.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public DateTimeOffset? CurrentAt { get; init; }
+
+    /// <inheritdoc cref="StoredRecording.Standby"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public string? Standby { get; init; }
+
+    /// <inheritdoc cref="SavedCopy.Comparison"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public SavedComparison? Comparison { get; init; }
+
     public bool IsValid() =>
         SegmentBytes > 0
         && ulong.TryParse(SystemIdentifier, CultureInfo.InvariantCulture, out _)
         && Array.TrueForAll(
-            [Fork, From, HeldUpTo, LastCommit ?? From, IntactFrom ?? From, DecodedFor ?? From],
+            [
+                Fork,
+                From,
+                HeldUpTo,
+                LastCommit ?? From,
+                IntactFrom ?? From,
+                DecodedFor ?? From,
+                Comparison?.Fork ?? From,
+            ],
             one => Lsn.TryParse(one, out _)
         );
 
-    /// <summary>Returns the recorded server if it still is a primary. A restart keeps its WAL and timeline.</summary>
-    public Member? FindPrimary(ClusterView view) =>
-        view.Primaries.FirstOrDefault(one =>
-            one.Id.Name == Instance
-            && one.State is { } state
-            && state.System.ToString() == SystemIdentifier
-            && (
-                state.StartedAt == ServerStartedAt
-                || (Precaution && view.Primaries.Count == 1 && state.Timeline?.Value == Timeline)
-            )
-        );
+    public RecordingState StateIn(string directory) =>
+        State is Recording ? RecordingState.Streaming
+        : Spare ? RecordingState.Spare
+        : Directory.Exists(Path.Combine(directory, SplitStore.DecodedRows)) ? RecordingState.Decoded
+        : LastCommit is null ? RecordingState.Ended
+        : RecordingState.Surveyed;
+
+    /// <summary>Checks for the same postmaster, without a revert between the two recordings.</summary>
+    public bool IsOfSameBranch(BranchManifest other) =>
+        (Instance, ServerStartedAt) == (other.Instance, other.ServerStartedAt)
+        && !(AfterRevert > other.BeganAt)
+        && !(other.AfterRevert > BeganAt);
 }
+
+/// <inheritdoc cref="RevertComparison"/>
+internal sealed record SavedComparison(string? Fork, bool Contained = false);
 
 /// <summary>A directory of a member, whose path follows the name of its data directory.</summary>
 internal sealed record MemberPlace(string Member, string Place);

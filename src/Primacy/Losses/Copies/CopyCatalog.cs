@@ -4,6 +4,7 @@ using Primacy.Monitoring;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
+using Primacy.Saving;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -25,7 +26,7 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     public ConcurrentDictionary<string, string> Obstacles { get; } = new();
 
     /// <summary>Gives the ledger of a cluster its copies, and marks the exports that are merged.</summary>
-    /// <exception cref="IOException">The state directory cannot be read or written.</exception>
+    /// <exception cref="IOException">The state directory cannot be read.</exception>
     public IReadOnlyList<SavedCopy> Synchronize(string cluster)
     {
         lock (_gate)
@@ -36,9 +37,10 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             var ledger = losses.Change(cluster, one => one.WithCopies(copies, snapshot.View, snapshot.Branches));
             foreach (var sides in copies.Where(one => one.Kind is CopyKind.Export).GroupBy(one => one.Path))
             {
-                var isMerged = CopyPolicy.IsMerged(sides, ledger.Losses);
+                var isMerged =
+                    CopyPolicy.IsMerged(sides, ledger.Losses) && !CopyPolicy.HasSkipped(sides, ledger.Losses);
                 if (isMerged != sides.First().IsMerged && ExportSummary.Read(sides.Key) is { } summary)
-                    (summary with { Merged = isMerged }).Write(sides.Key);
+                    TryWrite(summary with { Merged = isMerged }, sides.Key);
             }
             return copies;
         }
@@ -76,13 +78,18 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
         var wal = ReadWal(entry, manifest);
         return
         [
-            wal,
+            wal with
+            {
+                HasNoScript =
+                    ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows)) is { Sides: [], Gaps.Length: > 0 },
+            },
             .. exports.Select(one =>
                 one with
                 {
                     System = wal.System,
                     Timeline = wal.Timeline,
                     Lineage = wal.Lineage,
+                    CurrentAt = wal.CurrentAt,
                     // A failed reading without a commit does not show that the WAL has none.
                     To = one.To ?? (one.Commits > 0 ? wal.To : null),
                 }
@@ -100,6 +107,18 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             group script by (Export: export, Side: SideOf(script)) into files
             select new ExportedCopy(ReadSide(files.Key.Export, files.Key.Side), [.. files]),
         ];
+
+    static void TryWrite(ExportSummary summary, string directory)
+    {
+        try
+        {
+            summary.Write(directory);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // The next listing tries again. A full disk must not stop the jobs that free it.
+        }
+    }
 
     static string SideOf(FileInfo script) =>
         Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(script.Name).Split('.', 2)[^1]);
@@ -129,6 +148,19 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     public static IEnumerable<string> ListScripts(string export, string side) =>
         SplitStore.List(export).Select(database => Path.Combine(database, ScriptNameOf(side))).Where(File.Exists);
 
+    public static StoredRecording ReadRecording(string entry, BranchManifest manifest)
+    {
+        var fork =
+            manifest.DecodedFor
+            ?? ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows))?.Sides.FirstOrDefault()?.Fork;
+        return new(ReadWal(entry, manifest), manifest.StateIn(entry), manifest.ServerStartedAt)
+        {
+            IsPrecaution = manifest.Precaution,
+            DecodedFor = fork is null ? null : Lsn.Parse(fork),
+            Standby = manifest.Standby is { } name ? new(name) : null,
+        };
+    }
+
     public static SavedCopy ReadWal(string entry, BranchManifest manifest) =>
         new(CopyKind.Wal, new(manifest.Instance), entry, Lsn.Parse(manifest.From))
         {
@@ -142,5 +174,9 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             IntactFrom = manifest.IntactFrom is { } intact ? Lsn.Parse(intact) : null,
             Gaps = ExportSummary.Read(Path.Combine(entry, SplitStore.DecodedRows))?.ListGaps() ?? [],
             At = manifest.WrittenAt,
+            CurrentAt = manifest.CurrentAt ?? manifest.BeganAt,
+            Comparison = manifest.Comparison is { } compared
+                ? new(compared.Fork is { } fork ? Lsn.Parse(fork) : null, compared.Contained)
+                : null,
         };
 }

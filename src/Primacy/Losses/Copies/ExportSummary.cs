@@ -63,6 +63,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null }) ? Lsn.Parse(to) : null,
             Commits = side.Commits,
             Applicable = side.Applicable,
+            Bookkeeping = side.Commits > 0 ? side.Bookkeeping : 0,
             Tables = [.. side.Tables],
             Databases = [.. side.Databases ?? []],
             Gaps = ListGaps(),
@@ -111,6 +112,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
                 select side with
                 {
                     Applicable = scripts.Sum(MergeScriptReader.CountApplicable),
+                    Bookkeeping = side.CountBookkeeping(scripts),
                 },
             ],
         };
@@ -146,6 +148,19 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
 
     /// <summary>True if it has changed nothing but the rows of <see cref="Tables"/>.</summary>
     public bool OnlyRows { get; init; }
+
+    /// <inheritdoc cref="LossCount.Bookkeeping"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Bookkeeping { get; init; }
+
+    /// <summary>True if tables were left out of <see cref="Tables"/>. It is not stored.</summary>
+    bool HasOmittedTables { get; init; }
+
+    /// <summary>The scripts of a complete export have every transaction that has changed a row of a client.</summary>
+    public long CountBookkeeping(IEnumerable<string> scripts) =>
+        HasOmittedTables && OnlyRows && scripts.SelectMany(MergeScriptReader.ReadCommits).Count() is > 0 and var listed
+            ? Math.Max(0, Commits - listed)
+            : Bookkeeping;
 
     public static bool IsValid(SavedSide? side) =>
         side is { Instance: not null, Tables: not null }
@@ -196,7 +211,12 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     public SavedSide Without(EquatableArray<TablePattern> bookkeeping)
     {
         var tables = Array.FindAll(Tables, table => !bookkeeping.Any(one => one.Matches(table.Database, table.Name)));
-        return this with { Tables = tables, Commits = OnlyRows && Tables.Length > 0 && tables is [] ? 0 : Commits };
+        return this with
+        {
+            Tables = tables,
+            HasOmittedTables = tables.Length < Tables.Length,
+            Commits = OnlyRows && Tables.Length > 0 && tables is [] ? 0 : Commits,
+        };
     }
 
     /// <summary>Adds the changes that no script applies. Only they show the definitions in a recording.</summary>

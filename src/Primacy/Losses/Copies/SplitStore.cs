@@ -5,6 +5,7 @@ using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Copies;
@@ -28,33 +29,6 @@ internal sealed record SplitOptions
         );
 }
 
-/// <summary>The purpose of new data, which decides what space it may take.</summary>
-internal enum SpacePriority
-{
-    /// <summary>WAL that may never be needed. It leaves a quarter of the budget free.</summary>
-    Precaution,
-
-    /// <summary>Rows, which may use the whole budget.</summary>
-    Rows,
-
-    /// <summary>The WAL of a split. It may also displace old data, of which its receivers are notified.</summary>
-    Split,
-}
-
-/// <summary>The reasons to keep or delete a recording or an export.</summary>
-internal enum EntryState
-{
-    InUse,
-    OpenLoss,
-
-    /// <summary>It may have rows that are nowhere else.</summary>
-    Unmerged,
-
-    /// <summary>Its WAL is not the only copy. The rows that were decoded from it may be.</summary>
-    Spare,
-    Merged,
-}
-
 /// <summary>
 /// The saved WAL and rows of all clusters, within one budget. What a repair keeps counts towards it, but is never
 /// refused. What may be the only copy of rows is deleted last.
@@ -62,8 +36,6 @@ internal enum EntryState
 /// <param name="stateDirectory">The state directory, which also contains the journal.</param>
 internal sealed class SplitStore(string stateDirectory, SplitOptions options, TimeProvider time)
 {
-    public static readonly TimeSpan Retention = TimeSpan.FromDays(7);
-
     /// <summary>The subdirectory of a recording that gets its rows.</summary>
     public const string DecodedRows = "rows";
 
@@ -94,6 +66,8 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>The recordings and exports of all clusters, including those of repairs.</summary>
     public IEnumerable<string> AllEntries => Roots.SelectMany(ListEntries);
+
+    BudgetPolicy Budget => new([.. FindLosses()], time.GetUtcNow());
 
     string InheritedFile => Path.Combine(Root, ".inherited");
 
@@ -145,7 +119,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         {
             if (
                 BranchDirectory.ReadManifest(entry) is { State: not BranchManifest.Recording } copy
-                && (copy.Instance, copy.ServerStartedAt) == (recording.Instance, recording.ServerStartedAt)
+                && copy.IsOfSameBranch(recording)
                 && (
                     copy.BeganAt == recording.BeganAt
                     || (recording.State is BranchManifest.Complete && copy.BeganAt >= _openedAt)
@@ -236,7 +210,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     {
         lock (_gate)
         {
-            var state = StateOf(entry);
+            var state = Budget.StateOf(Read(entry));
             var isWhole = state is EntryState.Merged || (isForced && state is EntryState.Spare or EntryState.Unmerged);
             if (!isWhole && state is not EntryState.Spare)
                 return (state, 0);
@@ -252,67 +226,39 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     }
 
     /// <summary>Checks whether an entry has data of at least this age. One of unknown age has not.</summary>
-    public bool IsOlderThan(string entry, TimeSpan age) => time.GetUtcNow() - TimeOf(entry) >= age;
+    public bool IsOlderThan(string entry, TimeSpan age) => time.GetUtcNow() - Read(entry).At >= age;
 
     public long MeasureAll() => Roots.Sum(Measure);
 
     /// <summary>Returns the number of bytes that a new recording could not take over.</summary>
     public long MeasureProtected() =>
         CountedEntries
-            .Where(entry => !IsMerged(entry))
+            .Where(entry => !Budget.IsMerged(Read(entry)))
             .Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
 
     /// <summary>
     /// Returns what is recorded of a postmaster. Recordings of its predecessors do not count: it may have been rewound.
     /// </summary>
     public RecordedWal Find(InstanceId instance, WalServerInfo server) =>
-        new(FindSegments(Entries, instance, server, withPartial: false), server.SegmentBytes);
+        new(FindComplete(instance, server), server.SegmentBytes);
+
+    /// <summary>Returns the complete segments of a postmaster, by the position of their start.</summary>
+    public Dictionary<Lsn, string> FindComplete(InstanceId instance, WalServerInfo server) =>
+        RecordedSegments.Find(SinceRevert(AllEntries, server), instance, server, withPartial: false);
+
+    /// <summary>Returns when a postmaster last went back to an earlier position; null if it never did.</summary>
+    public DateTimeOffset? FindRevert(DateTimeOffset startedAt) =>
+        FindLosses().Select(loss => loss.Branch.Revert).Where(one => one?.FormerStart == startedAt).Max(one => one?.At);
 
     /// <summary>Returns the segments that a new recording need not copy again. Spare WAL may go at any time.</summary>
     public HashSet<Lsn> FindLasting(InstanceId instance, WalServerInfo server) =>
         [
-            .. FindSegments(Entries, instance, server, withPartial: false)
+            .. RecordedSegments
+                .Find(SinceRevert(Entries, server), instance, server, withPartial: false)
                 .GroupBy(segment => Path.GetDirectoryName(segment.Value), segment => segment.Key)
                 .Where(entry => entry.Key is { } directory && !IsSpare(directory))
                 .SelectMany(starts => starts),
         ];
-
-    /// <summary>Returns the recorded files of a postmaster, by the position of their start.</summary>
-    /// <param name="withPartial">True to include the last segment of a recording, which ends with zeros.</param>
-    public static Dictionary<Lsn, string> FindSegments(
-        IEnumerable<string> recordings,
-        InstanceId instance,
-        WalServerInfo server,
-        bool withPartial
-    )
-    {
-        var segments = new Dictionary<Lsn, string>();
-        try
-        {
-            // A later recording has more of a segment than the one that it continues.
-            var files =
-                from directory in recordings
-                let manifest = BranchDirectory.ReadManifest(directory)
-                where
-                    manifest is not null
-                    && (manifest.Instance, manifest.SystemIdentifier, manifest.ServerStartedAt, manifest.Timeline)
-                        == (instance.Name, server.System, server.StartedAt, server.Timeline?.Value)
-                from file in Directory.GetFiles(directory)
-                where withPartial || !SegmentFile.IsPartial(file)
-                orderby SegmentFile.IsPartial(file) descending, manifest.BeganAt
-                select file;
-            foreach (var file in files)
-            {
-                if (WalSegmentWriter.FindStart(file, server.SegmentBytes) is { } start)
-                    segments[start] = file;
-            }
-        }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            // Other users than that of the service read from the servers only.
-        }
-        return segments;
-    }
 
     /// <summary>Deletes spare WAL after the retention time.</summary>
     /// <exception cref="IOException">A directory cannot be deleted.</exception>
@@ -320,7 +266,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     {
         lock (_gate)
         {
-            foreach (var entry in Entries.Where(entry => IsSpare(entry) && IsExpired(entry)))
+            foreach (var entry in Entries.Where(entry => IsSpare(entry) && Budget.IsExpired(Read(entry))))
                 DeleteWal(entry);
         }
     }
@@ -365,27 +311,24 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
-    EntryState StateOf(string entry)
-    {
-        var isExporting = List(entry)
-            .Append(entry)
-            .Any(one => Path.GetExtension(one) == WalSegmentWriter.PartialSuffix);
-        if (isExporting || BranchDirectory.ReadManifest(entry) is { State: BranchManifest.Recording })
-            return EntryState.InUse;
-        return CopyPolicy.IsNeeded(CopyCatalog.ReadEntry(entry), FindLosses()) ? EntryState.OpenLoss
-            : IsMerged(entry) ? EntryState.Merged
-            : IsSpare(entry) ? EntryState.Spare
-            : EntryState.Unmerged;
-    }
+    StoredEntry Read(string entry) =>
+        new(entry, CopyCatalog.ReadEntry(entry), BranchDirectory.ReadManifest(entry)?.StateIn(entry))
+        {
+            IsExporting = List(entry)
+                .Append(entry)
+                .Any(one => Path.GetExtension(one) == WalSegmentWriter.PartialSuffix),
+            IsLinked = new DirectoryInfo(entry) is { LinkTarget: not null } or { Parent.LinkTarget: not null },
+            MayExpire =
+                new DirectoryInfo(entry).Parent?.Parent?.FullName == Root && _inherited?.Contains(entry) is not true,
+        };
+
+    /// <summary>Leaves out what a postmaster has written before it was reverted.</summary>
+    IEnumerable<string> SinceRevert(IEnumerable<string> entries, WalServerInfo server) =>
+        FindRevert(server.StartedAt) is { } at
+            ? entries.Where(one => BranchDirectory.ReadManifest(one)?.BeganAt >= at)
+            : entries;
 
     static bool IsSpare(string entry) => BranchDirectory.ReadManifest(entry) is { Spare: true };
-
-    /// <summary>WAL that is not spare has rows that no script has.</summary>
-    bool IsMerged(string entry) =>
-        CopyCatalog.ReadEntry(entry).FindAll(copy => copy.Kind is CopyKind.Export) is [_, ..] exports
-        && exports.TrueForAll(copy => copy.IsMerged)
-        && !CopyPolicy.IsNeeded(exports, FindLosses())
-        && BranchDirectory.ReadManifest(entry) is not { Spare: false };
 
     /// <summary>Leaves the rows that were decoded from it. The manifest goes last, in case of a crash.</summary>
     static void DeleteWal(string entry)
@@ -396,22 +339,11 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             Directory.Delete(entry);
     }
 
-    /// <summary>Returns the time of its data; null if that is unknown, or it is still being recorded.</summary>
-    static DateTimeOffset? TimeOf(string entry) =>
-        BranchDirectory.ReadManifest(entry) is { State: BranchManifest.Recording }
-            ? null
-            : CopyCatalog.ReadEntry(entry).Max(copy => (DateTimeOffset?)copy.At);
-
-    bool IsExpired(string entry) =>
-        time.GetUtcNow() - TimeOf(entry) > Retention
-        && !CopyPolicy.IsNeeded(CopyCatalog.ReadEntry(entry), FindLosses());
-
     /// <summary>As much as is used has to stay free, for decoding and for the branch of a repair.</summary>
     string? FindShortage(long bytes, SpacePriority priority)
     {
         var (used, free) = (MeasureCounted() + bytes, MeasureFree(stateDirectory) - bytes);
-        var reserved = priority is SpacePriority.Precaution ? options.BytesMax / 4 : 0;
-        if (used > options.BytesMax - reserved)
+        if (!BudgetPolicy.Fits(used, options.BytesMax, priority))
             return $"Saved data in {Path.GetDirectoryName(Root)} is limited to {options.BytesMax >> 20} MiB. "
                 + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
         return free < Math.Max(used, DecodingBytesMin)
@@ -421,27 +353,14 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     bool TryDeleteOldest(SpacePriority priority)
     {
-        var entries = AllEntries.OrderBy(TimeOf).ToList();
-        if (
-            entries.Find(one => IsSpare(one) && !CopyPolicy.IsOnlyCopy(CopyCatalog.ReadEntry(one), FindLosses())) is
-            { } spare
-        )
-        {
-            DeleteWal(spare);
-            return true;
-        }
-        if (entries.Find(IsMerged) is { } merged)
-        {
-            Directory.Delete(merged, recursive: true);
-            return true;
-        }
-        if (
-            priority is not SpacePriority.Split
-            || Entries.Intersect(CountedEntries).Where(IsExpired).MinBy(TimeOf) is not { } old
-        )
+        if (Budget.FindDispensable(AllEntries.Select(Read), priority) is not var (entry, state))
             return false;
-        Directory.Delete(old, recursive: true);
-        Displaced.Enqueue(old);
+        if (state is EntryState.Spare)
+            DeleteWal(entry.Path);
+        else
+            Directory.Delete(entry.Path, recursive: true);
+        if (state is EntryState.Unmerged)
+            Displaced.Enqueue(entry.Path);
         return true;
     }
 }

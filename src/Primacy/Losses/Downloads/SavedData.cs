@@ -22,8 +22,7 @@ internal sealed class SavedData(
     LossRegistry losses,
     IServerLookup lookup,
     DivergenceReader reader,
-    EndedRecordings recordings,
-    WalFetcher fetcher,
+    SavingRequests requests,
     FindEarlierWal findEarlier,
     TimeProvider time
 )
@@ -35,7 +34,6 @@ internal sealed class SavedData(
     public const string ScriptsFile = "scripts.txt";
 
     static readonly TimeSpan DecodingTimeout = TimeSpan.FromMinutes(1);
-    static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Returns a warning if they take more space than is left on the disk or for splits.</summary>
     public string? FindShortage()
@@ -190,7 +188,10 @@ internal sealed class SavedData(
         foreach (var (name, path) in store.FindEntries(snapshot.Cluster).Prepend((Current, current)))
         {
             // Nothing of it is lost so far.
-            if (BranchDirectory.ReadManifest(path) is { Precaution: true } wal && wal.FindPrimary(snapshot.View) is { })
+            if (
+                BranchDirectory.ReadManifest(path) is { Precaution: true } wal
+                && CopyCatalog.ReadRecording(path, wal).FindWriter(snapshot.View, entries) is { }
+            )
                 continue;
             if (!await archive.AddDirectoryAsync(name, path))
                 continue;
@@ -216,16 +217,15 @@ internal sealed class SavedData(
     /// <summary>Returns a sentence if the rows of the last failover are not ready in time.</summary>
     async Task<string?> WaitForDecodingAsync(string cluster, CancellationToken cancellation)
     {
-        var startedAt = time.GetTimestamp();
-        fetcher.RetryNow(cluster);
-        while (fetcher.IsPending(cluster) || recordings.IsPending(cluster))
+        try
         {
-            if (time.GetElapsedTime(startedAt) > DecodingTimeout)
-                return "The WAL of the former primary is not decoded yet. Repeat the export later.";
-            recordings.Add(cluster);
-            await Task.Delay(PollInterval, time, cancellation);
+            await requests.AddAsync(cluster).WaitAsync(DecodingTimeout, time, cancellation);
+            return null;
         }
-        return null;
+        catch (TimeoutException)
+        {
+            return "The WAL of the former primary is not decoded yet. Repeat the export later.";
+        }
     }
 
     /// <summary>Returns functions, because a recording may turn out to be damaged when it is opened.</summary>

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -23,8 +24,7 @@ internal sealed partial class DivergenceMonitor(
     DivergenceHistory history,
     TimeProvider time,
     ILogger<DivergenceMonitor> logger,
-    ServerExports? exports = null,
-    FindSavingPolicy? saving = null
+    ServerExports? exports = null
 ) : IAsyncDisposable
 {
     /// <summary>Limits one reading, whatever the amount of WAL.</summary>
@@ -49,17 +49,29 @@ internal sealed partial class DivergenceMonitor(
     /// <inheritdoc cref="ServerExports.Describe"/>
     public string? DescribeExports(string cluster, string incident) => exports?.Describe(cluster, incident);
 
-    /// <summary>Starts reading the diverged clusters whose pause is over.</summary>
-    public void StartDue()
+    /// <summary>Describes the last reading of a cluster; null if no servers are diverged.</summary>
+    public SideReadings? DescribeReadings(ClusterSnapshot snapshot)
     {
-        foreach (var snapshot in feed.Newest.Values.Where(snapshot => snapshot.Incidents.Count > 0))
-        {
-            if (snapshot.FindSplit()?.IsBeingCompared(snapshot.View.At) is true)
-                continue;
-            if (DivergedServers.Of(snapshot.View).Count > 0 && IsDue(snapshot))
-                _ = Start(snapshot, TimeSpan.Zero);
-        }
+        if (snapshot.Incidents.Count == 0 || DivergedServers.Of(snapshot.View).Count == 0)
+            return null;
+        if (!_latest.TryGetValue(snapshot.Cluster, out var latest) || latest.Incident != FindIncident(snapshot))
+            return new(null, PauseMin);
+        var isFarBehind =
+            latest.Report is { IsCompletedSuccessfully: true, Result: var report }
+            && report.IsFarBehind(snapshot.Assessment.Split?.Split?.Sides ?? []);
+        return new(
+            latest.EndedAt is { } ended ? time.GetElapsedTime(ended) : TimeSpan.Zero,
+            PauseMin,
+            latest.PauseForLoad,
+            isFarBehind
+        );
     }
+
+    /// <summary>Counts and exports the diverged servers, or waits for a reading in progress.</summary>
+    public Task ExportAsync(string cluster, CancellationToken cancellation) =>
+        feed.Newest.GetValueOrDefault(cluster) is { } snapshot && DivergedServers.Of(snapshot.View).Count > 0
+            ? Start(snapshot, TimeSpan.Zero).WaitAsync(cancellation)
+            : Task.CompletedTask;
 
     /// <inheritdoc cref="GetLatest(ClusterSnapshot)"/>
     public RowComparisonReport? GetLatest(string cluster) =>
@@ -150,18 +162,6 @@ internal sealed partial class DivergenceMonitor(
         _stop.Dispose();
     }
 
-    bool IsDue(ClusterSnapshot snapshot) =>
-        !_latest.TryGetValue(snapshot.Cluster, out var latest)
-        || latest.Incident != FindIncident(snapshot)
-        || (latest.EndedAt is { } ended && time.GetElapsedTime(ended) > PauseAfter(latest, snapshot));
-
-    /// <summary>The first reading is at the fork, and an operator is about to choose a side by it.</summary>
-    static TimeSpan PauseAfter(Reading latest, ClusterSnapshot snapshot) =>
-        latest.Report is { IsCompletedSuccessfully: true, Result: var report }
-        && report.IsFarBehind(snapshot.Assessment.Split?.Split?.Sides ?? [])
-            ? latest.PauseForLoad
-            : latest.Pause;
-
     /// <summary>Starts reading, unless that is in progress or has just been done.</summary>
     Task<RowComparisonReport> Start(ClusterSnapshot snapshot, TimeSpan reuseFor)
     {
@@ -224,10 +224,7 @@ internal sealed partial class DivergenceMonitor(
         }
         finally
         {
-            var pause = reading.PauseForLoad = time.GetElapsedTime(started) * PausePerDuration;
-            var isContinuous =
-                snapshot.View.Primaries.Count > 1 && saving?.Invoke(snapshot.Cluster).ExportsContinuously is true;
-            reading.Pause = isContinuous || pause > PauseMin ? pause : PauseMin;
+            reading.PauseForLoad = time.GetElapsedTime(started) * PausePerDuration;
             reading.EndedAt = time.GetTimestamp();
         }
 
@@ -262,9 +259,6 @@ internal sealed partial class DivergenceMonitor(
 
         /// <summary>Timestamp of the end; null while it is in progress.</summary>
         public long? EndedAt { get; set; }
-
-        /// <summary>Time until the next reading.</summary>
-        public TimeSpan Pause { get; set; }
 
         /// <summary>The shortest pause that keeps the share of the time spent reading.</summary>
         public TimeSpan PauseForLoad { get; set; }

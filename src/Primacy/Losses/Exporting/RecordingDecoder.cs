@@ -17,6 +17,9 @@ internal sealed class RecordingDecoder
     readonly WalServerInfo _server;
     readonly Lsn _start;
 
+    /// <summary>The end of the WAL, if any recording has the shutdown of the server; otherwise null.</summary>
+    readonly Lsn? _shutdown;
+
     /// <exception cref="IOException">The directory is not a recording.</exception>
     public RecordingDecoder(string directory)
     {
@@ -33,8 +36,20 @@ internal sealed class RecordingDecoder
             // After a kill, the files have more than the manifest states. Damage before their end is not their end.
             FlushedLsn = Lsn.Max(Lsn.Parse(_manifest.HeldUpTo), FindWrittenEnd()),
         };
-        var beside = SplitStore.List(Path.GetDirectoryName(_directory) ?? _directory);
-        Segments = SplitStore.FindSegments(beside, new(_manifest.Instance), _server, withPartial: true);
+        var parts = RecordedSegments
+            .ListNeighbours(_directory)
+            .Select(path => (Path: path, Manifest: BranchDirectory.ReadManifest(path)))
+            .Where(one => one.Manifest?.IsOfSameBranch(_manifest) is true)
+            .ToList();
+        Segments = RecordedSegments.Find(
+            parts.Select(one => one.Path),
+            new(_manifest.Instance),
+            _server,
+            withPartial: true
+        );
+        _shutdown = parts.Max(one =>
+            one.Manifest is { State: BranchManifest.Complete } last ? Lsn.Parse(last.HeldUpTo) : (Lsn?)null
+        );
         _start = Segments.Keys.Append(Lsn.Parse(_manifest.From)).Min();
     }
 
@@ -51,12 +66,42 @@ internal sealed class RecordingDecoder
     {
         var survey = ReadAll(cancellation);
         var end = Lsn.Max(survey.End, _server.FlushedLsn);
-        return _manifest with
+        var manifest =
+            end >= _shutdown && _manifest.State is not BranchManifest.Complete
+                ? _manifest with
+                {
+                    State = BranchManifest.Complete,
+                    Why = BranchManifest.CompleteReason,
+                }
+                : _manifest;
+        return manifest with
         {
             HeldUpTo = $"{end}",
             LastCommit = $"{(survey.Tail is null ? survey.LastCommit : end)}",
             IntactFrom = (survey.Tail ?? survey.Holes.LastOrDefault())?.To.ToString(),
         };
+    }
+
+    /// <summary>Compares it with the WAL of a primary that was reverted on the same timeline.</summary>
+    /// <param name="bound">A position that the primary has reached without the lost commits.</param>
+    public async Task<SavedComparison> CompareAsync(ComparedServer primary, Lsn bound, CancellationToken cancellation)
+    {
+        await primary.IdentifyAsync(cancellation);
+        var wal = new RecordedWal(Segments, _server.SegmentBytes);
+        var upToBound = _server with { FlushedLsn = Lsn.Min(_server.FlushedLsn, bound) };
+        var compared = primary.Error is null
+            ? await ComparedFork.FindAsync(
+                new(new(_manifest.Instance), upToBound, [], wal, _start),
+                primary,
+                cancellation
+            )
+            : default;
+        if (primary is not { Error: null, Info: { } info })
+            throw new IOException(primary.Error);
+        if ((compared.At ?? (compared.IsAhead ? info.FlushedLsn : null)) is not { } common)
+            return new(null, compared.IsContained);
+        // A common commit after the bound shows that the standby has overwritten lost WAL with that of the primary.
+        return HasCommit(wal, bound, common) ? new(null) : new($"{compared.At ?? bound}");
     }
 
     /// <summary>Returns the source of its export, whose gaps include the end of a recording that was cut off.</summary>
@@ -92,8 +137,11 @@ internal sealed class RecordingDecoder
         var branch = new RecordedBranch(recorded, fork ?? Lsn.Parse(_manifest.Fork), time)
         {
             // Earlier releases have noted an unknown fork as the start.
-            IsForkUnknown = _manifest.ForkUnknown || _manifest.Fork == _manifest.From,
+            IsForkUnknown =
+                (_manifest.ForkUnknown || _manifest.Fork == _manifest.From)
+                && (fork is null || _manifest.Comparison is not { Fork: null }),
             ForkMin = fork ?? default,
+            ProvenFork = _manifest.Comparison is { Fork: not null } ? fork : null,
         };
         var source = new WalSource(branch, primary) { At = _manifest.WrittenAt, Holes = [.. holes.Select(Describe)] };
         if (_manifest.State is BranchManifest.Complete)
@@ -119,6 +167,18 @@ internal sealed class RecordingDecoder
             (long)hole.To.BytesSince(hole.From)
         );
 
+    bool HasCommit(RecordedWal wal, Lsn after, Lsn end)
+    {
+        var reader = new WalReader(after.SegmentStart(_server.SegmentBytes));
+        var survey = new WalSurvey(reader.Position);
+        while (reader.Error is null && reader.Position < end && wal.TryReadInto(reader, end))
+        {
+            while (reader.Read() is WalReadResult.Record)
+                survey.Add(reader.Current);
+        }
+        return survey.LastCommit > after;
+    }
+
     WalSurvey ReadAll(CancellationToken cancellation) =>
         new RecordedWal(Segments, _server.SegmentBytes).Survey(_start, _server.FlushedLsn, cancellation);
 
@@ -130,17 +190,8 @@ internal sealed class RecordingDecoder
             .Select(file => (file, Start: WalSegmentWriter.FindStart(file, _manifest.SegmentBytes)))
             .OrderBy(segment => segment.Start)
             .LastOrDefault();
-        if (start is not { Value: var first })
-            return default;
-        using var last = SegmentFile.Open(path);
-        var piece = new byte[64 << 10];
-        for (var offset = (long)_manifest.SegmentBytes - piece.Length; offset >= 0; offset -= piece.Length)
-        {
-            last.Position = offset;
-            var written = piece.AsSpan(0, last.Read(piece)).LastIndexOfAnyExcept((byte)0) + 1;
-            if (written > 0)
-                return new(first + (ulong)(offset + written));
-        }
-        return new(first);
+        return start is { Value: var first }
+            ? new(first + RecordedSegments.MeasureWritten(path, _manifest.SegmentBytes))
+            : default;
     }
 }

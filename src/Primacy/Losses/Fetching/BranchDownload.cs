@@ -1,6 +1,7 @@
 using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Losses.Copies;
+using Primacy.Saving;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -27,10 +27,6 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
 
     public ulong SegmentBytes => segmentBytes;
 
-    public static string DescribeNoAccess(bool inPods) =>
-        "Primacy's role may not read the WAL that a rewind leaves, or see the hooks. "
-        + $"To allow that, {PlatformAdvice.Grant(inPods)}.";
-
     /// <summary>Returns null if neither role of the cluster may read the files.</summary>
     public static async Task<MemberFiles?> OpenAsync(
         ClusterOptions cluster,

@@ -61,9 +61,7 @@ internal sealed record RemoteBranch(
     /// <summary>Reads the branch without storing it. Returns null if the directory does not have its fork.</summary>
     public async Task<FoundWal?> ScanAsync(InstanceId member, Lsn fork)
     {
-        var scan = new BranchScan(fork.SegmentStart(Files.SegmentBytes), fork, Files.SegmentBytes);
-        while (scan.Next is { } next && await ReadAsync(next) is [_, ..] pages)
-            scan.Add(next, pages);
+        var scan = await ScanFromAsync(fork.SegmentStart(Files.SegmentBytes), fork);
         if (!scan.HasFork)
             return null;
         var entries = await Files.ListAsync(Place);
@@ -91,6 +89,40 @@ internal sealed record RemoteBranch(
                 return true;
         }
         return false;
+    }
+
+    /// <summary>Returns each run of segments after that of the fork which has a commit.</summary>
+    public async Task<List<FoundWal>> ScanAfterGapsAsync(InstanceId member, Lsn fork)
+    {
+        var starts = (await Files.ListAsync(Place)).Keys.Select(name =>
+            WalSegmentWriter.ParseFileName(name, Files.SegmentBytes)
+        );
+        var (runs, end) = (new List<FoundWal>(), fork);
+        foreach (var start in starts.OfType<Lsn>().Distinct().Order())
+        {
+            if (start < end)
+                continue;
+            var scan = await ScanFromAsync(start, fork);
+            end = scan.End;
+            if (scan.Commits > 0)
+                runs.Add(
+                    new(member, IsLeftover: false, end, scan.Ending)
+                    {
+                        From = start,
+                        LastCommit = scan.LastCommit,
+                        Commits = scan.Commits,
+                    }
+                );
+        }
+        return runs;
+    }
+
+    async Task<BranchScan> ScanFromAsync(Lsn start, Lsn fork)
+    {
+        var scan = new BranchScan(start, fork, Files.SegmentBytes);
+        while (scan.Next is { } next && await ReadAsync(next) is [_, ..] pages)
+            scan.Add(next, pages);
+        return scan;
     }
 
     bool IsOfLaterTimeline(string name) =>

@@ -1,10 +1,12 @@
 using System.Collections.Concurrent;
 using Primacy.Files;
+using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Topology;
 using Primacy.Wal;
 
@@ -12,178 +14,45 @@ namespace Primacy.Losses.Fetching;
 
 /// <summary>
 /// Fetches abandoned WAL from the members that have rejoined, and stores it like a recording, beside the rows that
-/// their hooks have exported. Each member is asked about a loss once after each of its starts, and again if the export
-/// turns out to lack rows.
+/// their hooks have exported.
 /// </summary>
 internal sealed partial class WalFetcher(
     LossRegistry losses,
-    SnapshotFeed feed,
     IServerLookup lookup,
     SplitStore store,
     CopyCatalog catalog,
-    EndedRecordings recordings,
     FindSavingPolicy saving,
     TimeProvider time,
     ILogger<WalFetcher> logger
 )
 {
-    static readonly TimeSpan RetryPauseMin = TimeSpan.FromSeconds(2);
-    static readonly TimeSpan RetryPauseMax = TimeSpan.FromMinutes(5);
-
-    /// <summary>The end of the last attempt, and the pause until the next one.</summary>
-    readonly ConcurrentDictionary<Question, (long At, TimeSpan Pause)> _attempts = [];
-
-    /// <summary>The reason why commits that a member has are not saved. It outlasts a restart of the member.</summary>
-    readonly ConcurrentDictionary<(string Cluster, string Branch, Lsn? Fork, InstanceId Member), string> _unsaved = [];
-
-    /// <summary>Checks whether the former primary of an open loss has yet to answer for the first time.</summary>
-    public bool IsPending(string cluster) => ListPending(cluster).Any();
-
-    /// <summary>Ends the pauses after failed attempts, because a person may have removed the cause.</summary>
-    public void RetryNow(string cluster)
-    {
-        foreach (var (question, attempt) in _attempts)
-        {
-            if (question.Cluster == cluster && attempt.Pause != TimeSpan.MaxValue)
-                _attempts.TryRemove(question, out _);
-        }
-    }
-
-    /// <summary>Asks one member at a time.</summary>
-    public async Task FetchDueAsync(CancellationToken cancellation)
-    {
-        var requests = losses.Clusters.SelectMany(ListRequests).ToList();
-        foreach (var (question, attempt) in _attempts)
-        {
-            if (time.GetElapsedTime(attempt.At) > FetchPolicy.ClosedAgeMax)
-                _attempts.TryRemove(question, out _);
-        }
-        foreach (var request in requests)
-        {
-            if (_attempts.TryGetValue(request.Question, out var last) && time.GetElapsedTime(last.At) < last.Pause)
-                continue;
-            // Only an intact recording makes the member's copy needless.
-            if (recordings.HasUnread(request.Cluster, request.Loss))
-                continue;
-            var obstacle = await TryFetchAsync(request, cancellation);
-            if (obstacle is not null && last.Pause == default)
-                LogUnread(request.Cluster, request.Member, obstacle);
-            var pause = TimeSpan.FromTicks(Math.Clamp(2 * last.Pause.Ticks, RetryPauseMin.Ticks, RetryPauseMax.Ticks));
-            _attempts[request.Question] = (time.GetTimestamp(), obstacle is null ? TimeSpan.MaxValue : pause);
-        }
-    }
-
-    /// <summary>
-    /// Sets <see cref="LossCopies.AwaitsHook"/> and <see cref="LossCopies.FetchObstacle"/>.
-    /// They outlast the checks that the member
-    /// cannot answer.
-    /// </summary>
-    public void MarkAwaited(ClusterSnapshot snapshot)
-    {
-        foreach (var (incident, loss) in losses.LedgerOf(snapshot.Cluster).Entries)
-        {
-            var hook = snapshot.Protection?.Hooks.FirstOrDefault(one => one.Instance == loss.Instance)?.Rewind;
-            var awaits =
-                (loss.Copies.AwaitsHook || (loss.Outcome is null && hook is HookState.Installed))
-                && saving(snapshot.Cluster).HasBudget
-                && FetchPolicy.IsWanted(loss)
-                && !HasAnswered(snapshot.Cluster, loss);
-            var obstacle = FetchPolicy.IsWanted(loss) ? FindObstacle(snapshot.Cluster, loss) : null;
-            if (awaits != loss.Copies.AwaitsHook || obstacle != loss.Copies.FetchObstacle)
-                losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, Mark));
-
-            Loss Mark(Loss one) =>
-                one with
-                {
-                    Copies = one.Copies with { AwaitsHook = awaits, FetchObstacle = obstacle },
-                };
-        }
-    }
-
-    string? FindObstacle(string cluster, Loss loss) =>
-        _unsaved
-            .Where(one => one.Key.Cluster == cluster && one.Key.Branch == loss.Label && one.Key.Fork == loss.Fork)
-            .Select(one => $"{one.Key.Member} still has WAL of this loss, which Primacy could not fetch: {one.Value}")
-            .FirstOrDefault()
-        ?? (
-            !loss.HasSavedCopy() && ListPending(cluster).Any(loss.IsSameBranch)
-                ? "Primacy is still searching the members for its WAL."
-                : null
-        );
-
-    /// <summary>Any member may have written a branch that was never observed.</summary>
-    IEnumerable<Loss> ListPending(string cluster) =>
-        from one in ListRequests(cluster)
-        where one.Loss.Outcome is null && (one.Member == one.Loss.Instance || one.Loss.Branch.Reached is null)
-        where !_attempts.ContainsKey(one.Question)
-        select one.Loss;
-
-    bool HasAnswered(string cluster, Loss loss) =>
-        _attempts.Any(one =>
-            one.Value.Pause == TimeSpan.MaxValue
-            && (one.Key.Cluster, one.Key.Branch, one.Key.Member) == (cluster, loss.Label, loss.Instance)
-            && one.Key.Fork == loss.Fork
-        );
-
-    /// <summary>A cluster in a failover or a split gets no additional load.</summary>
-    IEnumerable<Request> ListRequests(string cluster)
+    public async Task<JobResult> FetchAsync(Loss loss, Member member, ClusterView view, CancellationToken cancellation)
     {
         if (
-            !saving(cluster).HasBudget
-            || feed.Newest.GetValueOrDefault(cluster)
-                is not { IsComplete: true, View: { Primaries: [var primary] } view } snapshot
-            || Lineage.Of(view, primary) is not { } lineage
+            lookup.FindCluster(view.Cluster) is not { } cluster
+            || lookup.FindInstance(view.Cluster, member.Id) is not { } instance
+            || member.State is not { } state
+            || Lineage.Of(view, view.Primaries[0]) is not { } lineage
         )
-            return [];
-        return from entry in losses.LedgerOf(cluster).Entries
-            where FetchPolicy.IsWanted(entry.Loss) && !snapshot.Branches.IsLive(entry.Loss)
-            where !(view.At - entry.Incident.ResolvedAt > FetchPolicy.ClosedAgeMax)
-            from member in view.Members
-            where FetchPolicy.MayAsk(entry.Loss, member)
-            orderby member.Id == entry.Loss.Instance descending
-            select new Request(cluster, entry.Loss, member.Id, member.State!, lineage);
-    }
-
-    /// <summary>Returns why another attempt is needed, as a sentence; null if none is.</summary>
-    async Task<string?> TryFetchAsync(Request request, CancellationToken cancellation)
-    {
-        if (
-            lookup.FindCluster(request.Cluster) is not { } cluster
-            || lookup.FindInstance(request.Cluster, request.Member) is not { } instance
-        )
-            return null;
-        try
-        {
-            await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, cancellation);
-            if (files is null)
-                return request.Loss.Outcome is null ? MemberFiles.DescribeNoAccess(cluster.Policy.InPods) : null;
-            var key = (request.Cluster, request.Loss.Label, request.Loss.Fork, request.Member);
-            var (all, longest) = await FindLongestAsync(files, request);
-            var lackOfRows = await SaveRowsAsync(request, files, all);
-            if (longest is var (_, wal))
-                losses.Change(request.Cluster, ledger => FetchPolicy.AddContinuation(ledger, request.Loss, wal));
-            if (
-                longest is var (branch, found)
-                && Adds(request, found)
-                && await SaveAsync(request, branch, found) is { } obstacle
-            )
-            {
-                if (found.LastCommit is { } commit)
-                {
-                    _unsaved[key] = obstacle;
-                    losses.Change(request.Cluster, ledger => FetchPolicy.AddUnsaved(ledger, request.Loss, commit));
-                }
-                return obstacle;
-            }
-            _unsaved.TryRemove(key, out _);
-            return lackOfRows;
-        }
-        // Whatever has failed, the WAL is still on the member.
-        catch (Exception fault) when (!cancellation.IsCancellationRequested)
-        {
-            logger.LogIfDefect("Fetching WAL", fault);
-            return fault.Message;
-        }
+            return JobResult.Done;
+        await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, cancellation);
+        if (files is null)
+            return loss.Outcome is null
+                ? new(JobOutcome.Refused, LossDescription.DescribeRefusedFetch(cluster.Policy.InPods))
+                : JobResult.Done;
+        var request = new Request(view.Cluster, loss, member.Id, state, lineage);
+        var (all, longest) = await FindLongestAsync(files, request);
+        var lackOfRows = await SaveRowsAsync(request, files, all);
+        var result = lackOfRows is null ? JobResult.Done : new(JobOutcome.Failed, lackOfRows);
+        if (longest is not var (branch, found))
+            return result;
+        losses.Change(view.Cluster, ledger => FetchPolicy.AddContinuation(ledger, loss, found));
+        if (!Adds(request, found) || await SaveAsync(request, branch, found) is not { } obstacle)
+            return result;
+        if (found.LastCommit is not { } commit)
+            return new(JobOutcome.Failed, obstacle);
+        losses.Change(view.Cluster, ledger => FetchPolicy.AddUnsaved(ledger, loss, commit));
+        return new(JobOutcome.Unsaved, obstacle);
     }
 
     bool Adds(Request request, FoundWal found) => FetchPolicy.Adds(found, request.Loss, catalog.List(request.Cluster));
@@ -261,6 +130,17 @@ internal sealed partial class WalFetcher(
             if (await branch.ScanAsync(request.Member, request.Fork) is { } found)
                 all.Add((branch, found));
         }
+        // Any commit after the fork is lost. After a revert, a copy without the fork may be of another branch.
+        if (all.TrueForAll(one => one.Wal.LastCommit is null) && loss.Branch.Since is null)
+        {
+            List<(RemoteBranch, FoundWal Wal)> detached = [];
+            foreach (var kept in places.Where(one => one.Place is not MemberFiles.OwnWal))
+                detached.AddRange(
+                    (await kept.ScanAfterGapsAsync(request.Member, request.Fork)).Select(one => (kept, one))
+                );
+            if (detached.Count > 0)
+                return (all, detached.MaxBy(one => one.Wal.Commits));
+        }
         if (all.Count == 0)
             return (all, null);
         var (longest, wal) = all.MaxBy(one => (one.Wal.End, FetchPolicy.IsComplete(one.Wal, loss)));
@@ -285,13 +165,13 @@ internal sealed partial class WalFetcher(
         try
         {
             PrivateDirectory.Create(partial);
-            var download = new BranchDownload(branch, request.Fork, store, partial);
+            var download = new BranchDownload(branch, found.From ?? request.Fork, store, partial);
             await download.CopyBranchAsync(found.End);
             var obstacle = download.Obstacle;
             var saved = obstacle is null ? found : found with { End = download.To, Ending = BranchEnding.Damage };
-            if (obstacle is not null && (saved.End <= request.Fork || !Adds(request, saved)))
+            if (obstacle is not null && (saved.End <= (found.From ?? request.Fork) || !Adds(request, saved)))
                 return obstacle;
-            var needsImages = found.LastCommit is { } commit && !HasRowsUpTo(request, commit);
+            var needsImages = found is { From: null, LastCommit: { } commit } && !HasRowsUpTo(request, commit);
             if (needsImages)
                 await download.CopyEarlierAsync();
             Directory.Move(partial, directory);
@@ -304,8 +184,6 @@ internal sealed partial class WalFetcher(
                 }
             );
             LogFetched(request.Cluster, request.Member, request.Fork, saved.End, branch.Place, directory);
-            recordings.Add(request.Cluster);
-            catalog.Synchronize(request.Cluster);
             return obstacle;
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
@@ -335,6 +213,7 @@ internal sealed partial class WalFetcher(
             HeldUpTo = $"{saved.End}",
             SegmentBytes = segmentBytes,
             BeganAt = now,
+            CurrentAt = request.Loss.Branch.SeenAt,
             WrittenAt = now,
             State = isComplete ? BranchManifest.Complete : "incomplete",
             Why = $"It was fetched from {request.Member} after its rejoin. {extent}",
@@ -355,12 +234,6 @@ internal sealed partial class WalFetcher(
     )]
     partial void LogFetchedRows(string cluster, InstanceId member, string directory);
 
-    [LoggerMessage(
-        Level = LogLevel.Warning,
-        Message = "{Cluster}: fetching abandoned WAL from {Member} failed, will retry: {Reason}"
-    )]
-    partial void LogUnread(string cluster, InstanceId member, string reason);
-
     /// <summary>A loss that a member may have WAL of.</summary>
     /// <param name="Primary">The history of the current primary.</param>
     sealed record Request(string Cluster, Loss Loss, InstanceId Member, ServerState State, Lineage Primary)
@@ -368,18 +241,5 @@ internal sealed partial class WalFetcher(
         public Lsn Fork => Loss.Fork.GetValueOrDefault();
 
         public TimelineId Timeline => Loss.Timeline.GetValueOrDefault();
-
-        public Question Question =>
-            new(Cluster, Loss.Label, Fork, Member, State.StartedAt, FetchPolicy.LacksRows(Loss));
     }
-
-    /// <summary>The identity of a request.</summary>
-    sealed record Question(
-        string Cluster,
-        string Branch,
-        Lsn Fork,
-        InstanceId Member,
-        DateTimeOffset StartedAt,
-        bool LacksRows
-    );
 }

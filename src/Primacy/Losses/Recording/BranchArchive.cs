@@ -21,7 +21,14 @@ internal sealed class BranchArchive : IDisposable
 
     /// <param name="root">The directory in which that of the branch is created.</param>
     /// <exception cref="BranchStorageException">The files cannot be written.</exception>
-    public BranchArchive(string root, BranchSource source, Lsn fork, Lsn from, TimeProvider time)
+    public BranchArchive(
+        string root,
+        BranchSource source,
+        Lsn fork,
+        Lsn from,
+        DateTimeOffset? afterRevert,
+        TimeProvider time
+    )
     {
         var loser = source.Target;
         Directory = BranchStorageException.Wrap(root, () => BranchDirectory.Create(root, loser, fork));
@@ -38,6 +45,7 @@ internal sealed class BranchArchive : IDisposable
             HeldUpTo = from.ToString(),
             SegmentBytes = source.Server.SegmentBytes,
             BeganAt = time.GetUtcNow(),
+            AfterRevert = afterRevert,
             WrittenAt = time.GetUtcNow(),
             State = BranchManifest.Recording,
             Why = BranchManifest.RecordingReason,

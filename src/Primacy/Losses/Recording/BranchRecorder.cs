@@ -25,6 +25,9 @@ internal sealed class BranchRecorder(
 
     const string Retry = "Check the server and its log, then request a new plan.";
 
+    /// <summary>The recordings of the service that a plan continues; null if there are none.</summary>
+    public PlanTakeovers? Takeovers { get; init; }
+
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget loser,
         Lsn fork,
@@ -144,8 +147,14 @@ internal sealed class BranchRecorder(
             if (FindDiskShortage(source, fork) is { } shortage)
                 throw new BranchStorageException(shortage);
         }
-        var wal = new WalRecording(loser, new(fork) { IsSplit = true, IsFork = true }, root, time);
-        return new BranchRecording(wal, settings, source.Server.FlushedLsn, logger, stop);
+        var wal = new WalRecording(loser, new(fork) { IsSplit = true, IsFork = true }, root, time)
+        {
+            AfterRevert = Takeovers?.Store.FindRevert(loser.StartedAt),
+        };
+        var recorded = Takeovers?.Store.FindComplete(loser.Instance, source.Server) ?? [];
+        return Takeovers is null ? Start() : Takeovers.Add(wal, Start);
+
+        BranchRecording Start() => new(wal, source, recorded, logger, stop);
     }
 
     /// <summary>Returns why the disk is too small for the branch and the journal; null if it is large enough.</summary>
@@ -187,6 +196,8 @@ internal sealed class BranchSource(RepairTarget target, ConnectionSettings setti
     EquatableArray<TimelineSwitch> _switches = [];
 
     public RepairTarget Target => target;
+
+    public ConnectionSettings Settings => settings;
 
     public WalServerInfo Server { get; private set; } = null!;
 

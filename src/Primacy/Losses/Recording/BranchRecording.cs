@@ -25,19 +25,24 @@ internal sealed class BranchRecording : IBranchRecording
     Exception? _failure;
     Lsn? _blockedAt;
 
-    /// <param name="initialLsn">The end of the server's WAL at this moment.</param>
+    /// <param name="source">The server as it is at this moment.</param>
+    /// <param name="recorded">Its complete segments that the service has already.</param>
     public BranchRecording(
         WalRecording wal,
-        ConnectionSettings settings,
-        Lsn initialLsn,
+        BranchSource source,
+        Dictionary<Lsn, string> recorded,
         ILogger logger,
         CancellationTokenSource cancellation
     )
     {
-        (_wal, _initialLsn, _logger, _cancellation) = (wal, initialLsn, logger, cancellation);
+        (_wal, _initialLsn, _logger, _cancellation) = (wal, source.Server.FlushedLsn, logger, cancellation);
         wal.Flush = Sync;
-        _run = Task.Run(() => RunAsync(settings));
+        _run = Task.Run(() => RunAsync(source, recorded));
     }
+
+    public bool HasEnded => _run.IsCompleted;
+
+    public bool HasCaughtUp => FlushedLsn >= _initialLsn;
 
     public string Directory => _wal.Directory ?? throw new InvalidOperationException("Recording has not started.");
 
@@ -102,12 +107,13 @@ internal sealed class BranchRecording : IBranchRecording
         }
     }
 
-    async Task<RecordingResult> RunAsync(ConnectionSettings settings)
+    async Task<RecordingResult> RunAsync(BranchSource source, Dictionary<Lsn, string> recorded)
     {
         RecordingResult result;
         try
         {
-            await _wal.RecordAsync(settings, _cancellation.Token);
+            _wal.TakeOver(source, recorded, _cancellation.Token);
+            await _wal.RecordAsync(source.Settings, _cancellation.Token);
             Sync();
             result = new RecordingResult(FlushedLsn, null);
         }

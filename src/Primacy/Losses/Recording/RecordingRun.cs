@@ -2,74 +2,54 @@ using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Recording;
 
-/// <summary>Runs a recording in the background, and connects again as long as its server may return.</summary>
+/// <summary>Runs a recording, and connects again as long as its server may return.</summary>
 internal sealed partial class RecordingRun(
     WalRecording recording,
     SnapshotFeed feed,
     IServerLookup lookup,
     TimeProvider time,
     ILogger logger
-) : IAsyncDisposable
+)
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     static readonly TimeSpan RetryIntervalMax = TimeSpan.FromSeconds(10);
-    static readonly TimeSpan RestartDelay = TimeSpan.FromMinutes(1);
 
     readonly RepairTarget _target = recording.Target;
-    readonly CancellationTokenSource _stop = new();
-    Task _run = Task.CompletedTask;
-    long? _failedAt;
 
     public WalRecording Recording => recording;
-
-    public bool HasEnded => _run.IsCompleted;
 
     /// <summary>Why WAL is not recorded although the server answers; null if it is.</summary>
     public string? Failure { get; private set; }
 
-    /// <summary>True some time after an error has ended it, such as one of the disk.</summary>
-    public bool IsDueAgain => _failedAt is { } at && time.GetElapsedTime(at) > RestartDelay;
-
-    /// <summary>True if it has ended because its server had vanished. One that returns gets a new recording.</summary>
-    public bool IsServerGone { get; private set; }
-
     ClusterView? View => feed.Newest.GetValueOrDefault(_target.Cluster)?.View;
 
-    /// <param name="ended">Receives the recording when it has ended, if it has any WAL.</param>
-    public void Start(EndedRecordings ended) => _run = Task.Run(() => RunAsync(ended));
-
-    public async ValueTask DisposeAsync()
+    public async Task<JobResult> RunAsync(CancellationToken stop)
     {
-        await _stop.CancelAsync();
-        await _run;
-        _stop.Dispose();
-    }
-
-    async Task RunAsync(EndedRecordings ended)
-    {
+        var (outcome, isServerGone) = (JobOutcome.Interrupted, false);
         using var files = recording;
-        using var stopEarlier = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
+        using var stopEarlier = CancellationTokenSource.CreateLinkedTokenSource(stop);
         using var timer = new PeriodicTimer(PollInterval, time);
         var earlier = RecordEarlierAsync(timer, stopEarlier.Token);
         var (state, why) = ("incomplete", "The recording ended before the server shut down.");
         try
         {
-            IsServerGone = !await RecordWithRetriesAsync(_stop.Token);
-            if (!IsServerGone)
-                (state, why) = (BranchManifest.Complete, BranchManifest.CompleteReason);
+            isServerGone = !await RecordWithRetriesAsync(stop);
+            if (!isServerGone)
+                (outcome, state, why) = (JobOutcome.Done, BranchManifest.Complete, BranchManifest.CompleteReason);
             await stopEarlier.CancelAsync();
         }
-        catch (Exception) when (_stop.IsCancellationRequested) { }
+        catch (Exception) when (stop.IsCancellationRequested) { }
         // Whatever has failed, monitoring continues.
         catch (Exception fault)
         {
             logger.LogIfDefect("Recording WAL", fault);
             Failure = why = fault.Message;
-            _failedAt = time.GetTimestamp();
+            outcome = JobOutcome.Failed;
             LogEnded(_target.Cluster, _target.Instance, why);
         }
         timer.Dispose();
@@ -85,13 +65,10 @@ internal sealed partial class RecordingRun(
             LogEnded(_target.Cluster, _target.Instance, fault.Message);
             // A compression writes the manifest, and would undo the later close.
             recording.Archive?.WaitForCompression();
-            if (recording.Directory is { } directory)
-                ended.CloseLater(directory);
         }
-        if (recording.Directory is not null)
-            ended.Add(_target.Cluster);
-        else if (IsServerGone)
+        if (recording.Directory is null && isServerGone)
             LogEnded(_target.Cluster, _target.Instance, "it was gone before any WAL had arrived");
+        return new(outcome, Failure);
     }
 
     /// <summary>Returns true at the server's shutdown, and false if it is gone without one.</summary>
@@ -100,6 +77,9 @@ internal sealed partial class RecordingRun(
         var (failedAt, pause) = (time.GetTimestamp(), TimeSpan.Zero);
         for (string? logged = null; ; await Task.Delay(PollInterval, time, stop))
         {
+            // A plan streams the WAL.
+            if (recording.IsSatisfied)
+                continue;
             if (View is not { } view || RecordingNeed.IsGone(view, _target.Instance, _target.StartedAt))
                 return false;
             if (time.GetElapsedTime(failedAt) < pause || FindConnection() is not { } settings)
@@ -108,8 +88,8 @@ internal sealed partial class RecordingRun(
             try
             {
                 Failure = null;
-                await recording.RecordAsync(settings, stop);
-                return true;
+                if (await recording.RecordAsync(settings, stop))
+                    return true;
             }
             catch (Exception fault) when (IsTransient(fault))
             {

@@ -1,6 +1,8 @@
+using Primacy.Evidence;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Recording;
@@ -39,6 +41,15 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <inheritdoc cref="WalTransfer.Flush"/>
     public Action? Flush { get; set; }
 
+    /// <inheritdoc cref="WalTransfer.Received"/>
+    public Action? Received { get; set; }
+
+    /// <inheritdoc cref="BranchManifest.AfterRevert"/>
+    public DateTimeOffset? AfterRevert { get; init; }
+
+    /// <summary>True if it has all WAL that <see cref="RecordingNeed.EndsWhenCurrent"/> asks for.</summary>
+    public bool IsSatisfied => Need.EndsWhenCurrent && _position >= _started?.Source.Server.FlushedLsn;
+
     /// <summary>True if its rows may be exported, which needs the page images since the last checkpoint.</summary>
     public bool IsDecoded { get; init; }
 
@@ -55,14 +66,20 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// server has removed meanwhile leaves a hole.
     /// </summary>
     /// <exception cref="BranchStorageException">There is no space for more.</exception>
-    public async Task RecordAsync(ConnectionSettings settings, CancellationToken cancellation)
+    /// <returns>False if it has ended earlier, because it <see cref="IsSatisfied"/>.</returns>
+    public async Task<bool> RecordAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
         if (AwaitedBytes > 0)
             Allocate(AwaitedBytes, () => { });
         var (from, skipped) = (_started is null ? (Lsn?)null : _position, 0UL);
         while (true)
         {
-            await using var transfer = new WalTransfer(Limits, time, cancellation) { Flush = Flush };
+            await using var transfer = new WalTransfer(Limits, time, cancellation)
+            {
+                Flush = Flush,
+                Received = Received,
+                IsEnough = () => IsSatisfied,
+            };
             var source = await transfer.OpenAsync(target, settings);
             var checkpoint = await transfer.ReadCheckpointAsync();
             _checkpoint ??= checkpoint;
@@ -73,7 +90,9 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             try
             {
                 if (await transfer.CopyAsync(range, (at, data) => Append(source, range.Timeline, at, data)))
-                    return;
+                    return true;
+                if (_position < range.To)
+                    return false;
                 (from, skipped) = (range.To, 0);
             }
             // A server reports removed WAL only when it is requested.
@@ -83,6 +102,37 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
                     throw;
                 (from, skipped) = _position > range.From ? (_position, 1) : (range.From, 2 * skipped + 1);
             }
+        }
+    }
+
+    /// <summary>Begins with the segments that another recording has, so that they are not streamed again.</summary>
+    public void TakeOver(BranchSource source, Dictionary<Lsn, string> segments, CancellationToken cancellation)
+    {
+        var size = source.Server.SegmentBytes;
+        var piece = new byte[1 << 20];
+        for (var start = FindStart(source); segments.TryGetValue(start, out var path); start = _position)
+        {
+            var end = new Lsn(start.Value + size);
+            // The server still has what is damaged here, or was deleted for space.
+            if (
+                new RecordedWal(new() { [start] = path }, size).Survey(start, end, cancellation)
+                is not { Tail: null, Holes: [] }
+            )
+                return;
+            try
+            {
+                using var file = SegmentFile.Open(path);
+                for (var at = start; at < end; at = _position)
+                {
+                    file.ReadExactly(piece);
+                    Append(source, source.GetRange(start).Timeline, at, piece);
+                }
+            }
+            catch (IOException)
+            {
+                return;
+            }
+            Flush?.Invoke();
         }
     }
 
@@ -212,7 +262,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     {
         AwaitedBytes = 0;
         if (_started is null)
-            (_started, _first) = (new(source, new BranchArchive(root, source, Need.From, at, time)), at);
+            (_started, _first) = (new(source, new BranchArchive(root, source, Need.From, at, AfterRevert, time)), at);
         else if (at != _position)
             _started.Archive.SkipTo(at);
         _position = at;

@@ -21,7 +21,7 @@ internal sealed class WalTransfer(TransferLimits? limits, TimeProvider time, Can
     static readonly TimeSpan ReportInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The server answers every report.</summary>
-    static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(5);
 
     /// <summary>A repair does not connect again, and its steps have deadlines of their own.</summary>
     static readonly TimeSpan RepairSilenceMax = TimeSpan.FromHours(1);
@@ -36,6 +36,12 @@ internal sealed class WalTransfer(TransferLimits? limits, TimeProvider time, Can
 
     /// <summary>Is called when no WAL is waiting, and before WAL is reported as written.</summary>
     public Action? Flush { get; init; }
+
+    /// <summary>Is called before each message. True ends the copy as if its range had ended.</summary>
+    public Func<bool>? IsEnough { get; init; }
+
+    /// <summary>Is called for each message of the server.</summary>
+    public Action? Received { get; init; }
 
     PostgresConnection Connection => _connection ?? throw new InvalidOperationException("The transfer is not open.");
 
@@ -70,7 +76,7 @@ internal sealed class WalTransfer(TransferLimits? limits, TimeProvider time, Can
     {
         var stream = new WalStream(Connection);
         await stream.StartAsync(range);
-        for (var position = range.From; position < range.To; )
+        for (var position = range.From; position < range.To && IsEnough?.Invoke() is not true; )
         {
             switch (await ReadAsync(stream, position))
             {
@@ -119,7 +125,9 @@ internal sealed class WalTransfer(TransferLimits? limits, TimeProvider time, Can
             await ReportAsync(stream, written, requestsReply: true);
             _reportIsDue = Task.Delay(ReportInterval, time, CancellationToken.None);
         }
-        return await next;
+        var message = await next;
+        Received?.Invoke();
+        return message;
     }
 
     void LimitBacklog(bool isBehind)

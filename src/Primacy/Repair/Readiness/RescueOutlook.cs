@@ -1,4 +1,4 @@
-using Primacy.Losses.Fetching;
+using Primacy.Incidents;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Readiness;
@@ -31,7 +31,7 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
         {
             HookState.Installed when callsHook => "The member's hook saves the rest.",
             HookState.Installed => "The member's hook runs only before pg_rewind: see 'rewind'.",
-            HookState.Unknown => MemberFiles.DescribeNoAccess(IsPod),
+            HookState.Unknown => LossDescription.DescribeRefusedFetch(IsPod),
             null => "It cannot see whether the member has a hook.",
             _ when IsPod => "The pod has no hook that saves the rest.",
             _ when (Managers & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None && callsHook =>

@@ -140,6 +140,7 @@ internal sealed record DismissalBody(string Incident, string Comment, long? Tran
 /// <param name="Merged">True if all known commits are back. An open loss is then a warning about later ones.</param>
 /// <param name="ToConfirm">The transactions that a dismissal should state; null if no commit is known.</param>
 /// <param name="Grown">True if it is larger than in its first notification; null from version 0.5.</param>
+/// <param name="Step">The kind of the next step: merge, rescue, wait or dismiss. Null if it is closed.</param>
 internal sealed record LossReport(
     string Key,
     string Cluster,
@@ -162,9 +163,12 @@ internal sealed record LossReport(
     string? RecordingPath = null,
     bool Merged = false,
     long? ToConfirm = null,
-    bool? Grown = null
+    bool? Grown = null,
+    string? Step = null
 )
 {
+    public const string Rescue = "rescue";
+
     /// <summary>Describes losses, newest first.</summary>
     public static IReadOnlyList<LossReport> Of(IEnumerable<Incident> incidents) =>
         [.. incidents.OrderByDescending(one => one.Since).Select(Describe).OfType<LossReport>()];
@@ -180,7 +184,7 @@ internal sealed record LossReport(
                 loss.Instance.Name,
                 loss.Kept.Name,
                 loss.Fork?.ToString(),
-                loss.Count.Commits,
+                loss.Transactions,
                 loss.IsExact,
                 loss.Bytes,
                 [.. loss.Copies.Holders.Select(one => one.Name)],
@@ -194,6 +198,16 @@ internal sealed record LossReport(
                 loss.Copies.Recording?.Path,
                 loss.IsMerged,
                 loss.FindCountToConfirm(),
-                loss.ExceedsFirstNotification()
+                loss.ExceedsFirstNotification(),
+                loss.Outcome is null ? WordOf(LossDescription.StepOf(loss)) : null
             );
+
+    static string WordOf(LossStep step) =>
+        step switch
+        {
+            LossStep.Merge => "merge",
+            LossStep.Rescue => Rescue,
+            LossStep.Wait => "wait",
+            _ => "dismiss",
+        };
 }

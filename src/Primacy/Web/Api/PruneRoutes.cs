@@ -3,6 +3,7 @@ using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
@@ -88,6 +89,7 @@ internal sealed class PruneRoutes(
                 EntryState.InUse => "in-use",
                 EntryState.OpenLoss => "open-loss",
                 EntryState.Spare => "spare",
+                EntryState.Linked => PrunedEntry.Linked,
                 EntryState.Merged => "merged",
                 _ => "unmerged",
             };
@@ -116,8 +118,9 @@ internal sealed record PruneReport(bool DryRun, IReadOnlyList<PrunedEntry> Entri
 
 /// <summary>A recording or an export.</summary>
 /// <param name="Path">Its directory within the state directory.</param>
-/// <param name="State">in-use, open-loss, unmerged, spare, merged or recent.</param>
+/// <param name="State">in-use, open-loss, unmerged, spare, merged, recent or linked.</param>
 internal sealed record PrunedEntry(string Path, string State, long Bytes, long FreedBytes)
 {
     public const string Recent = "recent";
+    public const string Linked = "linked";
 }

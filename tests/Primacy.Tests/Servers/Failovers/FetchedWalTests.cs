@@ -204,7 +204,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await RewindAsync();
         await Service.RestartAsync();
         await Service.PlanShowsAsync("run 'primacy init' again", "--readiness");
-        await Service.PageShowsAsync(Losses, "node-1");
+        await Service.PageShowsAsync(Losses, "role may not read the WAL");
 
         await InitAsync();
 
@@ -418,6 +418,26 @@ public sealed class FetchedWalTests : IAsyncLifetime
         var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
         Assert.True(run.Exit == 3, run.Out + run.Error);
         Assert.Contains("goes on after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task KeptWal_WithoutItsFork_IsACountedLossWhoseRowsCanBeRead()
+    {
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Update, Switch, Insert);
+        var first = WalSegmentWriter.GetFileName(new(1), ReadFork(), 1 << 20);
+        await _server.ShellAsync(
+            $"mkdir -p {Data}.rescue/rescue-1 && cd {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal . && rm pg_wal/{first}"
+        );
+        await RewindAsync();
+
+        await Service.RestartAsync();
+
+        await Service.NotifiedAsync("At least 1 transaction of node-1 is missing");
+        await Service.PageShowsAsync(Losses, "Its rows can only be read");
+        var store = Service.Services.GetRequiredService<SplitStore>().Root;
+        var rows = Assert.Single(Directory.GetFiles(store, "public.orders.*.jsonl", SearchOption.AllDirectories));
+        Assert.Contains("\"lost\"", await File.ReadAllTextAsync(rows, Cancellation), StringComparison.Ordinal);
     }
 
     async Task<FoundWal> ScanAsync(string place)

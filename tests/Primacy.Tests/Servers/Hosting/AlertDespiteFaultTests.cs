@@ -8,7 +8,7 @@ using Primacy.Analysis;
 using Primacy.Hosting;
 using Primacy.Incidents;
 using Primacy.Losses;
-using Primacy.Losses.Recording;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
 using Primacy.Repair;
@@ -53,8 +53,8 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
     [InlineData(typeof(ReceiverWorker))]
     [InlineData(typeof(SendStage))]
     [InlineData(typeof(DiscoveryService))]
-    [InlineData(typeof(LossWorker))]
-    [InlineData(typeof(SplitRecorder))]
+    [InlineData(typeof(SavingWorker))]
+    [InlineData(typeof(StoreUpkeep))]
     [InlineData(typeof(RepairService))]
     [InlineData(typeof(SystemdStatus))]
     public async Task Component_Throws_IsRestartedAndAlertArrives(Type component)

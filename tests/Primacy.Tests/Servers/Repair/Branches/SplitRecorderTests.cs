@@ -4,6 +4,7 @@ using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Rows;
@@ -190,6 +191,42 @@ public sealed class SplitRecorderTests : IDisposable
         Assert.True(run.Exit == 3, run.ToString());
         Assert.Contains("The current rows were not exported", run.Error, StringComparison.Ordinal);
         Assert.Equal("saved", await File.ReadAllTextAsync(_state["export/rows/earlier/t.jsonl"], Cancellation));
+    }
+
+    [Fact]
+    public async Task Plan_TakesOverTheRecording_OneStreamRemainsAndAllRowsAreDecoded()
+    {
+        await using var servers = await SplitAsync();
+        await using var service = await WatchAsync(servers, new SplitOptions { ExportsRows = true });
+        var segment = await WriteSegmentsAsync(servers, 2, 1);
+        await WaitUntilRecordedAsync(2, segment);
+        var view = service.Feed.Newest["orders"].View;
+        var loser = RepairCaseFinder.TargetOnAnyTimeline(view, view.Members[1]);
+
+        var start = await service
+            .Services.GetRequiredService<IBranchRecorder>()
+            .StartAsync(loser, await servers.ForkByHistoryAsync(2), Cancellation);
+        await using var plan = Assert.IsType<RecordingStart.Started>(start).Recording;
+        await WriteSegmentsAsync(servers, 2, 1);
+        await Eventually.Holds(
+            () => plan.FlushedLsn.Value > WalSegmentWriter.ParseFileName(segment, 1 << 20)?.Value + (1 << 20),
+            "the plan streams"
+        );
+        await LabPolling.UntilAsync(async () => await servers.QueryAsync(2, $"SELECT count(*)::text {Readers}") == "1");
+        await servers.RunAsync(2, "INSERT INTO t VALUES (300)");
+        await servers.Lab.StopAsync(2, Cancellation);
+
+        Assert.Null((await plan.CompleteAsync(null, Cancellation)).Fault);
+        await WaitAsync(2, directory => BranchDirectory.ReadManifest(directory) is { Spare: true, State: "complete" });
+        await LabPsql.RunAsync(
+            servers.Lab,
+            1,
+            "postgres",
+            $"{Find("node-2-*")}/rows/postgres/merge.node-2.sql",
+            [],
+            Cancellation
+        );
+        Assert.Equal("{0,1,1,100,200,300}", await servers.QueryAsync(1, "SELECT array_agg(x ORDER BY x)::text FROM t"));
     }
 
     [Fact]

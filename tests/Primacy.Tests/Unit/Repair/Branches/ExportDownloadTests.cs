@@ -168,7 +168,6 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             null!,
             null!,
             null!,
-            null!,
             TimeProvider.System
         );
         Assert.Null(saved.FindShortage());

@@ -6,6 +6,7 @@ using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
+using Primacy.Saving;
 using Primacy.Topology;
 using Xunit;
 
@@ -226,6 +227,33 @@ public sealed class SplitStoreTests : IDisposable
         Array.ForEach(entries, entry => _store.Prune(entry, isForced, isDry));
 
         Assert.Equal(left, string.Join(' ', entries.Where(Directory.Exists).Select(Path.GetFileName)));
+    }
+
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1, true)]
+    public void Prune_MergedExport_StaysIfATransactionWasSkipped(int skipped, bool isKept)
+    {
+        var rows = Directory.CreateDirectory(_state["rows/orders/db1-T"]).FullName;
+        new ExportSummary(default, [new("db1", "0/10", 5, [])], []) { Merged = true }.Write(rows);
+        var loss = new Loss(new("db1"), new("db2"), new(1), new(0x10));
+        _losses.Add(loss.WithMerges([new("shop", default, 5 - skipped, 0, 5, Skipped: skipped)]));
+
+        _store.Prune(rows, isForced: false, isDryRun: false);
+
+        Assert.Equal(isKept, Directory.Exists(rows));
+    }
+
+    [Fact]
+    public void Prune_DirectoryOfAClusterIsALink_DeletesNothingBehindIt()
+    {
+        var foreign = Directory.CreateDirectory(_state["elsewhere/backups"]).FullName;
+        Directory.CreateDirectory(_store.Root);
+        Directory.CreateSymbolicLink(_store.GetDirectory("orders"), _state["elsewhere"]);
+
+        _store.Prune(Assert.Single(_store.Entries), isForced: true, isDryRun: false);
+
+        Assert.True(Directory.Exists(foreign));
     }
 
     [Fact]

@@ -1,0 +1,51 @@
+using Primacy.Losses;
+using Primacy.Topology;
+
+namespace Primacy.Ledger;
+
+/// <summary>
+/// Tells apart the branches of a timeline whose primary was reverted, as to a snapshot. They share their member and
+/// their history, and may share their fork.
+/// </summary>
+internal static class Reverts
+{
+    /// <summary>Adds to the account of a branch the revert with which it has begun, if any.</summary>
+    public static Loss AfterReverts(this LossLedger ledger, Loss account)
+    {
+        var earlier = ledger
+            .Losses.Where(one => one.Timeline == account.Timeline && one.IsOfSystem(account.Branch.System))
+            .Where(one => one.Branch.Revert?.At <= account.Branch.SeenAt)
+            .MaxBy(one => one.Branch.Revert?.At);
+        if (earlier?.Branch.Revert is not { } revert)
+            return account;
+        var branch = account.Branch with { Since = revert.At };
+        // The history of a promoted holder leaves the timeline at its own end, but its WAL differs from the revert on.
+        return branch.Revert is null && earlier.IsTakenOverBy(account.Kept, account.Fork)
+            ? account with
+            {
+                Fork = earlier.Fork,
+                Branch = branch with { Lineage = null, WasSynchronous = false, Revert = new(ledger.Now, null) },
+            }
+            : account with
+            {
+                Branch = branch,
+            };
+    }
+
+    /// <summary>Checks whether a standby that had a reverted branch was promoted on it.</summary>
+    /// <param name="promotedAt">The position at which its history leaves that timeline.</param>
+    public static bool IsTakenOverBy(this Loss loss, InstanceId primary, Lsn? promotedAt) =>
+        loss is { Branch.Revert: not null, Outcome: null or { Kind: LossEnding.Restored } }
+        && loss.Copies.Holders.Contains(primary)
+        && promotedAt > loss.Fork;
+
+    /// <summary>
+    /// Checks whether the result of a merge may be that of another branch. The primary knows a branch by its fork and
+    /// timeline, which repeat if a snapshot is started twice.
+    /// </summary>
+    public static bool MayBeOfAnother(this LossLedger ledger, Loss loss, LossMerge merge) =>
+        merge.End != loss.Count.To?.ToString()
+        && ledger.Losses.Any(other =>
+            (other.Fork, other.Timeline) == (loss.Fork, loss.Timeline) && other.Branch.Revert != loss.Branch.Revert
+        );
+}

@@ -1,0 +1,159 @@
+using System.Collections.Immutable;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses;
+using Primacy.Repair;
+using Primacy.Topology;
+using Primacy.Wal;
+
+namespace Primacy.Saving;
+
+/// <summary>
+/// The jobs on running servers. These remove their WAL within minutes, and an HA manager may rewind one before an
+/// operator has seen the alert.
+/// </summary>
+internal static class ServerJobs
+{
+    static readonly TimeSpan RecordingPause = TimeSpan.FromMinutes(1);
+    static readonly TimeSpan SlotPause = TimeSpan.FromSeconds(10);
+
+    /// <summary>Records every primary of a split, and a primary whose WAL a member lacks.</summary>
+    public static void Record(SavingStep step)
+    {
+        var facts = step.Facts;
+        var isActive = facts is { Policy.HasBudget: true, IsLeader: true };
+        foreach (var (target, stream) in step.State.Streams)
+        {
+            if (isActive && !IsOver(step, target, stream))
+                Want(step, target, stream.Need);
+            else
+                End(step, target);
+        }
+        foreach (var primary in facts.View.Primaries)
+        {
+            var wal = Follow(step, primary);
+            if (isActive && RepairCaseFinder.Target(facts.View, primary) is { } target)
+                Decide(step, target, wal);
+        }
+    }
+
+    public static void Retain(SavingStep step)
+    {
+        var (facts, before) = (step.Facts, step.State);
+        var (view, isComplete) = facts.Site ?? (facts.View, facts.IsComplete);
+        var isActive = facts is { Policy.SavesRows: true, IsLeader: true } && view.Members.Count > 1;
+        foreach (var member in before.Retentions.Keys.Where(one => !isActive || view[one] is null))
+            Hold(step, member, null, isAnswering: false);
+        foreach (var member in isActive ? view.Members : [])
+        {
+            var former = before.Retentions.GetValueOrDefault(member.Id);
+            // A check that lacks a member's answer starts no slot. It must end none, as after a change of an address.
+            if (!isComplete && former is null)
+                continue;
+            var next = RetentionPolicy.Step(former, view, member, before.FindWal, AwaitsRows);
+            if (next is not null || former is not null)
+                Hold(step, member.Id, next, isAnswering: member.State is not null);
+        }
+
+        bool AwaitsRows() =>
+            facts.Split is not null
+            || facts.Ledger.Losses.Any(RetentionPolicy.AwaitsRows)
+            || CopyJobs.IsPending(before, facts);
+    }
+
+    public static void Export(SavingStep step)
+    {
+        var facts = step.Facts;
+        if (
+            facts.Sides is { } sides
+            && facts.Split?.IsBeingCompared(facts.View.At) is not true
+            && ExportPolicy.IsReadingDue(facts.Policy, sides, facts.Site?.View ?? facts.View)
+        )
+            step.TryStart(new SavingJob.Export(), _ => TimeSpan.Zero);
+    }
+
+    static UnreplicatedWal? Follow(SavingStep step, Member primary)
+    {
+        if (
+            step.Facts is not { Policy.RecordsUnreplicatedWal: true, IsComplete: true }
+            || primary.State is not { } server
+        )
+            return null;
+        // The positions of a postmaster that has gone back are those of another branch.
+        var before = step.State.FindWal(primary) is { } known && known.Awaited <= server.Lsn ? known : null;
+        var wal = UnreplicatedWal.Step(before, step.Facts.View, server);
+        step.State = step.State with
+        {
+            Primaries = step.State.Primaries.SetItem(primary.Id, new(server.StartedAt, wal)),
+        };
+        return wal;
+    }
+
+    static void Decide(SavingStep step, RepairTarget target, UnreplicatedWal? wal)
+    {
+        var (facts, job) = (step.Facts, new SavingJob.Record(target));
+        var current = step.State.Streams.GetValueOrDefault(target)?.Need;
+        // Its former recording is still being stopped.
+        if (current is null && step.State.IsRunning(job))
+            return;
+        var need = RecordingNeed.Decide(
+            current,
+            facts.View,
+            target.Instance,
+            facts.Split,
+            wal,
+            facts.Policy.RecordsContinuously
+        );
+        if (need is null)
+        {
+            if (current is not null)
+                End(step, target);
+            return;
+        }
+        // A split gives a recording that has failed another attempt.
+        if (need.IsSplit && current is { IsSplit: false } && !step.State.IsRunning(job))
+            step.Cancel(job);
+        Want(step, target, need);
+        step.TryStart(job, last => last.Outcome is JobOutcome.Done ? TimeSpan.MaxValue : RecordingPause);
+    }
+
+    /// <summary>A primary that does not answer keeps its recording: its clients may still commit.</summary>
+    static bool IsOver(SavingStep step, RepairTarget target, WantedStream stream)
+    {
+        if (step.Facts.View[target.Instance] is not { } member || step.Facts.Ledger.Incidents.Any(HasReverted))
+            return true;
+        return step.State.Attempts.GetValueOrDefault(new SavingJob.Record(target)) is not { } last
+            || (!last.IsRunning && (last.Outcome is JobOutcome.Interrupted || member.KnownStart != target.StartedAt));
+
+        // The stream would append the WAL of the new branch to that of the lost one.
+        bool HasReverted(Incident incident) =>
+            incident.Loss?.Branch.Revert is { } revert
+            && revert.FormerStart == target.StartedAt
+            && revert.At > stream.Since;
+    }
+
+    static void Want(SavingStep step, RepairTarget target, RecordingNeed need)
+    {
+        var since = step.State.Streams.GetValueOrDefault(target)?.Since ?? step.Facts.View.At;
+        var stream = new WantedStream(need with { EndsWhenCurrent = step.Facts.TakenOver.Contains(target) }, since);
+        step.State = step.State with { Streams = step.State.Streams.SetItem(target, stream) };
+    }
+
+    static void End(SavingStep step, RepairTarget target)
+    {
+        step.State = step.State with { Streams = step.State.Streams.Remove(target) };
+        step.Cancel(new SavingJob.Record(target));
+    }
+
+    static void Hold(SavingStep step, InstanceId member, Retention? next, bool isAnswering)
+    {
+        var (job, all) = (new SavingJob.Retain(member), step.State.Retentions);
+        var isNewReason = next?.Reason != all.GetValueOrDefault(member)?.Reason;
+        step.State = step.State with { Retentions = next is null ? all.Remove(member) : all.SetItem(member, next) };
+        if (next is not { IsOver: false } || (isNewReason && !step.State.IsRunning(job)))
+            step.Cancel(job);
+        // A slot that is created after the promotion keeps only newer WAL.
+        if (isAnswering && next is { IsOver: false, Reason: not RetentionReason.Promoted })
+            step.TryStart(job, _ => SlotPause);
+    }
+}

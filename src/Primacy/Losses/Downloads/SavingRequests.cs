@@ -1,0 +1,32 @@
+using System.Collections.Concurrent;
+using Primacy.Analysis;
+using Primacy.Evidence;
+using Primacy.Files;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Fetching;
+using Primacy.Losses.Recording;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Saving;
+using Primacy.Topology;
+
+namespace Primacy.Losses.Downloads;
+
+/// <summary>The downloads that wait until the copies of a cluster are fetched and decoded.</summary>
+internal sealed class SavingRequests
+{
+    readonly ConcurrentQueue<(string Cluster, TaskCompletionSource Done)> _new = new();
+
+    public Task AddAsync(string cluster)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _new.Enqueue((cluster, done));
+        return done.Task;
+    }
+
+    public bool TryTake(out (string Cluster, TaskCompletionSource Done) request) => _new.TryDequeue(out request);
+}

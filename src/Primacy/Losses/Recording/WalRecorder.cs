@@ -1,0 +1,133 @@
+using System.Collections.Concurrent;
+using Primacy.Analysis;
+using Primacy.Evidence;
+using Primacy.Files;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Fetching;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Saving;
+using Primacy.Topology;
+
+namespace Primacy.Losses.Recording;
+
+/// <summary>Runs <see cref="SavingJob.Record"/>, and notifies what keeps WAL from being recorded.</summary>
+internal sealed partial class WalRecorder(
+    SnapshotFeed feed,
+    IServerLookup lookup,
+    SplitStore store,
+    Action<Incident, RepairProgress> notify,
+    TimeProvider time,
+    ILogger<WalRecorder> logger
+)
+{
+    /// <summary>The running recordings, and those whose failure is still to be notified.</summary>
+    readonly ConcurrentDictionary<RepairTarget, RecordingRun> _runs = [];
+
+    /// <summary>The incidents whose receivers know that a server is not recorded.</summary>
+    readonly HashSet<(string Incident, InstanceId Server)> _notified = [];
+
+    /// <summary>The split that was recorded last, and has taken the space of older data.</summary>
+    Incident? _latest;
+
+    public async Task<JobResult> RecordAsync(
+        RepairTarget target,
+        RecordingNeed need,
+        SavingFacts facts,
+        CancellationToken stop
+    )
+    {
+        var exportsRows = facts.Policy.RecordsUnreplicatedWal;
+        var share = store.Options.BytesMax / (facts.View.Primaries.Count + (exportsRows ? 1 : 0));
+        var recording = new WalRecording(target, need, store.Root, time)
+        {
+            AfterRevert = store.FindRevert(target.StartedAt),
+            IsDecoded = exportsRows,
+            Share = new(store, share),
+            Limits = new(
+                () => FindView(target)?[target.Instance] is { IsShuttingDown: true },
+                () => FindView(target) is { } view ? RecordingNeed.CountSpareSenders(view) : RecordingNeed.SpareSenders
+            ),
+        };
+        if (need.IsSplit || facts.Policy.RecordsContinuously)
+            LogStarted(target.Cluster, target.Instance, store.Root);
+        else
+            LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
+        var run = _runs[target] = new RecordingRun(recording, feed, lookup, time, logger);
+        var result = await run.RunAsync(stop);
+        if (!result.IsFailure)
+            _runs.TryRemove(target, out _);
+        return result;
+    }
+
+    /// <summary>Gives the recordings of a cluster their newest needs. Only the loop calls it.</summary>
+    public void Steer(SavingState state, ClusterSnapshot snapshot)
+    {
+        _latest = snapshot.FindSplit() ?? _latest;
+        foreach (var (target, stream) in state.Streams)
+        {
+            if (!_runs.TryGetValue(target, out var run))
+                continue;
+            run.Recording.Need = stream.Need;
+            if (snapshot.View[target.Instance]?.State?.StartedAt == target.StartedAt)
+                ReportFailure(run, snapshot);
+        }
+    }
+
+    public void ReportDisplaced()
+    {
+        var deleted = new List<string>();
+        while (store.Displaced.TryDequeue(out var directory))
+        {
+            LogDisplaced(directory);
+            deleted.Add(directory);
+        }
+        if (deleted.Count > 0 && _latest is { } split)
+            Notify(split, $"Old data of earlier incidents was deleted for space: {string.Join(", ", deleted)}.");
+    }
+
+    ClusterView? FindView(RepairTarget target) => feed.Newest.GetValueOrDefault(target.Cluster)?.View;
+
+    /// <summary>Only an incident that fires has receivers.</summary>
+    void ReportFailure(RecordingRun run, ClusterSnapshot snapshot)
+    {
+        var incident = snapshot.FindSplit() ?? snapshot.Incidents.FirstOrDefault(IsAboutReplication);
+        if (run.Failure is not { } why || incident is null)
+            return;
+        var instance = run.Recording.Target.Instance;
+        if (!_notified.Add((incident.Key, instance)))
+            return;
+        Notify(incident, $"The WAL of {instance} is not recorded, so a rewind would lose its rows: {why}");
+
+        static bool IsAboutReplication(Incident one) =>
+            one is { Phase: IncidentPhase.Firing, Code: VerdictCode.ReplicationBroken };
+    }
+
+    void Notify(Incident incident, string text)
+    {
+        var next =
+            incident.Code is VerdictCode.MultiplePrimaries
+                ? $"Save the rows: primacy divergence {incident.Cluster} --export DIR"
+                : "Restore the replication before any failover";
+        notify(incident, new(text, next));
+    }
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "{Cluster}: recording the WAL of {Instance} in {Directory}")]
+    partial void LogStarted(string cluster, InstanceId instance, string directory);
+
+    [LoggerMessage(
+        Level = LogLevel.Information,
+        Message = "{Cluster}: a member lacks the WAL of {Instance} after {Position}, recording it in {Directory}"
+    )]
+    partial void LogUnreplicated(string cluster, InstanceId instance, Lsn position, string directory);
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Directory} was deleted, because a newer split needs its space"
+    )]
+    partial void LogDisplaced(string directory);
+}

@@ -1,0 +1,146 @@
+using System.Collections.Concurrent;
+using Primacy.Analysis;
+using Primacy.Evidence;
+using Primacy.Files;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses.Copies;
+using Primacy.Losses.Exporting;
+using Primacy.Losses.Fetching;
+using Primacy.Losses.Recording;
+using Primacy.Monitoring;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Saving;
+using Primacy.Topology;
+
+namespace Primacy.Losses;
+
+/// <summary>Carries out the jobs of <see cref="SavingStateMachine"/>. It decides nothing, and repeats nothing.</summary>
+internal sealed partial class SavingExecutor(
+    WalRecorder recorder,
+    WalRetainer retainer,
+    WalFetcher fetcher,
+    StandbyCopier standbys,
+    RecordingSteps recordings,
+    DivergenceMonitor divergences,
+    LossEvidenceReader evidence,
+    CopyCatalog catalog,
+    ILogger<SavingExecutor> logger
+)
+{
+    /// <param name="step">The step that has started the job.</param>
+    /// <param name="cancellation">Stops this job.</param>
+    /// <param name="stop">Stops the service.</param>
+    public async Task<JobResult> RunAsync(
+        SavingJob job,
+        SavingStep step,
+        ClusterSnapshot snapshot,
+        CancellationToken cancellation,
+        CancellationToken stop
+    )
+    {
+        var (state, facts) = (step.State, step.Facts);
+        var isRepeated = state.CountFailures(job) > 0;
+        try
+        {
+            return job switch
+            {
+                SavingJob.Record(var target) => await recorder.RecordAsync(
+                    target,
+                    state.Streams[target].Need,
+                    facts,
+                    cancellation
+                ),
+                SavingJob.Retain(var member) => await retainer.HoldAsync(
+                    facts.Site?.View ?? facts.View,
+                    member,
+                    isRepeated,
+                    () => !cancellation.IsCancellationRequested,
+                    stop
+                ),
+                SavingJob.Fetch fetch => await FetchAsync(fetch, facts, isRepeated, cancellation),
+                SavingJob.Advance advance => await recordings.AdvanceAsync(
+                    advance,
+                    facts,
+                    state.IsLastAttempt(job),
+                    cancellation
+                ),
+                SavingJob.ReadEvidence => await ReadEvidenceAsync(snapshot, cancellation),
+                SavingJob.Export => await ExportAsync(snapshot.Cluster, cancellation),
+                SavingJob.List => recordings.List(snapshot.Cluster),
+                _ => throw new System.Diagnostics.UnreachableException(),
+            };
+        }
+        catch (Exception) when (cancellation.IsCancellationRequested)
+        {
+            return new(JobOutcome.Interrupted);
+        }
+        // Whatever has failed, the loss is notified and stays open.
+        catch (Exception fault)
+        {
+            logger.LogIfDefect("Reading the state of a loss", fault);
+            LogFailed(fault.Message);
+            return new(JobOutcome.Failed, fault.Message);
+        }
+    }
+
+    async Task<JobResult> ExportAsync(string cluster, CancellationToken cancellation)
+    {
+        await divergences.ExportAsync(cluster, cancellation);
+        return JobResult.Done;
+    }
+
+    async Task<JobResult> ReadEvidenceAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
+    {
+        try
+        {
+            await evidence.ReadAsync(snapshot, cancellation);
+        }
+        finally
+        {
+            catalog.Synchronize(snapshot.Cluster);
+        }
+        return JobResult.Done;
+    }
+
+    async Task<JobResult> FetchAsync(
+        SavingJob.Fetch job,
+        SavingFacts facts,
+        bool isRepeated,
+        CancellationToken cancellation
+    )
+    {
+        var (view, loss) = (facts.View, facts.Ledger.Losses.Last(one => BranchKey.Of(one) == job.Branch));
+        var member = view.Members.First(one => one.Id == job.Member);
+        var before = ListPaths();
+        JobResult result;
+        try
+        {
+            result =
+                job.Kind is FetchKind.StandbyWal
+                    ? await standbys.CopyAsync(loss, member, view, cancellation)
+                    : await fetcher.FetchAsync(loss, member, view, cancellation);
+        }
+        // Whatever has failed, the WAL is still on the member.
+        catch (Exception fault) when (!cancellation.IsCancellationRequested)
+        {
+            logger.LogIfDefect("Fetching WAL", fault);
+            result = new(JobOutcome.Failed, fault.Message);
+        }
+        if (result.Reason is { } reason && !isRepeated)
+            LogUnread(view.Cluster, job.Member, reason);
+        return result with { HasSaved = ListPaths().Except(before).Any() };
+
+        List<string> ListPaths() => catalog.List(view.Cluster).ConvertAll(copy => copy.Path);
+    }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Reading the state of a loss failed, will retry: {Reason}")]
+    partial void LogFailed(string reason);
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "{Cluster}: fetching abandoned WAL from {Member} failed, will retry: {Reason}"
+    )]
+    partial void LogUnread(string cluster, InstanceId member, string reason);
+}
