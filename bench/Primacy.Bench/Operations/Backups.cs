@@ -43,7 +43,16 @@ internal sealed class Backups(Site site)
         await site.Systems.PostgresAsync(site.Primary, $"{Command} stanza-create");
     }
 
-    public Task BackUpAsync() => site.Systems.PostgresAsync(site.Primary, $"{Command} backup --type=full");
+    /// <summary>Until the checkpoint after a promotion has ended, the control file has the former timeline.</summary>
+    public async Task BackUpAsync()
+    {
+        await site.QueryAsync("CHECKPOINT");
+        await site.Systems.PostgresAsync(site.Primary, $"{Command} backup --type=full");
+    }
+
+    /// <summary>Empties the repository, because a reverted server writes segments whose names it has.</summary>
+    public Task ResetAsync() =>
+        site.Systems.PostgresAsync(site.Primary, $"rm -rf {site.Hosts.Root}/backups/*\n{Command} stanza-create");
 
     /// <summary>Proves that a new segment reaches the archive, and that no earlier one still waits.</summary>
     public async Task<bool> IsArchivingAsync() =>

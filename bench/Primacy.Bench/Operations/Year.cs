@@ -32,6 +32,9 @@ internal static class Year
         new("new-disk", PlannedWork.ReplaceDiskAsync) { AffectsHooks = true },
         new("new-passwords", PlannedWork.ChangePasswordsAsync),
         new("restore", Restore.RunAsync) { AffectsHooks = true },
+        new("snapshot", site => Snapshot.RevertAsync(site, isPromoted: false)) { AffectsHooks = true },
+        new("restore-without-target", site => Snapshot.RevertAsync(site, isPromoted: true)) { AffectsHooks = true },
+        new("blue-green", BlueGreen.RunAsync),
         new("major-upgrade", MajorUpgrade.RunAsync) { AffectsHooks = true },
         Upgrade,
     ];

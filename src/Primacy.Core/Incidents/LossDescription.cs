@@ -160,7 +160,8 @@ internal static class LossDescription
     {
         var (copies, isReverted) = (loss.Copies, loss.Branch.Revert is not null);
         if (isReverted && copies.Holders.Count > 0 && !loss.IsMerged)
-            yield return $"Do not clone or rewind {HumanReadable.List(copies.Holders)} until the rows are back: the missing commits are still there.";
+            yield return $"Do not clone or rewind {HumanReadable.List(copies.Holders)} until the rows are back: "
+                + "the missing commits are still there.";
         if (copies.IsFetchRefused)
             yield return DescribeRefusedFetch(loss.Platform is ClusterPlatform.Pods);
         if (loss is { HasOnlyUnknownRest: true, IsCutOff: true })

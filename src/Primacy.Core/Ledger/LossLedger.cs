@@ -125,7 +125,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             }
             if (branches.Undisputed is { } id && view[id] is { } primary)
                 ledger = ledger.CompareWithPrimary(incident.Key, loss, view, primary);
-            if (loss.Outcome is null)
+            if (loss.Outcome is null || Reverts.HasHolders(loss))
                 ledger = ledger.Update(incident.Key, one => one.WithView(view));
         }
         return ledger;
@@ -161,7 +161,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         return ledger
             .Entries.Where(entry => !branches.IsLive(entry.Loss))
             .Aggregate(ledger, (next, entry) => next.Update(entry.Incident.Key, loss => loss.WithCopies(copies)))
-            .CloseContained();
+            .CloseContained(copies);
     }
 
     /// <summary>Notes for the open entries that a reading is running, or has ended.</summary>
@@ -217,7 +217,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     static bool IsRestored(Loss loss) => loss.Outcome?.Kind is LossEnding.Restored;
 
     /// <summary>Closes the entries whose commits another one has saved, so that none is counted twice.</summary>
-    LossLedger CloseContained()
+    LossLedger CloseContained(IReadOnlyList<SavedCopy> copies)
     {
         var ledger = this;
         foreach (var (incident, loss) in Entries.Where(entry => entry.Loss.Outcome is null))
@@ -229,7 +229,13 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
                 continue;
             // Only the server that has written a branch continues it at its very end.
             var isWhole = !loss.GoesBeyond(end) && (later.Instance == loss.Instance || loss.IsExact);
-            if (!isWhole && (later.Instance == loss.Instance || loss.Merges.Count > 0))
+            // An export is only right for its fork, so a known rest needs its WAL.
+            var hasRest =
+                !loss.GoesBeyond(end)
+                || copies.Any(wal =>
+                    wal.Kind is CopyKind.Wal && wal.IsOf(loss) && wal.From <= end && wal.To >= loss.Count.To
+                );
+            if (!isWhole && (later.Instance == loss.Instance || loss.Merges.Count > 0 || !hasRest))
                 continue;
             var text = $"{later.Instance} has continued that branch, and its later loss includes these commits";
             text += isWhole ? "." : $" up to {end}. Later commits of {loss.Instance} cannot be ruled out.";

@@ -32,12 +32,13 @@ internal static class Reverts
             };
     }
 
+    /// <summary>Checks for a revert whose holders may yet be promoted, even if its entry is closed.</summary>
+    public static bool HasHolders(Loss loss) => loss is { Branch.Revert: not null, Copies.Holders.Count: > 0 };
+
     /// <summary>Checks whether a standby that had a reverted branch was promoted on it.</summary>
     /// <param name="promotedAt">The position at which its history leaves that timeline.</param>
     public static bool IsTakenOverBy(this Loss loss, InstanceId primary, Lsn? promotedAt) =>
-        loss is { Branch.Revert: not null, Outcome: null or { Kind: LossEnding.Restored } }
-        && loss.Copies.Holders.Contains(primary)
-        && promotedAt > loss.Fork;
+        loss.Branch.Revert is not null && loss.Copies.Holders.Contains(primary) && promotedAt > loss.Fork;
 
     /// <summary>
     /// Checks whether the result of a merge may be that of another branch. The primary knows a branch by its fork and

@@ -125,7 +125,8 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     }
 
     /// <summary>Returns the position at which a server has continued this timeline, or an upper bound.</summary>
-    Lsn FindRestart(ServerState state) => state.StartedAt == StartedAt ? state.Lsn : state.RecoveryEnd ?? state.Lsn;
+    Lsn FindRestart(ServerState state) =>
+        state.StartedAt == StartedAt || state.WasStreaming ? state.Lsn : state.RecoveryEnd ?? state.Lsn;
 
     BranchRevert? FindRevert(ClusterView view, Member primary) =>
         primary.Id == Instance && primary.State is { } state && (state.System, state.Timeline) == (System, Timeline)
@@ -160,7 +161,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 member.LastKnown is { Role: ServerRole.Standby } known
                 && (known.System, known.Timeline ?? Timeline) == (System, Timeline)
                 && (member.State?.WalEnd ?? known.Lsn) > fork
-                && !LossObservation.FollowsAfter(revert, member)
+                && !LossObservation.FollowsAfter(revert, view, member)
             select member.Id,
         ];
     }

@@ -193,6 +193,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
                 SeenAt = Branch.SeenAt,
                 Until = Branch.Revert?.At ?? Branch.Until,
             },
+            Count = new() { LastCommit = Count.LastCommit > fork ? Count.LastCommit : null },
             Copies = new() { Holders = Copies.Holders },
         };
 

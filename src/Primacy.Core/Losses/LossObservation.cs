@@ -19,7 +19,9 @@ internal static class LossObservation
             )
             .Where(one => view[one.Instance] is { } member && !HasOtherHistory(loss, view, member))
             .ToArray();
-        var remaining = loss.Copies.Holders.Where(id => view[id] is { } member && !HasLeftBranch(loss, view, member));
+        var remaining = loss.Copies.Holders.Where(id =>
+            view[id] is { } member ? !HasLeftBranch(loss, view, member) : !IsRetired(view, id)
+        );
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
@@ -37,7 +39,7 @@ internal static class LossObservation
             Copies = loss.Copies with
             {
                 Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
-                IsWriterGone = loss.Branch.Reached is not null && view[loss.Instance] is null,
+                IsWriterGone = loss.Branch.Reached is not null && IsRetired(view, loss.Instance),
                 IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
             },
         };
@@ -47,8 +49,9 @@ internal static class LossObservation
     public static bool IsRetired(ClusterView view, InstanceId member) => !view.InPods && view[member] is null;
 
     /// <summary>Checks whether a standby replays the WAL that its primary has written since a revert.</summary>
-    public static bool FollowsAfter(BranchRevert revert, Member standby) =>
-        standby is { State.Upstream.IsStreaming: true, LastKnown: { } known }
+    public static bool FollowsAfter(BranchRevert revert, ClusterView view, Member standby) =>
+        standby is { State: { Upstream.IsStreaming: true } state, LastKnown: { } known }
+        && view.Primaries.Any(one => one.State?.Lsn >= state.WalEnd)
         && known.LsnAdvancedAt >= revert.At
         && known.SeenAt - known.LsnAdvancedAt < ProgressAgeMax;
 
@@ -97,7 +100,7 @@ internal static class LossObservation
             null => false,
             { System: var system } when !loss.IsOfSystem(system) => true,
             { WalEnd: var end } when loss.Branch.Revert is { } revert => end <= loss.Fork
-                || FollowsAfter(revert, member),
+                || FollowsAfter(revert, view, member),
             { Role: ServerRole.Primary } => !IsOnBranch(loss, member)
                 || loss.Branch.Lineage?.FindFork(Lineage.Of(view, member)) <= loss.Fork,
             var standby => standby.Upstream is { IsStreaming: true },

@@ -156,9 +156,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfAutomation(),
             .. OfRows(),
             .. OfHooks(),
-            .. OfFetch(),
             .. OfSenders(),
             .. OfProbes(),
+            .. OfFetch(),
             .. OfMissingCheck(),
         ];
 

@@ -1,10 +1,6 @@
-using System.Collections.Immutable;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Repair;
-using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Saving;
 
@@ -63,7 +59,9 @@ internal static class CopyJobs
             step.State = step.State with { Listing = Listing.Requested };
     }
 
-    /// <summary>Takes a listing, unless files have changed since it began, and forgets the jobs that are over.</summary>
+    /// <summary>
+    /// Takes a listing, unless files have changed since it began, and forgets the jobs that are over.
+    /// </summary>
     public static SavingState WithListing(SavingState state, JobResult result, TimeSpan clock)
     {
         if (result.Outcome is not JobOutcome.Done || state.Listing is not Listing.Requested)
@@ -73,9 +71,15 @@ internal static class CopyJobs
             let isDeleted = one.Key is SavingJob.Advance job && result.Recordings.All(kept => kept.Wal.Path != job.Path)
             where !one.Value.IsRunning && (isDeleted || clock - one.Value.At > FetchPolicy.ClosedAgeMax)
             select one.Key;
+        var unclosed =
+            from one in result.Recordings
+            where one.State is RecordingState.Streaming
+            where state.Unclosed.Contains(one.Wal.Path) || !state.IsAnyRunning(job => job is SavingJob.Record)
+            select one.Wal.Path;
         return state with
         {
             Listing = Listing.Current,
+            Unclosed = [.. unclosed],
             Recordings = result.Recordings,
             Attempts = state.Attempts.RemoveRange(over),
         };

@@ -1,14 +1,14 @@
-using System.Collections.Immutable;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Saving;
 
-/// <summary>The jobs that get an abandoned branch from members. <see cref="FetchPolicy"/> judges what they find.</summary>
+/// <summary>
+/// The jobs that get an abandoned branch from members. <see cref="FetchPolicy"/> judges what they find.
+/// </summary>
 internal static class FetchJobs
 {
     static readonly TimeSpan RetryPauseMin = TimeSpan.FromSeconds(2);
@@ -60,11 +60,16 @@ internal static class FetchJobs
         {
             var branch = BranchKey.Of(loss);
             var isWanted = FetchPolicy.IsWanted(loss);
-            var obstacles = state.Obstacles.Where(one => isWanted && one.Job.Branch == branch).ToList();
+            var obstacles = state
+                .Obstacles.Where(one =>
+                    one.Job.Branch == branch && (isWanted || loss.Copies.Holders.Contains(one.Job.Member))
+                )
+                .ToList();
             var unsaved =
                 from one in obstacles
                 where one.Result.Outcome is JobOutcome.Unsaved && facts.View[one.Job.Member] is not null
-                select $"{one.Job.Member} still has WAL of this loss, which Primacy could not fetch: {one.Result.Reason}";
+                select $"{one.Job.Member} still has WAL of this loss, which Primacy could not fetch: "
+                    + one.Result.Reason;
             var isSearching = searched.Contains(branch) && !loss.HasSavedCopy();
             return loss with
             {

@@ -1,10 +1,6 @@
-using System.Collections.Immutable;
-using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Saving;
 
@@ -24,7 +20,7 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
         if (View.Primaries.Count == 0 || recording.Wal.System != View.System)
             return null;
         if (recording.State is RecordingState.Streaming)
-            return IsContinued(recording) ? null : RecordingStep.Close;
+            return IsContinued(recording) && !state.Unclosed.Contains(recording.Wal.Path) ? null : RecordingStep.Close;
         if (recording.FindWriter(View, Losses) is { } writer)
             return DecideForWriter(recording, writer);
         if (recording.Wal.LastCommit is null)
@@ -64,6 +60,9 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
                 return null;
             return recording.IsPrecaution ? RecordingStep.Delete : MarkSpare(recording);
         }
+        // Old WAL of a reverted timeline cannot be compared, and has nothing after the fork to decode.
+        if (wal.To <= fork)
+            return null;
         var hasOtherFork = fork is not null && recording.DecodedFor != fork && CopyPolicy.IsNeeded([wal], Losses);
         return facts.Policy.SavesRows && (recording.State is RecordingState.Surveyed || hasOtherFork)
             ? RecordingStep.Decode

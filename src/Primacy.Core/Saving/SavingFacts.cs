@@ -1,10 +1,8 @@
-using System.Collections.Immutable;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Saving;
 

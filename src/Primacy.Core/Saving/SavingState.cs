@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Topology;
@@ -37,6 +35,9 @@ internal sealed record SavingState
     public EquatableArray<StoredRecording> Recordings { get; init; }
 
     public Listing Listing { get; init; }
+
+    /// <summary>The recordings whose stream has ended without closing them. A later stream has another.</summary>
+    public EquatableArray<string> Unclosed { get; init; }
 
     /// <summary>The last decision about copies, and the incidents of the ledger then; null if one is due.</summary>
     public (TimeSpan At, int Incidents)? Review { get; init; }

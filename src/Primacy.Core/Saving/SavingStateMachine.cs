@@ -1,10 +1,5 @@
-using System.Collections.Immutable;
-using Primacy.Incidents;
 using Primacy.Ledger;
-using Primacy.Losses;
 using Primacy.Repair;
-using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Saving;
 
@@ -30,7 +25,7 @@ internal static class SavingStateMachine
         CopyJobs.List(step);
         if (!facts.IsComplete)
             return step;
-        step.ReportsToLedger = CopyJobs.ReadEvidence(step);
+        step.ReportsToLedger = CopyJobs.ReadEvidence(step) || facts.Ledger.Losses.Any(Reverts.HasHolders);
         FetchJobs.Start(step);
         CopyJobs.Advance(step);
         return step;
@@ -80,7 +75,9 @@ internal static class SavingStateMachine
     public static bool IsPending(SavingState state, SavingFacts facts) =>
         FetchJobs.IsPending(state, facts) || CopyJobs.IsPending(state, facts);
 
-    /// <summary>Returns the ledger with the view and the progress of the jobs, and with the alerts that are due.</summary>
+    /// <summary>
+    /// Returns the ledger with the view and the progress of the jobs, and with the alerts that are due.
+    /// </summary>
     public static LossLedger Report(SavingState state, SavingFacts facts)
     {
         facts = facts with { Ledger = facts.Ledger.Observe(facts.View, facts.Branches) };

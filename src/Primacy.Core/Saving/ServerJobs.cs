@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;

@@ -1,10 +1,5 @@
-using System.Collections.Immutable;
-using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Repair;
 using Primacy.Topology;
-using Primacy.Wal;
 
 namespace Primacy.Saving;
 
@@ -21,7 +16,9 @@ internal sealed record StoredRecording(SavedCopy Wal, RecordingState State, Date
     /// <summary>The standby from which it was copied after a revert; otherwise null.</summary>
     public InstanceId? Standby { get; init; }
 
-    /// <summary>Returns the primary that still writes this WAL. A restart keeps its WAL, but a revert does not.</summary>
+    /// <summary>
+    /// Returns the primary that still writes this WAL. A restart keeps its WAL, but a revert does not.
+    /// </summary>
     public Member? FindWriter(ClusterView view, IReadOnlyList<Loss> losses)
     {
         if (Wal.Comparison is not null || CopyPolicy.FindRevert(Wal, losses) is not null)

@@ -29,7 +29,11 @@ internal sealed class RecordingSource(BranchManifest manifest, string[] director
             && manifest.SystemIdentifier == $"{standby.System}"
             && BranchDirectory.ReadLineage(entry.Path, new(manifest.Timeline)) == standby.Lineage
         orderby manifest.BeganAt descending
-        group (Manifest: manifest, entry.Path) by (manifest.Instance, manifest.ServerStartedAt) into parts
+        group (Manifest: manifest, entry.Path) by (
+            manifest.Instance,
+            manifest.ServerStartedAt,
+            manifest.AfterRevert
+        ) into parts
         select new RecordingSource(parts.First().Manifest, [.. parts.Select(one => one.Path)]);
 
     public async Task CopyAsync(Lsn from, Stream target, CancellationToken cancellation)

@@ -37,7 +37,9 @@ internal static class BackgroundLoops
             );
         });
 
-    /// <summary>Ends the work of a singleton when all loops have stopped, in the reverse order of these calls.</summary>
+    /// <summary>
+    /// Ends the work of a singleton when all loops have stopped, in the reverse order of these calls.
+    /// </summary>
     public static void EndWithHost<T>(this IServiceCollection services)
         where T : IAsyncDisposable =>
         services.AddSingleton<IHostedService>(provider => new Ending(provider.GetRequiredService<T>()));

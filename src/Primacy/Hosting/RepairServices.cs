@@ -148,7 +148,7 @@ internal static class RepairServices
             provider.GetRequiredService<ILogger<BranchRecorder>>()
         )
         {
-            Takeovers = provider.GetRequiredService<PlanTakeovers>(),
+            Takeovers = provider.GetService<PlanTakeovers>(),
         });
         services.AddSingleton<SequenceMover>();
         services.AddSingleton<IFence>(provider => provider.GetRequiredService<SqlFence>());

@@ -1,22 +1,16 @@
-using System.Collections.Concurrent;
-using Primacy.Analysis;
-using Primacy.Evidence;
-using Primacy.Files;
-using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Losses.Fetching;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
-using Primacy.Postgres;
-using Primacy.Repair;
 using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Losses;
 
-/// <summary>Carries out the jobs of <see cref="SavingStateMachine"/>. It decides nothing, and repeats nothing.</summary>
+/// <summary>
+/// Carries out the jobs of <see cref="SavingStateMachine"/>. It decides nothing, and repeats nothing.
+/// </summary>
 internal sealed partial class SavingExecutor(
     WalRecorder recorder,
     WalRetainer retainer,

@@ -1,19 +1,10 @@
-using System.Collections.Concurrent;
-using Primacy.Analysis;
-using Primacy.Evidence;
-using Primacy.Files;
-using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Losses.Exporting;
-using Primacy.Losses.Fetching;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
-using Primacy.Postgres;
-using Primacy.Repair;
 using Primacy.Saving;
-using Primacy.Topology;
 
 namespace Primacy.Losses;
 
@@ -61,7 +52,9 @@ internal sealed class SavingWorker(
         _jobs.ForEach(one => one.Cancellation.Dispose());
     }
 
-    /// <summary>Takes in what has happened since the last steps: results, requests, and the other replicas' losses.</summary>
+    /// <summary>
+    /// Takes in what has happened since the last steps: results, requests, and the other replicas' losses.
+    /// </summary>
     async Task CollectAsync(TimeSpan clock)
     {
         var ended = _jobs.Where(one => one.Result.IsCompleted).ToHashSet();

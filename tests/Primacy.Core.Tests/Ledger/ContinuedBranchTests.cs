@@ -13,7 +13,7 @@ public sealed class ContinuedBranchTests
     [InlineData("a", "1@0/5200 2", true, 8)]
     [InlineData("a", "1@0/5200 2", false, 13)]
     [InlineData("a", "1@0/5100 2", true, 13)]
-    [InlineData("c", "1@0/5200 2", true, 13)]
+    [InlineData("c", "1@0/5200 2", true, 8)]
     public void FirstLoss_IsOnlyClosed_IfTheLaterExportHasAllOfIt(string member, string history, bool isWhole, int open)
     {
         var cluster = new PolledLedger();

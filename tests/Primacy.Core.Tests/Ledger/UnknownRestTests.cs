@@ -98,6 +98,34 @@ public sealed class UnknownRestTests
         Assert.True(Assert.Single(restarted.Incidents, one => one.ResolvedAt is null).Verdict.IsUnconfirmed);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Warning_IsDelayed_OnlyIfNothingShowsThatTheWalWentOn(bool endsWithShutdown)
+    {
+        var found = new FoundWal(new("a"), IsLeftover: true, new(0x5200), Wal.BranchEnding.EndOfFile)
+        {
+            LastCommit = new(0x5100),
+            EndsWithSwitch = true,
+            EndsWithShutdown = endsWithShutdown,
+        };
+        _cluster.Apply(FetchPolicy.AddContinuation(_cluster.Ledger, Newest.Loss!, found));
+
+        Update(WithMerge);
+
+        Assert.Equal(endsWithShutdown, Muting.DeliveryDecisions.FindReminderDelay(Newest, _cluster.Now) is not null);
+    }
+
+    [Fact]
+    public void Count_LeavesOutTheBookkeepingOfItsExport()
+    {
+        var export = new SavedCopy(CopyKind.Export, new("a"), "rows", new(0x5000)) { Commits = 10, Bookkeeping = 3 };
+
+        var loss = Newest.Loss!.WithCountOf(export);
+
+        Assert.Equal((7, 12), (loss.Missing, loss.WithCount(12, isExact: false).Missing));
+    }
+
     static Loss WithMerge(Loss loss) => loss.WithMerges([Merge]);
 
     void Update(Func<Loss, Loss> change) => _cluster.Apply(_cluster.Ledger.Update(Newest.Key, change));

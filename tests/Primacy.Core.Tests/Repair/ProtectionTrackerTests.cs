@@ -14,7 +14,7 @@ public sealed class ProtectionTrackerTests
     VerdictCode _verdict = VerdictCode.Healthy;
     bool _savesRows = true;
     string? _storageFault;
-    HookState _hook;
+    HookState _hook = HookState.Missing;
     HookState _catchUp = HookState.Missing;
     EquatableArray<string> _removed;
     CatchUpAccess? _access;
@@ -72,6 +72,15 @@ public sealed class ProtectionTrackerTests
 
         Assert.Equal("Partly Absent", Check(1));
         Assert.Contains("postgresql-ha.probes.yaml", _tracker.State!.Advice, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Role_ThatMayNotFetchWal_LowersTheState()
+    {
+        _hook = HookState.Unknown;
+
+        Assert.Equal("Partly Absent", Check(0));
+        Assert.Contains("may not read the WAL", _tracker.State!.Advice, StringComparison.Ordinal);
     }
 
     [Fact]

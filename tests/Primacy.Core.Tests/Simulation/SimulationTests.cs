@@ -51,6 +51,28 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    public void Saving_violates_no_rule()
+    {
+        var runs = Enumerable
+            .Range(Seed, Math.Max(40, Count / 12))
+            .Select(seed => new Saving.SavingHistory(seed))
+            .ToList();
+
+        Assert.All(runs, run => run.Run());
+
+        string[] rare =
+        [
+            .. Enum.GetNames<Saving.RecordingStep>(),
+            "KeptFiles",
+            "StandbyWal",
+            "deletion for space",
+            "restart",
+            "merge",
+        ];
+        Assert.Empty(rare.Except(runs.SelectMany(run => run.Log)));
+    }
+
+    [Fact]
     public void Ledger_violates_no_rule()
     {
         // Fewer runs would miss one of the rare events.

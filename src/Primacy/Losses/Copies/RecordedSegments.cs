@@ -3,7 +3,9 @@ using Primacy.Topology;
 
 namespace Primacy.Losses.Copies;
 
-/// <summary>Finds the WAL of a postmaster, which is in several recordings after a restart of Primacy or a plan.</summary>
+/// <summary>
+/// Finds the WAL of a postmaster, which is in several recordings after a restart of Primacy or a plan.
+/// </summary>
 internal static class RecordedSegments
 {
     /// <summary>Returns the files by the position of their start.</summary>

@@ -1,18 +1,3 @@
-using System.Collections.Concurrent;
-using Primacy.Analysis;
-using Primacy.Evidence;
-using Primacy.Files;
-using Primacy.Incidents;
-using Primacy.Ledger;
-using Primacy.Losses.Exporting;
-using Primacy.Losses.Fetching;
-using Primacy.Losses.Recording;
-using Primacy.Monitoring;
-using Primacy.Postgres;
-using Primacy.Repair;
-using Primacy.Saving;
-using Primacy.Topology;
-
 namespace Primacy.Losses.Copies;
 
 /// <summary>Tidies the store after the start of the service, and then every hour.</summary>

@@ -2,7 +2,6 @@ using Primacy.Evidence;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
-using Primacy.Losses.Fetching;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;

@@ -5,7 +5,6 @@ using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows;
 using Primacy.Topology;

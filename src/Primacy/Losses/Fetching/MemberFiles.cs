@@ -1,5 +1,4 @@
 using System.Globalization;
-using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;

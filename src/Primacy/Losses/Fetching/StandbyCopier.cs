@@ -1,11 +1,5 @@
-using System.Collections.Concurrent;
-using Primacy.Analysis;
-using Primacy.Evidence;
 using Primacy.Files;
-using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -15,7 +9,9 @@ using Primacy.Topology;
 
 namespace Primacy.Losses.Fetching;
 
-/// <summary>Copies the WAL of a standby that is ahead of its reverted primary, and stores it like a recording.</summary>
+/// <summary>
+/// Copies the WAL of a standby that is ahead of its reverted primary, and stores it like a recording.
+/// </summary>
 internal sealed partial class StandbyCopier(
     IServerLookup lookup,
     SplitStore store,
@@ -51,10 +47,16 @@ internal sealed partial class StandbyCopier(
                 Share = new(store, store.Options.BytesMax / 2),
                 Limits = new(() => false, () => 0),
             };
-            var extent = await RecordAsync(recording, settings, deadline.Token);
+            var obstacle = await RecordAsync(recording, settings, deadline.Token);
+            var result = obstacle is null ? JobResult.Done : new(JobOutcome.Unsaved, obstacle);
+            var extent = obstacle ?? "The primary may have written more.";
             recording.End("incomplete", $"It was copied from the standby {standby.Id}. {extent}");
-            if (recording.Directory is not { } files || BranchDirectory.ReadManifest(files) is not { } manifest)
-                return new(JobOutcome.Failed, $"{standby.Id} has sent no WAL.");
+            if (
+                recording.Directory is not { } files
+                || BranchDirectory.ReadManifest(files) is not { } manifest
+                || store.Entries.Any(other => HasAllOf(other, manifest, loss))
+            )
+                return result;
             BranchDirectory.WriteManifest(
                 files,
                 manifest with
@@ -69,7 +71,7 @@ internal sealed partial class StandbyCopier(
             Directory.Move(files, directory);
             DurableFile.SyncDirectory(store.GetDirectory(view.Cluster));
             LogCopied(view.Cluster, standby.Id, loss.Kept, directory);
-            return JobResult.Done;
+            return result;
         }
         finally
         {
@@ -77,24 +79,28 @@ internal sealed partial class StandbyCopier(
         }
     }
 
-    /// <summary>Returns a sentence about the end of the copy. What fits is kept, because the source may not last.</summary>
-    static async Task<string> RecordAsync(WalRecording recording, ConnectionSettings settings, CancellationToken stop)
+    /// <summary>Checks whether an earlier attempt has got as far.</summary>
+    static bool HasAllOf(string entry, BranchManifest copy, Loss loss) =>
+        BranchDirectory.ReadManifest(entry) is { } earlier
+        && (earlier.Cluster, earlier.Standby, earlier.CurrentAt) == (copy.Cluster, copy.Instance, loss.Branch.SeenAt)
+        && Lsn.Parse(earlier.HeldUpTo) >= Lsn.Parse(copy.HeldUpTo);
+
+    /// <summary>
+    /// Returns why the copy ends early; null if it does not. The source may not last, so a part stays.
+    /// </summary>
+    static async Task<string?> RecordAsync(WalRecording recording, ConnectionSettings settings, CancellationToken stop)
     {
         try
         {
             await recording.RecordAsync(settings, stop);
             while (await recording.TryRecordEarlierAsync(settings, stop)) { }
+            return null;
         }
-        catch (Exception fault)
-            when (recording.IsSatisfied && (fault is BranchStorageException || ReplicationErrors.IsExpected(fault)))
+        catch (Exception fault) when (fault is BranchStorageException || ReplicationErrors.IsExpected(fault))
         {
             // The primary may have the WAL before the fork. Otherwise the export names the rows that this costs.
+            return recording.IsSatisfied ? null : fault.Message;
         }
-        catch (BranchStorageException shortage) when (recording.Directory is not null)
-        {
-            return shortage.Message;
-        }
-        return "The primary may have written more.";
     }
 
     [LoggerMessage(

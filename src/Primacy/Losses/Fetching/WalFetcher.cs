@@ -1,11 +1,8 @@
-using System.Collections.Concurrent;
 using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
-using Primacy.Repair;
 using Primacy.Saving;
 using Primacy.Topology;
 using Primacy.Wal;

@@ -1,17 +1,6 @@
 using System.Collections.Concurrent;
-using Primacy.Analysis;
-using Primacy.Evidence;
-using Primacy.Files;
-using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
-using Primacy.Losses.Fetching;
-using Primacy.Monitoring;
-using Primacy.Postgres;
 using Primacy.Repair;
-using Primacy.Saving;
-using Primacy.Topology;
 
 namespace Primacy.Losses.Recording;
 

@@ -26,6 +26,8 @@ internal sealed partial class RecordingRun(
     /// <summary>Why WAL is not recorded although the server answers; null if it is.</summary>
     public string? Failure { get; private set; }
 
+    public bool HasEnded { get; private set; }
+
     ClusterView? View => feed.Newest.GetValueOrDefault(_target.Cluster)?.View;
 
     public async Task<JobResult> RunAsync(CancellationToken stop)
@@ -68,6 +70,7 @@ internal sealed partial class RecordingRun(
         }
         if (recording.Directory is null && isServerGone)
             LogEnded(_target.Cluster, _target.Instance, "it was gone before any WAL had arrived");
+        HasEnded = true;
         return new(outcome, Failure);
     }
 

@@ -1,14 +1,8 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis;
-using Primacy.Evidence;
-using Primacy.Files;
 using Primacy.Incidents;
-using Primacy.Ledger;
 using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
-using Primacy.Losses.Fetching;
 using Primacy.Monitoring;
-using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Saving;
 using Primacy.Topology;
@@ -70,7 +64,11 @@ internal sealed partial class WalRecorder(
         _latest = snapshot.FindSplit() ?? _latest;
         foreach (var (target, stream) in state.Streams)
         {
-            if (!_runs.TryGetValue(target, out var run))
+            // The failure of a former run says nothing about one that is about to begin.
+            if (
+                !_runs.TryGetValue(target, out var run)
+                || (run.HasEnded && state.IsRunning(new SavingJob.Record(target)))
+            )
                 continue;
             run.Recording.Need = stream.Need;
             if (snapshot.View[target.Instance]?.State?.StartedAt == target.StartedAt)

@@ -427,7 +427,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await CrashAsync(Update, Switch, Insert);
         var first = WalSegmentWriter.GetFileName(new(1), ReadFork(), 1 << 20);
         await _server.ShellAsync(
-            $"mkdir -p {Data}.rescue/rescue-1 && cd {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal . && rm pg_wal/{first}"
+            $"mkdir -p {Data}.rescue/rescue-1 && cd {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal .; rm pg_wal/{first}"
         );
         await RewindAsync();
 

@@ -23,7 +23,7 @@ public sealed class RevertTests
         await lab.StopAsync(1, Cancellation);
         await server.ShellAsync($"cp -a {data} snapshot");
         await lab.StartAsync(1, Cancellation);
-        // Without a switch, the reverted server could overtake its former position before it is seen.
+
         await server.SqlAsync(
             1,
             "UPDATE orders SET note = 'paid'",

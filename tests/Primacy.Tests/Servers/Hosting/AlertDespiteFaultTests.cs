@@ -11,7 +11,6 @@ using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
-using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Tests.Notifications;
 using Primacy.Topology;

@@ -1,5 +1,4 @@
 using Microsoft.Data.Sqlite;
-using Primacy.Configuration;
 using Primacy.Hosting;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
