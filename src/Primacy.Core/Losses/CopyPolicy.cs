@@ -66,7 +66,7 @@ internal static class CopyPolicy
                 : LossSource.None;
         if (NeedsRescue(loss))
             return LossSource.StoppedMember;
-        if (loss.Export is { } export && !loss.IsCountMerged && loss.Missing > loss.Count.Commits - export.Commits)
+        if (loss.Export is { } export && !loss.IsCountMerged && HasUnmergedWork(export, loss))
             return export switch
             {
                 { Host: null } => LossSource.Service,
@@ -197,6 +197,11 @@ internal static class CopyPolicy
         loss is { Copies.Holders.Count: > 0, Copies.IsReadable: false, Copies.Failure: null, Missing: > 0 }
         && loss.Copies.Exports is [{ Host: null, HasAllRows: false, Gaps.Count: > 0 }]
         && loss.Merges.Sum(merge => merge.Held) >= loss.Missing;
+
+    /// <summary>If no transaction is missing, the script of a further database has still to move sequences.</summary>
+    static bool HasUnmergedWork(LossExport export, Loss loss) =>
+        loss.Missing > loss.Count.Commits - export.Commits
+        || loss is { HasOnlyDraws: true } or { Missing: 0, Merges.Count: > 0 };
 
     static bool IsSameBranch(SavedCopy one, SavedCopy other) =>
         one.Instance == other.Instance

@@ -131,7 +131,11 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool IsCountMerged =>
         Merges.Count > 0
         && Merges.All(merge => merge.Held == 0)
+        && !Count.Databases.Except(Merges.Select(merge => merge.Database)).Any()
         && (Missing == 0 || (Count.Databases.Count > 0 && Count.Databases.All(IsMergedDatabase)));
+
+    /// <summary>True if an export has shown that the counted transactions have no rows, but moved sequences.</summary>
+    public bool HasOnlyDraws => Count is { Estimate.Confirmed: 0, Databases.Count: > 0 };
 
     /// <summary>
     /// True if the merges cover all known WAL. Scripts before version 0.4 do not state how far they reach.
@@ -214,7 +218,10 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         };
 
     bool IsMergedDatabase(string database) =>
-        Merges.Any(merge => merge.Database == database && merge.Exported >= Count.Commits);
+        Merges.Any(merge => merge.Database == database && (merge.Exported >= Count.Commits || CoversDraws(merge)));
+
+    bool CoversDraws(LossMerge merge) =>
+        HasOnlyDraws && merge.End is { } end && Lsn.Parse(end) >= Count.Estimate?.LastCommit;
 }
 
 /// <summary>The reason why a loss is closed.</summary>

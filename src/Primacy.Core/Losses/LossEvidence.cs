@@ -110,7 +110,7 @@ internal static class LossEvidence
     public static Loss WithEstimate(this Loss loss, long commits, Lsn lastCommit, bool isExact, Lsn? to)
     {
         var known = loss.Count.Commits ?? 0;
-        if (loss is { Count.Estimate: null, Count.Databases.Count: > 0 } && loss.Count.To >= lastCommit)
+        if (loss is { Count: { Estimate: null, Databases.Count: > 0, Commits: > 0 } } && loss.Count.To >= lastCommit)
             commits = Math.Min(commits, known);
         var estimate = commits > known ? new(lastCommit, loss.Count.Estimate?.Confirmed ?? known) : loss.Count.Estimate;
         var raised = Raise(loss, commits, isExact, to);
@@ -131,9 +131,8 @@ internal static class LossEvidence
     {
         if (loss.Count.Estimate is { } estimate && commits >= estimate.Confirmed)
         {
-            // Without a commit there is no merge, which would advance the sequences.
-            if (commits > 0 && databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Count.Commits)
-                loss = loss with { Count = loss.Count with { Commits = commits } };
+            if (databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Count.Commits)
+                loss = loss with { Count = ReplaceEstimate(loss.Count, commits, databases) };
             loss = loss with
             {
                 Count = loss.Count with
@@ -144,6 +143,18 @@ internal static class LossEvidence
         }
         return Raise(loss, commits, isExact, to, tables, databases);
     }
+
+    /// <summary>A count of 0 would close the loss before a merge has advanced the sequences.</summary>
+    static LossCount ReplaceEstimate(LossCount count, long commits, EquatableArray<string> databases) =>
+        commits > 0
+            ? count with
+            {
+                Commits = commits,
+            }
+            : count with
+            {
+                Databases = [.. count.Databases.Union(databases)],
+            };
 
     static Loss Raise(
         Loss loss,
@@ -171,7 +182,7 @@ internal static class LossEvidence
                 To = Later(loss.Count.To, to < loss.Fork ? loss.Fork : to),
                 ReachesEnd = isExact || (loss.Count.ReachesEnd && (isSame || to <= loss.Count.To)),
                 Tables = tables.Count > (isSame ? loss.Count.Tables.Count : 0) ? tables : loss.Count.Tables,
-                Databases = isSame && databases.Count == 0 ? loss.Count.Databases : databases,
+                Databases = isSame ? [.. loss.Count.Databases.Union(databases)] : databases,
             },
         };
     }

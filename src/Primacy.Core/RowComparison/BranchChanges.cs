@@ -27,6 +27,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     readonly CommitApplier _committed = new();
     TransactionBaseline _baseline;
     long _openRows;
+    long _commits;
     long _commitsWithoutBaseline;
     uint? _newestCommitted;
 
@@ -59,7 +60,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     public Lsn? FirstHidden { get; private set; }
 
     /// <summary>Number of committed transactions that changed rows or definitions.</summary>
-    public long Commits { get; private set; }
+    public long Commits => _commits + Uncounted.Commits;
 
     /// <summary>Committed transactions that may have changed rows before the start of reading.</summary>
     public long CommitsWithUnknownStart { get; private set; }
@@ -80,6 +81,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             .Select(file => file.Id)
             .Concat(_removed.Keys)
             .Select(file => file.Database)
+            .Concat(Uncounted.MayHaveCommits ? [0] : [])
             .Distinct();
 
     /// <summary>
@@ -132,13 +134,13 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         switch (record.ResourceManager)
         {
             case ResourceManager.Sequence when record.Lsn >= Fork:
-                AddSequence(WalRecordContent.Of(record));
+                AddSequence(record.TransactionId, WalRecordContent.Of(record));
                 break;
             case ResourceManager.Database when record.Lsn >= Fork:
                 HasChangedDatabases = true;
                 break;
             case ResourceManager.LogicalMessage when Log is not null && record.TransactionId != 0:
-                Uncounted.AddMessage(record.TransactionId);
+                Uncounted.AddMessage(record);
                 break;
             case ResourceManager.Storage:
                 AddStorage(record);
@@ -243,14 +245,16 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     }
 
     /// <summary>Also marks the database as changed.</summary>
-    void AddSequence(in WalRecordContent content)
+    void AddSequence(uint id, in WalRecordContent content)
     {
         var file = MakeRecent(content.First.File);
         // A new file begins with a value that was not drawn.
         if (SequenceRecord.Read(content.Main) is not (var value, IsCalled: true))
             return;
-        var (first, low, high) = file.Logged ?? (value, value, value);
-        file.Logged = (first, Math.Min(low, value), Math.Max(high, value));
+        var (first, low, high, count) = file.Logged ?? (value, value, value, 0);
+        file.Logged = (first, Math.Min(low, value), Math.Max(high, value), count + 1);
+        if (Log is not null && id != 0)
+            Uncounted.AddDraw(id, file.Id.Database);
     }
 
     void AddStorage(in WalRecord record)
@@ -302,7 +306,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             return;
         }
         var transaction = end.Subtransactions.IsEmpty ? Take(end.TransactionId) : Merge(end);
-        Uncounted.AddEnd(end, isLost: end.IsCommit && record.Lsn >= Fork);
+        Uncounted.AddEnd(end, isLost: end.IsCommit && record.Lsn >= Fork, hasRows: transaction is not null);
         if (!end.IsCommit)
             return;
         if (_baseline.Next is null)
@@ -340,7 +344,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         if (transaction?.IsVacuum() is true)
             transaction = null;
         if (transaction is { } || end.DropsFiles)
-            Commits++;
+            _commits++;
         var hasUnknownStart =
             !_baseline.Covers(end) && !new TransactionBaseline(FirstAfterFork, IsFresh: false).Covers(end);
         if (hasUnknownStart)

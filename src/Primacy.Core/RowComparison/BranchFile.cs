@@ -44,7 +44,7 @@ internal sealed class BranchFile(RelationFile id)
     public int? RemovedBy { get; set; }
 
     /// <summary>The values that a sequence has logged since the fork; null if there are none.</summary>
-    public (long First, long Low, long High)? Logged { get; set; }
+    public (long First, long Low, long High, long Count)? Logged { get; set; }
 
     /// <summary>Number of rows that the transaction wrote that created the file.</summary>
     public int InitialRows { get; set; }

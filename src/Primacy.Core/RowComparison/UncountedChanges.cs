@@ -4,8 +4,8 @@ using Primacy.Wal;
 namespace Primacy.RowComparison;
 
 /// <summary>
-/// Changes that an export only names: logical messages, and the options of databases and roles. A fence changes those
-/// options, too, and only the decoded rows tell the two apart. So none of them makes a transaction count as lost.
+/// Changes without rows: logical messages, numbers from sequences, and the options of databases and roles. A fence
+/// changes those options, too, so their transactions count as lost only once the decoded rows tell the two apart.
 /// </summary>
 internal sealed class UncountedChanges
 {
@@ -14,6 +14,23 @@ internal sealed class UncountedChanges
 
     readonly List<(uint Id, RelationFile File, RowPosition From, RowPosition To, Lsn End)> _options = [];
     readonly HashSet<uint> _openSenders = [];
+    readonly HashSet<uint> _openSetters = [];
+
+    /// <summary>The database of each open transaction that has logged a sequence.</summary>
+    readonly Dictionary<uint, uint> _openDraws = [];
+
+    /// <summary>The lost transactions that have changed options and no rows, by the IDs in their records.</summary>
+    readonly Dictionary<uint, uint> _setters = [];
+    readonly HashSet<uint> _counted = [];
+
+    /// <summary>The number of transactions in which clients have only sent messages or changed options.</summary>
+    public int Commits => _counted.Count;
+
+    /// <summary>True if there may be such a transaction.</summary>
+    public bool MayHaveCommits => _counted.Count + _setters.Count > 0;
+
+    /// <summary>The databases in which a lost transaction has moved a sequence.</summary>
+    public HashSet<uint> DrawingDatabases { get; } = [];
 
     /// <summary>True if a transaction has sent a message to logical consumers, as an outbox does.</summary>
     public bool HasMessages { get; private set; }
@@ -21,15 +38,46 @@ internal sealed class UncountedChanges
     public static bool AreOptions(RelationFile file) =>
         file.Number is CatalogFiles.Databases or CatalogFiles.DefaultSettings;
 
-    public void AddOption(uint id, RelationFile file, RowPosition from, RowPosition to, Lsn end) =>
-        _options.Add((id, file, from, to, end));
-
-    public void AddMessage(uint id) => _openSenders.Add(id);
-
-    public void AddEnd(in TransactionEnd end, bool isLost)
+    public void AddOption(uint id, RelationFile file, RowPosition from, RowPosition to, Lsn end)
     {
-        for (var i = 0; _openSenders.Count > 0 && i <= end.SubtransactionCount; i++)
-            HasMessages |= _openSenders.Remove(i == 0 ? end.TransactionId : end.Subtransaction(i - 1)) && isLost;
+        _options.Add((id, file, from, to, end));
+        _openSetters.Add(id);
+    }
+
+    /// <summary>Counts the transaction whose record of an option ends at a position.</summary>
+    public void CountOption(Lsn end)
+    {
+        if (_setters.TryGetValue(_options.Find(one => one.End == end).Id, out var transaction))
+            _counted.Add(transaction);
+    }
+
+    public void AddDraw(uint id, uint database) => _openDraws[id] = database;
+
+    /// <summary>Only a transactional message is a part of its transaction. See replication/message.h.</summary>
+    public void AddMessage(in WalRecord record)
+    {
+        const int IsTransactionalAt = sizeof(uint);
+        var main = WalRecordContent.Of(record).Main;
+        if (main.Length <= IsTransactionalAt || main[IsTransactionalAt] != 0)
+            _openSenders.Add(record.TransactionId);
+    }
+
+    public void AddEnd(in TransactionEnd end, bool isLost, bool hasRows)
+    {
+        if (_openSenders.Count + _openSetters.Count + _openDraws.Count == 0)
+            return;
+        for (var i = 0; i <= end.SubtransactionCount; i++)
+        {
+            var id = i == 0 ? end.TransactionId : end.Subtransaction(i - 1);
+            if (_openDraws.Remove(id, out var database) && isLost)
+                DrawingDatabases.Add(database);
+            if (_openSetters.Remove(id) && isLost && !hasRows)
+                _setters[id] = end.TransactionId;
+            var hasSent = _openSenders.Remove(id) && isLost;
+            HasMessages |= hasSent;
+            if (hasSent && !hasRows)
+                _counted.Add(end.TransactionId);
+        }
     }
 
     /// <summary>Returns the net changes of a catalog of options.</summary>

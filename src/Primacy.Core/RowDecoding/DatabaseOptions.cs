@@ -9,8 +9,15 @@ namespace Primacy.RowDecoding;
 /// </summary>
 internal static class DatabaseOptions
 {
-    /// <summary>The header of an array with one dimension and no nulls.</summary>
-    const int ArrayHeaderBytes = 20;
+    /// <summary>Checks for a change that is certainly not that of a fence.</summary>
+    public static bool IsOfClient(CatalogChange change) =>
+        change switch
+        {
+            { Table.Name: StoredCatalog.Databases, Old: { } old, New: { } row } => DescribeDatabase(old, row).Any(),
+            { Operation: RowOperation.Update } and ({ Old: null } or { New: null }) => false,
+            { Table.Name: StoredCatalog.Settings } => DescribeSettings(change, _ => "").Any(),
+            _ => false,
+        };
 
     public static IEnumerable<string> DescribeDatabase(StoredCatalogRow old, StoredCatalogRow row)
     {
@@ -54,7 +61,7 @@ internal static class DatabaseOptions
             return settings;
         if (StoredValue.IsPointer(stored))
             return null;
-        var items = StoredValue.Unpack(stored)[ArrayHeaderBytes..];
+        var items = StoredValue.Unpack(stored)[StoredValue.FirstElementAt..];
         var text = new StoredType("textout", -1, sizeof(int));
         for (var offset = 0; offset < items.Length; offset = StoredValue.Align(offset, sizeof(int)))
             settings.Add(Encoding.UTF8.GetString(StoredValue.Unpack(StoredValue.Take(items, ref offset, text))));

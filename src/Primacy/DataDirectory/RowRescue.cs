@@ -28,7 +28,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         await CheckStoppedAsync(cancellation);
         var source = new DirectorySource(local, primary, fork, report, time);
         var read = await new Exporter(path, time).ExportAsync(source, cancellation);
-        var saved = ExportSummary.Of(read).Sides[0];
+        var saved = ExportSummary.Of(read).WithApplicable(path).Sides[0];
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
             Databases = [.. saved.Databases ?? []],

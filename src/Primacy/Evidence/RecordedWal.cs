@@ -40,6 +40,15 @@ internal sealed class RecordedWal(Dictionary<Lsn, string> segments, ulong segmen
         return start;
     }
 
+    /// <summary>Returns the first of the last consecutive segments, of which it takes at most a number.</summary>
+    public Lsn FindLastSegments(int countMax)
+    {
+        var start = segments.Keys.Max();
+        for (var count = 1; count < countMax && segments.ContainsKey(new(start.Value - segmentBytes)); count++)
+            start = new(start.Value - segmentBytes);
+        return start;
+    }
+
     /// <summary>Reads all records. Before a known end, an error is damage, and reading continues behind it.</summary>
     public WalSurvey Survey(Lsn start, Lsn end, CancellationToken cancellation)
     {

@@ -5,9 +5,9 @@ namespace Primacy.Recovery;
 internal sealed class RestoreSuspects(IReadOnlyList<LostTransaction> missing)
 {
     /// <summary>A transaction stands out if it changes this many times the rows of a usual one.</summary>
-    const int Factor = 5;
+    const int Factor = RowDecoding.DestructionSearch.Factor;
 
-    /// <summary>Those that stand out: DDL first, and then the others by their size.</summary>
+    /// <summary>Those that stand out: DDL and large changes in turn, so that neither hides the other.</summary>
     public IReadOnlyList<LostTransaction> Suspects { get; } = FindSuspects(missing);
 
     /// <summary>
@@ -24,7 +24,10 @@ internal sealed class RestoreSuspects(IReadOnlyList<LostTransaction> missing)
         [
             .. missing
                 .Where(one => one.ChangesDefinitions || CountRows(one) >= Factor * Math.Max(median, 1))
-                .OrderByDescending(one => (one.ChangesDefinitions, CountRows(one))),
+                .GroupBy(one => one.ChangesDefinitions)
+                .SelectMany(kind => kind.OrderByDescending(CountRows).Index())
+                .OrderBy(one => (one.Index, !one.Item.ChangesDefinitions))
+                .Select(one => one.Item),
         ];
     }
 

@@ -71,6 +71,25 @@ internal sealed partial record WalDirectory(string Path)
         return results is [] ? throw new RecoveryException($"{Path} has no valid segment of WAL") : results;
     }
 
+    /// <summary>Returns the files of the primary's history; null if none is of its present timeline.</summary>
+    public async Task<RecordedServer?> FindOwnAsync(
+        ConnectionSettings primary,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        if (BranchDirectory.ReadManifest(Path) is not null)
+            return null;
+        await using var server = new ComparedServer(Primary, primary, Timeout, time);
+        await server.IdentifyAsync(cancellation);
+        if (server is not { Error: null, Info: { Timeline: { } current } info })
+            throw new IOException(server.Error);
+        var files = ListSegments();
+        return FindLast(files.Where(file => file.Timeline == current)) is { } last && info.System == $"{last.System}"
+            ? Describe(files, last, Lineage.Of(current, await server.ReadSwitchesAsync(cancellation)))
+            : null;
+    }
+
     /// <summary>pgBackRest and Barman have a directory for each 4 GiB, beside the histories.</summary>
     static bool IsPart(DirectoryInfo directory) =>
         directory.Name.Length == 16 && directory.Name.All(char.IsAsciiHexDigitUpper);
@@ -106,6 +125,7 @@ internal sealed partial record WalDirectory(string Path)
         );
         RecordedServer server;
         Lsn fork;
+        bool isLeftByRestore;
         await using (var kept = new ComparedServer(Primary, primary, Timeout, time))
         {
             await kept.IdentifyAsync(cancellation);
@@ -113,7 +133,8 @@ internal sealed partial record WalDirectory(string Path)
                 throw new IOException(kept.Error);
             if (info.System != $"{last.System}")
                 throw new RecoveryException($"It is of the database system {last.System}, and not of {info.System}");
-            var own = Lineage.Of(current, await kept.ReadSwitchesAsync(cancellation));
+            var switches = await kept.ReadSwitchesAsync(cancellation);
+            var own = Lineage.Of(current, switches);
             var lineage =
                 ReadLineage(timeline)
                 ?? (timeline == current ? own : null)
@@ -123,11 +144,17 @@ internal sealed partial record WalDirectory(string Path)
             if (found is null || found.Value.SegmentStart(last.Bytes) > last.Start)
                 return new(timeline, [.. damage.Select(gap => gap.Text)]) { IsEmpty = damage is [] };
             fork = found.Value;
+            // An earlier attempt at the restore may have left the same timeline at the same target, or at a later one.
+            isLeftByRestore =
+                switches is [.., { IsAtTarget: true } restore]
+                && restore.At == fork
+                && !(ReadSwitches(timeline) ?? []).Any(one => one.IsAtTarget && one.At >= restore.At);
             server = server with { Start = server.Wal.FindDecodingStart(fork, cancellation) };
         }
         var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork };
         var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd, Holes = [.. damage] };
-        return await DecodeAsync(timeline, source, new(nameTarget(), time), cancellation);
+        var decoded = await DecodeAsync(timeline, source, new(nameTarget(), time), cancellation);
+        return decoded with { IsLeftByRestore = isLeftByRestore };
     }
 
     /// <summary>Returns null if the primary has all of the files.</summary>
@@ -206,14 +233,17 @@ internal sealed partial record WalDirectory(string Path)
             select new NamedFile(file.FullName, name),
         ];
 
-    Lineage? ReadLineage(TimelineId timeline)
+    Lineage? ReadLineage(TimelineId timeline) =>
+        ReadSwitches(timeline) is { } switches ? Lineage.Of(timeline, switches) : null;
+
+    TimelineSwitch[]? ReadSwitches(TimelineId timeline)
     {
         if (timeline.Value == 1)
-            return new(timeline, []);
+            return [];
         if (Directory.GetFiles(Path, $"{HistoryFile.NameOf(timeline)}*").Min(StringComparer.Ordinal) is not { } path)
             return null;
         using var text = new StreamReader(new ArchivedFile(path).Open());
-        return HistoryFile.Read(text.ReadToEnd()) is { Count: > 0 } switches ? Lineage.Of(timeline, switches) : null;
+        return HistoryFile.Read(text.ReadToEnd()) is { Count: > 0 } switches ? [.. switches] : null;
     }
 
     /// <summary>Derives from the files of one history what a manifest would state.</summary>
@@ -287,4 +317,7 @@ internal sealed record DecodedWal(TimelineId Timeline, IReadOnlyList<string> Gap
 
     /// <summary>True if it is proven that the primary has all commits in these files.</summary>
     public bool IsEmpty { get; init; }
+
+    /// <summary>True if the primary's timeline began with a restore, which has left this branch.</summary>
+    public bool IsLeftByRestore { get; init; }
 }

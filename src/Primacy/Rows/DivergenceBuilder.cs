@@ -126,6 +126,8 @@ internal sealed class DivergenceBuilder(
         List<ExportedSide> readable = [];
         foreach (var (wal, session) in open)
             readable.Add(new(wal, session!, await reader.ReadRelationsAsync(session!)));
+        foreach (var side in readable)
+            await side.Wal.RecogniseCatalogsAsync(side.Database, cancellation);
         return readable;
     }
 

@@ -117,6 +117,21 @@ public sealed class LossEvidenceTests
         );
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5)]
+    public void Loss_WithADatabaseThatOnlyDrewNumbers_ClosesWithItsMerge(long commits)
+    {
+        var loss = Observed
+            .WithEstimate(11, lastCommit: new(0x5100), isExact: true, to: new(0x5200))
+            .WithCount(commits, isExact: false, databases: ["shop", "tickets"], to: new(0x5200))
+            .WithCount(commits, isExact: false, databases: ["shop"], to: new(0x5200));
+        LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, commits, Held: 0, commits) { End = "0/5200" };
+
+        Assert.Null(loss.WithMerges([shop]).FindOutcome());
+        Assert.NotNull(loss.WithMerges([shop, shop with { Database = "tickets", Carried = 0 }]).FindOutcome());
+    }
+
     [Fact]
     public void ExactCount_IsALowerBoundAgain_AfterTheServerHasReturnedAsAPrimary() =>
         Assert.False(

@@ -16,6 +16,12 @@ internal sealed class CopyFinder(
     ScratchDirectory scratch
 )
 {
+    /// <summary>The newest timeline among those that the primary's restore has left; null if there is none.</summary>
+    ExportedCopy? _restored;
+
+    /// <inheritdoc cref="RecoveryReport.RestoreTargets"/>
+    public List<RestoreTarget>? RestoreTargets { get; private set; }
+
     public async Task<ExportedCopy[]> FetchAsync(RecoveryService service, LossReport loss)
     {
         var directory = await dialog.WaitAsync(
@@ -25,6 +31,7 @@ internal sealed class CopyFinder(
         return await SelectAsync(directory, "the saved copy");
     }
 
+    /// <summary>Returns none if a dry run has only found targets for a restore.</summary>
     public Task<ExportedCopy[]> FindAsync(string path) =>
         Path.Exists(path)
             ? SelectAsync(path, $"'{path}'")
@@ -32,13 +39,18 @@ internal sealed class CopyFinder(
 
     async Task<ExportedCopy[]> SelectAsync(string path, string name)
     {
+        _restored = null;
         var all = await ListCopiesAsync(path, name);
+        if (all is [])
+            return [];
         var best = ExportedCopy.SelectBest(all);
         var copies = call.GetValue(RecoverOptions.Side) is { } side
             ? best.FindAll(one => IsOf(one, side, all))
             : [.. best];
         if (copies.Exists(copy => copy.Staleness is null))
             copies.RemoveAll(copy => copy.Staleness is not null);
+        if (copies.Count > 1)
+            copies = PreferRestored(copies);
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
@@ -52,6 +64,36 @@ internal sealed class CopyFinder(
     /// <summary>A copy of pg_wal does not name its member, but a shorter copy beside it may.</summary>
     static bool IsOf(ExportedCopy copy, string side, List<ExportedCopy> all) =>
         copy.Side == side || copy.Branch == side || all.Exists(other => other.Side == side && copy.Covers(other));
+
+    /// <summary>WAL from before a restore can also have the branches of earlier failovers and attempts.</summary>
+    List<ExportedCopy> PreferRestored(List<ExportedCopy> copies)
+    {
+        if (_restored is null || copies.Find(one => one.Covers(_restored)) is not { } chosen)
+            return copies;
+        foreach (var other in copies.Where(one => one != chosen))
+            dialog.Warn($"a branch that the restore has not left is not used. To merge it too, use {Describe(other)}");
+        return [chosen];
+    }
+
+    /// <summary>Lists the transactions that a restore may be meant to remove, if the primary has this WAL.</summary>
+    async Task ListTargetsAsync(WalDirectory directory)
+    {
+        try
+        {
+            if (await directory.FindOwnAsync(primary.Settings, call.Time, call.Cancellation) is not { } own)
+                return;
+            var found = await dialog.WaitAsync(
+                "Searching for destructive transactions",
+                () => RestoreTargetFinder.FindAsync(own, primary.Settings, dialog.Warn, call.Cancellation)
+            );
+            new TransactionOutput(call).WriteTargets(found);
+            (RestoreTargets ??= []).AddRange(found.Targets);
+        }
+        catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
+        {
+            dialog.Warn($"{directory.Path} was not searched for destructive transactions: {fault.Message}");
+        }
+    }
 
     /// <summary>The export of a split has both sides. The primary recognises its own.</summary>
     async Task<List<ExportedCopy>> ExceptOwnBranchAsync(List<ExportedCopy> copies)
@@ -90,8 +132,11 @@ internal sealed class CopyFinder(
                 if (copies is [] || decoded.HasCommits)
                     copies.Add(decoded);
             }
+            if (call.GetValue(RecoverOptions.DryRun) && call.GetValue(RecoverOptions.From) is not null)
+                await ListTargetsAsync(recording);
         }
-        if (copies is [])
+        var isBeforeRestore = RestoreTargets is [_, ..] && unused is [];
+        if (copies is [] && !isBeforeRestore)
         {
             var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
             string[] reasons =
@@ -128,7 +173,11 @@ internal sealed class CopyFinder(
             foreach (var decoded in timelines.Where(one => !one.IsEmpty))
             {
                 if (decoded.Path is { } target && CopyCatalog.FindExports(target) is [var copy])
+                {
                     copies.Add(copy.AsDecodedFrom(recording.Path, decoded.Timeline));
+                    if (decoded.IsLeftByRestore)
+                        _restored = copies[^1];
+                }
                 else
                     reasons.Add(
                         $"Timeline {decoded.Timeline} in {recording.Path} gives no merge script, "

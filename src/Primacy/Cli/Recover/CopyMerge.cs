@@ -93,7 +93,7 @@ internal sealed class CopyMerge(
         List<MergeResult> results = [];
         foreach (var script in scripts)
             results.Add(await PrepareAsync(script));
-        if (!results.Exists(one => one.NeedsChoice))
+        if (!results.Exists(AwaitsChoice))
             return results;
         _transactions.WriteRestore(primary.Name, results);
         // The list lacks the transactions of a database that has failed, and the mistake may be among them.
@@ -101,13 +101,22 @@ internal sealed class CopyMerge(
             return results;
         var missing = TransactionOutput.ListMissing(results);
         var skipped = Array.FindAll(missing, one => one.State is LostTransaction.Skipped);
-        var proposal = skipped is []
-            ? $"{new RestoreSuspects(missing).Mistake?.Id}"
-            : string.Join(',', skipped.Select(one => one.Id));
+        // A choice whose merge was undone may have been the reason for the undo.
+        var isAfresh = results.TrueForAll(one => one.Earlier == 0);
+        var proposal =
+            skipped is [] || isAfresh
+                ? $"{new RestoreSuspects(missing).Mistake?.Id}"
+                : string.Join(',', skipped.Select(one => one.Id));
         HashSet<long> ids = [.. missing.Select(one => one.Id)];
-        _skips = (await dialog.AskSkippedAsync(proposal, ids)).Select(ids);
+        var choice = await dialog.AskSkippedAsync(proposal, ids);
+        _skips = (isAfresh ? choice with { Replaces = true } : choice).Select(ids);
         return await PrepareAllAsync(scripts);
     }
+
+    /// <summary>In a terminal, a restore's choice is asked for again as long as none of its work is back.</summary>
+    bool AwaitsChoice(MergeResult result) =>
+        result.NeedsChoice
+        || (dialog.MayAsk && _skips is null && result is { Restore: not null, Earlier: 0, Applied: > 0 });
 
     SavedScript[] SelectScripts(ExportedCopy copy)
     {
@@ -124,7 +133,7 @@ internal sealed class CopyMerge(
     async Task<MergeResult> PrepareAsync(SavedScript script)
     {
         var result = await DryRunAsync(script, answers.Current);
-        if (result.Error is not null || (result.NeedsChoice && !call.GetValue(RecoverOptions.Show)))
+        if (result.Error is not null || (AwaitsChoice(result) && !call.GetValue(RecoverOptions.Show)))
             return result;
         _output.WriteHeading(result);
         if (answers.File is null)

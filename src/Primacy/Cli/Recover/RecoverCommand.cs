@@ -146,8 +146,8 @@ internal sealed class RecoverCommand(
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
-        if (from is not null)
-            copies.AddRange(await merge.RunAsync(await finder.FindAsync(from), choice).ToListAsync());
+        if (from is not null && await finder.FindAsync(from) is [_, ..] found)
+            copies.AddRange(await merge.RunAsync(found, choice).ToListAsync());
         // A later loss may have changed the rows of an earlier one.
         LossReport[] open = [.. losses.Where(one => !one.Merged).OrderBy(one => one.Since)];
         LossReport[] chosen =
@@ -159,7 +159,7 @@ internal sealed class RecoverCommand(
             if (copies[^1].Declined)
                 break;
         }
-        return await ReportAsync(primary, copies);
+        return await ReportAsync(primary, copies) with { RestoreTargets = finder.RestoreTargets };
     }
 
     /// <summary>Branches use the same IDs, and a choice for one loss must not release another one's restore.</summary>
@@ -241,7 +241,10 @@ internal sealed class RecoverCommand(
             RecoverOptions.IsDryRun(call),
             call.GetValue(RecoverOptions.Undo),
             copies
-        );
+        )
+        {
+            AreDefinitionsApplied = RecoverOptions.ReadMergeOptions(call).AreDefinitionsApplied,
+        };
         if (service is null || !report.Committed)
             return report;
         try

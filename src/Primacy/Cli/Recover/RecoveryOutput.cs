@@ -128,7 +128,12 @@ internal sealed class RecoveryOutput(CommandCall call)
         var warning = copy.Databases.Any(one => one.Skipped > 0 || one.NeedsChoice)
             ? ", but none of a transaction that stays out"
             : "";
-        _screen.Section($"These changes cannot be applied. Repeat those that you need{warning}:", copy.NotApplied);
+        _screen.Section(
+            RecoverOptions.ReadMergeOptions(call).AreDefinitionsApplied
+                ? $"These changes count as repeated by you{warning}:"
+                : $"These changes cannot be applied. Repeat those that you need{warning}:",
+            copy.NotApplied
+        );
         _screen.Section("The copy may be incomplete:", copy.Gaps);
     }
 
@@ -138,6 +143,7 @@ internal sealed class RecoveryOutput(CommandCall call)
         {
             _screen.Line(
                 report.Undo ? $"{report.Primary} has no merge that can be undone."
+                : report.RestoreTargets is not null ? $"There is nothing to merge: {report.Primary} has these commits."
                 : report.OpenLosses is [_, ..] ? "There is nothing more to merge."
                 : $"{call.GetValue(RecoverOptions.Cluster)} has no open loss."
             );
@@ -168,8 +174,10 @@ internal sealed class RecoveryOutput(CommandCall call)
         }
     }
 
-    /// <summary>Checks whether the service advises another step than repeating this command, or giving up.</summary>
-    static bool HasBetterCopy(LossReport loss) => loss is { Merged: false, Step: LossReport.Rescue };
+    /// <summary>With --from, the export on a member's host is the copy that was just merged.</summary>
+    bool HasBetterCopy(LossReport loss) =>
+        loss is { Merged: false, Step: LossReport.Rescue }
+        && (loss.ExportHost is null || call.GetValue(RecoverOptions.From) is null);
 
     /// <summary>Keys are final only after the commit, since clients draw from the same sequences.</summary>
     void WriteKeys(MergeResult result)

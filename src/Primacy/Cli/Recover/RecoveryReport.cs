@@ -29,6 +29,14 @@ internal sealed record RecoveryReport(
     /// <summary>The cluster's open losses after the commit; null if the service was not asked.</summary>
     public IReadOnlyList<LossReport>? OpenLosses { get; init; }
 
+    /// <summary>The possible targets of a restore; null unless a dry run has read the primary's own WAL.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<RestoreTarget>? RestoreTargets { get; init; }
+
+    /// <summary>True if the operator has repeated the changes that no merge applies.</summary>
+    [JsonIgnore]
+    public bool AreDefinitionsApplied { get; init; }
+
     [JsonIgnore]
     public IEnumerable<MergeResult> Databases => Copies.SelectMany(copy => copy.Databases);
 
@@ -51,7 +59,7 @@ internal sealed record RecoveryReport(
 
     /// <summary>Only the service can judge whether an incomplete copy covers all that is known of a loss.</summary>
     bool IsAnythingElseMissing =>
-        Copies.Any(copy => copy.Error is not null || copy.NotApplied.Count > 0)
+        Copies.Any(copy => copy.Error is not null || (copy.NotApplied.Count > 0 && !AreDefinitionsApplied))
         || (OpenLosses is null ? Copies.Any(copy => copy.Gaps.Count > 0) : OpenLosses.Any(loss => !loss.Merged));
 
     public string ToJson() =>

@@ -51,6 +51,38 @@ internal sealed class TransactionOutput(CommandCall call)
         );
     }
 
+    public void WriteTargets(RestoreTargetList found)
+    {
+        if (found.Since is not { } since)
+            return;
+        _screen.Line();
+        if (found.Targets is [])
+        {
+            _screen.Paragraph($"No transaction of the primary's history since {since} stands out as destructive.");
+            return;
+        }
+        var shown = call.GetValue(RecoverOptions.Show) ? found.Targets : [.. found.Targets.Take(TransactionsShown)];
+        _screen.Paragraph($"The most destructive transactions of the primary's history since {since}, newest first:");
+        _screen.Line();
+        _screen.Table(
+            ["ID", "COMMITTED", "CHANGES"],
+            shown.Select(one =>
+                (string[])[$"{one.Id}", one.Committed, ConsoleOutput.Sanitize(string.Join(", ", one.Changes))]
+            )
+        );
+        if (found.Targets.Count > shown.Count)
+            _screen.Line($"and {found.Targets.Count - shown.Count} more, which --show prints");
+        _screen.Commands(
+            "To stop a restore just before one of them, set:",
+            [
+                "recovery_target_xid = 'ID'",
+                "recovery_target_inclusive = off",
+                $"recovery_target_timeline = '{shown[0].Timeline}'",
+            ]
+        );
+        _screen.Line();
+    }
+
     void Write(LostTransaction[] all, Func<LostTransaction, string> describe, bool hasResults)
     {
         if (all is [])

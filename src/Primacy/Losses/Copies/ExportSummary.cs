@@ -101,7 +101,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
         }
     }
 
-    /// <summary>Counts what the scripts in a directory can apply.</summary>
+    /// <summary>Adds what the scripts in a directory can apply. One may only advance sequences.</summary>
     public ExportSummary WithApplicable(string directory) =>
         this with
         {
@@ -113,6 +113,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
                 {
                     Applicable = scripts.Sum(MergeScriptReader.CountApplicable),
                     Bookkeeping = side.CountBookkeeping(scripts),
+                    Databases = side.Databases?.Union(scripts.Select(MergeScriptReader.ReadDatabase)).ToArray(),
                 },
             ],
         };
@@ -130,7 +131,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     /// <summary>The tables of repmgr, which get no script.</summary>
     public static TablePattern Repmgr { get; } = new(null, "repmgr", null);
 
-    /// <summary>The databases in which it changed rows or definitions; null unless all are known.</summary>
+    /// <summary>The databases in which it changed anything; null unless all are known.</summary>
     public string[]? Databases { get; init; }
 
     /// <summary>The position up to which its WAL was read; null before version 0.4.</summary>

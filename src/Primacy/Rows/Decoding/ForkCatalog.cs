@@ -8,7 +8,7 @@ namespace Primacy.Rows.Decoding;
 /// <param name="newest">
 /// A transaction that wrote before the fork; those of the kept primary are newer. Null on the lost side itself.
 /// </param>
-internal sealed class ForkCatalog(ExportedSide side, uint? newest)
+internal sealed class ForkCatalog(ExportedSide side, uint? newest, KeptColumns? kept = null)
 {
     const string ReadsAllSql = """
         SELECT FROM pg_roles
@@ -23,7 +23,7 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest)
     {
         if (await CatalogHistoryReader.ReadAsync(side, cancellation) is not { } history)
             return null;
-        var tables = history.Relations.Concat(history.Columns).Select(rows => rows.Key).Distinct();
+
         var types = history
             .Columns.SelectMany(rows => rows)
             .SelectMany(row => row.Versions, (_, version) => version.Row.GetNumber("atttypid"));
@@ -31,7 +31,7 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest)
         var server = new ServerCatalog(side.Database)
         {
             IsOwn = side.Wal.Recorded is null,
-            Tables = await ReadTablesAsync(tables),
+            Tables = await ReadTablesAsync(history),
             Schemas = await ReadTextsAsync("SELECT oid::int8, nspname::text FROM pg_namespace"),
             TypeOutputs = await ReadTextsAsync(
                 $"SELECT oid::int8, {TypeReader.OutputSql} FROM pg_type AS t "
@@ -50,8 +50,9 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest)
     /// Returns the number of columns that a table certainly had at the fork, including dropped ones. A new column
     /// changes the row in pg_class, and gets the highest number. Defaults and indexes depend on their columns.
     /// </summary>
-    public ValueTask<int> CountColumnsAsync(uint table) =>
-        side
+    public async ValueTask<int> CountColumnsAsync(uint table)
+    {
+        var certain = await side
             .Session.ReadAsync(
                 $"""
                 SELECT greatest(0,
@@ -63,6 +64,8 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest)
             )
             .Select(row => row.GetInt32(0))
             .SingleAsync();
+        return kept is null ? certain : await kept.CountAsync(side, table, certain);
+    }
 
     static string AnyOf(IEnumerable<uint> oids) => $"ANY ('{{{string.Join(',', oids.Distinct())}}}'::oid[])";
 
@@ -74,8 +77,9 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest)
             ? null
             : await side.Session.ReadAsync(RolesSql).Select(row => (uint)row.GetInt64(0)).ToHashSetAsync();
 
-    async Task<Dictionary<uint, ServerTable>> ReadTablesAsync(IEnumerable<uint> oids)
+    async Task<Dictionary<uint, ServerTable>> ReadTablesAsync(CatalogHistory history)
     {
+        var oids = history.Relations.Concat(history.Columns).Select(rows => rows.Key);
         var sql = $"""
             SELECT attname::text, {TypeReader.OutputSql}, attlen::int4, attalign::text, {RowSource.MissingSql},
                    attisdropped, attgenerated <> '', {RowSource.IsKeySql}, {IsOld("a")},
@@ -98,7 +102,10 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest)
         foreach (var columns in found)
         {
             var (oid, file, isReadable) = columns.Key;
-            tables[oid] = new(file, isReadable, await CountColumnsAsync(oid), [.. columns]);
+            var certain =
+                history.Relations[oid].FirstOrDefault()?.First.GetSmallNumber("relnatts")
+                ?? await CountColumnsAsync(oid);
+            tables[oid] = new(file, isReadable, certain, [.. columns]);
         }
         return tables;
     }

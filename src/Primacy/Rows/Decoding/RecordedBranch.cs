@@ -112,7 +112,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         else
         {
             directory.WriteList("not-in-json", log.Notes);
-            result = result with { Sides = [DivergenceBuilder.Describe(branch)] };
+
             foreach (var catalog in catalogs)
             {
                 await using var session = await OpenAsync(
@@ -131,6 +131,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                     Unapplied = [.. result.Unapplied.Union(database.Unapplied)],
                 };
             }
+            result = result with { Sides = [DivergenceBuilder.Describe(branch)] };
         }
         ReportLackOfRoom(survey, decoder, directory);
         Interruption = kept.MissingPrivilege is null ? kept.Error : null;
@@ -200,14 +201,26 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     )
     {
         List<RecordedCatalog> catalogs = [];
+        var columns = new KeptColumns(Timeout, time, Gaps, cancellation);
         foreach (var (oid, name) in (await ListDatabasesAsync(branch, tables, cancellation)).ToList())
         {
-            await using var session = await OpenAsync(branch, oid, name, cancellation);
+            // Only a database with changed tables is known to admit the role.
+            await using var session = tables.Keys.Any(file => file.Database == oid)
+                ? await OpenAsync(branch, oid, name, cancellation)
+                : await _databases.OpenAsync(branch, oid, name, cancellation);
+            if (session is null)
+                continue;
             var kept = WithFilesOfFork(await _databases.ReadRelationsAsync(session), tables);
             var values =
                 tables.Values.FirstOrDefault(table => table.Database == name)?.Values
                 ?? await TypeReader.ReadAsync(session.ReadAsync, cancellation);
-            var catalog = await RecordedCatalog.ReadAsync(new(branch, session, kept), survey, values, cancellation);
+            var catalog = await RecordedCatalog.ReadAsync(
+                new(branch, session, kept),
+                survey,
+                values,
+                columns,
+                cancellation
+            );
             catalogs.Add(catalog);
             foreach (var (file, layout) in catalog.Changed?.ListLayouts(name, values) ?? [])
                 tables[file] = layout;
@@ -237,10 +250,16 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         CancellationToken cancellation
     )
     {
-        if (tables.Count > 0 || !branch.Changes.Databases.Contains(0u))
-            return tables.Select(table => (table.Key.Database, table.Value.Database)).Distinct();
+        var changed = tables.Select(table => (Oid: table.Key.Database, Name: table.Value.Database)).Distinct().ToList();
+        var drawing = branch.Changes.Uncounted.DrawingDatabases.Except(changed.Select(one => one.Oid)).ToList();
+        var hasOnlyShared = changed is [] && drawing is [] && branch.Changes.Databases.Contains(0u);
+        if (drawing is [] && !hasOnlyShared)
+            return changed;
         var all = await _databases.ReadDatabasesAsync(branch, cancellation);
-        return all.Where(database => database.Name == branch.Settings.Database);
+        var refused = Gaps.Where(gap => gap.Kind is GapKind.UnreadDatabase).Select(gap => gap.Subject);
+        return hasOnlyShared
+            ? all.Where(database => database.Name == branch.Settings.Database)
+            : changed.Concat(all.IntersectBy(drawing, one => one.Oid).ExceptBy(refused, one => one.Name));
     }
 
     /// <summary>Returns the fork that the histories or the WAL show; null if none, or if WAL differs earlier.</summary>

@@ -12,7 +12,8 @@ internal sealed record RecordedCatalog(
     CatalogDatabase Database,
     BranchCatalog? Changed,
     HashSet<CatalogRelation> Replaced,
-    ValuePrinter Values
+    ValuePrinter Values,
+    KeptColumns Columns
 )
 {
     /// <param name="kept">The recorded WAL, with a session on the kept primary and all of its relations.</param>
@@ -20,6 +21,7 @@ internal sealed record RecordedCatalog(
         ExportedSide kept,
         BranchSurvey survey,
         ValuePrinter values,
+        KeptColumns columns,
         CancellationToken cancellation
     )
     {
@@ -28,16 +30,16 @@ internal sealed record RecordedCatalog(
         {
             Relations = [.. kept.Database.Relations.Where(one => !survey.Created.Contains(one.File))],
         };
-        var fork = new ForkCatalog(kept with { Database = old }, survey.PresumedNewest);
+        var fork = new ForkCatalog(kept with { Database = old }, survey.PresumedNewest, columns);
         if (await fork.FollowAsync(values, cancellation) is { } changed)
         {
             var database = changed.Extend(old);
             var replaced = FindReplaced(kept, old, database);
             replaced.RemoveWhere(one => changed.Tables.GetValueOrDefault(one.Oid) is { HasLeftFile: true });
             if (!replaced.Any(CatalogHistoryReader.IsRead))
-                return new(database, changed, replaced, values);
+                return new(database, changed, replaced, values, columns);
         }
-        return new(old, null, FindReplaced(kept, old, old), values);
+        return new(old, null, FindReplaced(kept, old, old), values, columns);
     }
 
     /// <summary>A changed file that is not known may belong to any relation that has left its first file.</summary>

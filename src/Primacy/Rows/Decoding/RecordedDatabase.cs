@@ -30,7 +30,7 @@ internal sealed class RecordedDatabase(
     {
         script.Migrations.Catalog = _changed;
         decoder.Use(side, catalog.Values);
-        var tables = await OpenTablesAsync(new(side, survey.PresumedNewest));
+        var tables = await OpenTablesAsync(new(side, survey.PresumedNewest, catalog.Columns));
         if (survey.PresumedNewest is { } newest)
             script.Successors = await SwappedTables.ReadAsync(
                 side.Session,
@@ -40,19 +40,28 @@ internal sealed class RecordedDatabase(
         await HoldOmittedAsync();
         await _redefined.WriteAsync(_changed.Redefined, cancellation);
         await decoder.WriteAsync(side, script, tables, cancellation);
+        // A merge gives a sequence another file. Its first one has its OID.
         var sequences =
             from sequence in await side.Session.ReadSequencesAsync()
-            join logged in survey.Sequences
-                on (side.Database.Oid, sequence.File) equals (logged.Key.Database, logged.Key.Number)
+            from file in (uint[])[sequence.File, sequence.Oid]
+            join logged in survey.Sequences on (side.Database.Oid, file) equals (logged.Key.Database, logged.Key.Number)
             where !survey.Created.Contains(logged.Key)
             select sequence with
             {
                 Value = logged.Value,
+                File = file,
             };
         var redefined =
             from sequence in _changed.Sequences
             join logged in survey.Sequences on sequence.File equals logged.Key
-            select new SequenceState(sequence.Schema, sequence.Name, IsReadable: true, logged.Value, logged.Key.Number);
+            select new SequenceState(
+                sequence.Schema,
+                sequence.Name,
+                IsReadable: true,
+                logged.Value,
+                logged.Key.Number,
+                sequence.Oid
+            );
         sequences = redefined.UnionBy(sequences, sequence => (sequence.Schema, sequence.Name));
         var hasDefinitions = side.Database.Relations.Any(relation =>
             relation is { Schema: "pg_catalog", IsTable: false, IsShared: false } && FindRows(relation) is { }

@@ -1,3 +1,4 @@
+using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
 
@@ -69,10 +70,18 @@ internal static class UnappliedReader
             side,
             catalog.Describe().Union(DescribeTruncations(followed)).Union(DescribeOtherChanges(side))
         );
-        // The net changes do not show the purpose of a file that was replaced again.
-        var isMaintenance = unapplied is [] && !created.Any(file => file.RemovedAt is not null);
+        // The net changes do not show the purpose of a file that was replaced again, unless it was only a copy.
+        var isMaintenance =
+            unapplied.TrueForAll(change => change.Database is null)
+            && !created.Any(file => file is { RemovedAt: not null, HasCopiedPages: false })
+            && !byTransaction.Any(one => ChangesRolesAndDatabase(side, one));
         return new(unapplied, merges, defining) { IsMaintenance = isMaintenance };
     }
+
+    static bool ChangesRolesAndDatabase(ExportedSide side, IGrouping<int, CatalogChange> transaction) =>
+        transaction.Key != UncountedChanges.NoTransaction
+        && side.Log.Transactions[transaction.Key].Database == side.Database.Oid
+        && transaction.Any(change => change.Table.IsShared);
 
     static List<UnappliedChange> Name(ExportedSide side, IEnumerable<(bool IsShared, string Text)> lines) =>
         [
@@ -114,12 +123,18 @@ internal static class UnappliedReader
     {
         var columns = new Dictionary<Wal.RelationFile, List<StoredColumn>>();
         foreach (var table in catalogs.Distinct())
-            columns[table.File] = await side
-                .Session.ReadAsync($"{ColumnsSql} {table.Oid} ORDER BY attnum")
-                .Select(row => new StoredColumn(row.GetString(0), new("", row.GetInt32(1), row.GetInt32(2)), false))
-                .ToListAsync(cancellation);
+            columns[table.File] = await ReadColumnsAsync(side.Session.ReadAsync, table.Oid, cancellation);
         return columns;
     }
+
+    public static ValueTask<List<StoredColumn>> ReadColumnsAsync(
+        Func<string, IAsyncEnumerable<ResultRow>> query,
+        uint catalog,
+        CancellationToken cancellation = default
+    ) =>
+        query($"{ColumnsSql} {catalog} ORDER BY attnum")
+            .Select(row => new StoredColumn(row.GetString(0), new("", row.GetInt32(1), row.GetInt32(2)), false))
+            .ToListAsync(cancellation);
 
     /// <summary>Adds the writers of unread catalogs, unless ANALYZE or temporary tables write there.</summary>
     static HashSet<int> FindDefining(ExportedSide side, IEnumerable<int> known)
@@ -147,12 +162,17 @@ internal static class UnappliedReader
         var largeObjects = new Dictionary<uint, StoredCatalogRow>();
         var wanted = changed.Select(row => row.Old).Concat(changed.Select(row => row.New)).OfType<RowVersion>();
         await ForkValues.ReplayAsync(side, [.. wanted], Add, cancellation);
+        foreach (var row in changed.Where(row => row.Transaction == UncountedChanges.NoTransaction))
+        {
+            if ((row.Old ?? row.New) is { } first && DatabaseOptions.IsOfClient(Read(row)))
+                side.Wal.Changes.Uncounted.CountOption(first.At);
+        }
         return changed
-            .Select(row =>
-                (row.Transaction, Change: new CatalogChange(row.Table, row.Operation, Find(row.Old), Find(row.New)))
-            )
+            .Select(row => (row.Transaction, Change: Read(row)))
             .Distinct()
             .ToLookup(row => row.Transaction, row => row.Change);
+
+        CatalogChange Read(ChangedVersions row) => new(row.Table, row.Operation, Find(row.Old), Find(row.New));
 
         void Add(RowVersion version, StoredRow stored)
         {

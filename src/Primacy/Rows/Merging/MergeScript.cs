@@ -142,7 +142,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         // Every script lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
         var mayHold = _held.Count > 0 || Migrations.HasWaiting;
-        if (!_isStarted && !mayHold && !unapplied.Any(change => change.Database is not null || hasOnlyShared))
+        var hasUnapplied = unapplied.Any(change => change.Database is not null || hasOnlyShared);
+        var hasDrawn = from.Wal.Changes.Uncounted.DrawingDatabases.Contains(database.Oid);
+        if (!_isStarted && !mayHold && !hasUnapplied && !hasDrawn)
             return;
         var defining = database
             .Relations.Where(relation => hasDefinitions && relation is { Schema: "pg_catalog", IsTable: false })
@@ -170,7 +172,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         CopyMigrations();
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
         Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
-        Copy("merge_draws", ListDraws(database).Prepend(Line(0, null, null, null)));
+        Copy("merge_draws", ListDraws(database, sequences));
         Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
         Copy(
             "merge_incomplete (name, key_column, low, high)",
@@ -229,12 +231,17 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         WriteLine("CALL check_target();");
     }
 
-    IEnumerable<string> ListDraws(CatalogDatabase database) =>
-        from
-            .Wal.Changes.Files.Values.Where(file => file.Id.Database == database.Oid && file.Logged is not null)
-            .Select(file =>
-                Line(file.IsCreated ? 0 : file.Id.Number, file.Logged?.First, file.Logged?.Low, file.Logged?.High)
-            );
+    IEnumerable<string> ListDraws(CatalogDatabase database, IEnumerable<SequenceState> sequences)
+    {
+        var names = sequences.ToLookup(one => one.File, one => SqlText.QuoteName(one.Schema, one.Name));
+        yield return Line(0, null, null, null, null, null);
+        foreach (var file in from.Wal.Changes.Files.Values.Where(file => file.Id.Database == database.Oid))
+        {
+            var number = file.IsCreated ? 0 : file.Id.Number;
+            if (file.Logged is var (first, low, high, count))
+                yield return Line(number, first, low, high, count, names[number].FirstOrDefault());
+        }
+    }
 
     void CopyMigrations()
     {

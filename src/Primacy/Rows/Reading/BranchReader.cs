@@ -23,6 +23,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
         """;
 
     readonly List<Gap> _gaps = [];
+    readonly Dictionary<uint, TransactionSnapshot> _snapshots = [];
     WalReader _reader = null!;
     Lsn _start;
     int? _concurrentMax;
@@ -113,9 +114,30 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     /// <summary>Reads on, so that the changes of a database match what a session with a snapshot sees.</summary>
     public async Task ReadToAsync(DatabaseSession session, CancellationToken cancellation)
     {
+        _snapshots[session.Oid] = session.Snapshot;
         Changes.RestrictTo(session.Oid, session.Snapshot);
         server.ExtendTo(await session.WaitForFlushAsync(cancellation));
         await ReadOnAsync(isLast: true, cancellation);
+    }
+
+    /// <summary>Reads the WAL again if it has changed catalogs that had left their initial files earlier.</summary>
+    public async Task RecogniseCatalogsAsync(CatalogDatabase database, CancellationToken cancellation)
+    {
+        var unknown = database
+            .Relations.Where(one => CatalogFiles.IsInitial(one.Oid) && !CatalogFiles.IsInitial(one.File.Number))
+            .Where(one => Changes.Files.GetValueOrDefault(one.File) is { IsCreated: false })
+            .ExceptBy(RewrittenCatalogs.Keys, one => one.File)
+            .ToList();
+        if (!logsTransactions || unknown is [] || !HasAllCommits)
+            return;
+        foreach (var catalog in unknown)
+            RewrittenCatalogs[catalog.File] = catalog.Oid;
+        var (changes, reader) = (Changes, _reader);
+        if (await TryReadAsync(_start, changes.Fork, isLast: true, cancellation) is ReadResult.WalRemoved)
+        {
+            (Changes, _reader) = (changes, reader);
+            unknown.ForEach(catalog => RewrittenCatalogs.Remove(catalog.File));
+        }
     }
 
     /// <summary>Reads the WAL up to a snapshot, unless that was done. Returns whether every change is known.</summary>
@@ -237,6 +259,8 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
             FirstAfterFork = FirstAfterFork,
             Filter = CreateFilter?.Invoke(),
         };
+        foreach (var (database, snapshot) in _snapshots)
+            Changes.RestrictTo(database, snapshot);
         (_start, _reader) = (start, new WalReader(start));
         try
         {

@@ -106,7 +106,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
 
     const string SequencesSql = """
         SELECT n.nspname::text, c.relname::text, s.readable, CASE WHEN s.readable THEN pg_sequence_last_value(c.oid) END,
-               c.relfilenode::int8
+               c.relfilenode::int8, c.oid::int8
           FROM pg_class AS c
           JOIN pg_namespace AS n ON n.oid = c.relnamespace
           CROSS JOIN LATERAL (SELECT has_sequence_privilege(c.oid, 'SELECT, USAGE') AS readable) AS s
@@ -232,7 +232,8 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                 row.GetString(1),
                 row.GetBoolean(2),
                 row.IsNull(3) ? null : row.GetInt64(3),
-                (uint)row.GetInt64(4)
+                (uint)row.GetInt64(4),
+                (uint)row.GetInt64(5)
             ))
             .ToListAsync();
 
@@ -305,4 +306,4 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
 /// <summary>A sequence of a database.</summary>
 /// <param name="Value">Its last value; null if it was never used, or if Primacy's role may not read it.</param>
 /// <param name="File">The number of its file.</param>
-internal sealed record SequenceState(string Schema, string Name, bool IsReadable, long? Value, uint File);
+internal sealed record SequenceState(string Schema, string Name, bool IsReadable, long? Value, uint File, uint Oid);

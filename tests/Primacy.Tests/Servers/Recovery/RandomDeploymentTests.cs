@@ -4,6 +4,7 @@ using Primacy.Lab;
 using Primacy.Lab.Binaries;
 using Primacy.Peers;
 using Primacy.Recovery;
+using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;
 using Xunit;
@@ -18,7 +19,10 @@ namespace Primacy.Tests.Recovery;
 public sealed class RandomDeploymentTests : IDisposable
 {
     /// <summary>Each seed is a database. This many share their servers.</summary>
-    const int SeedsPerFailover = 10;
+    const int SeedsPerFailover = 20;
+
+    /// <summary>The least share of the transactions of a failover that must come back.</summary>
+    const double ShareMin = 0.995;
 
     readonly TemporaryDirectory _files = new();
 
@@ -59,28 +63,33 @@ public sealed class RandomDeploymentTests : IDisposable
         foreach (var one in deployments)
         {
             if (RepetitionOf(one) is Repetition.BetweenMerges)
-                await RecoverAsync(lab, one, early);
+                await ApplyAsync(lab, one, early, new());
             await lab.RunAsync(Kept, one.Database, one.LostMigrations);
         }
         var late = await DecodeAsync(lab, "late");
 
         List<string> faults = [];
+        List<MergeResult> results = [];
         foreach (var one in deployments)
         {
             var export = RepetitionOf(one) is Repetition.BeforeDecoding ? late : early;
-            var result = await RecoverAsync(lab, one, export, "--definitions-applied");
+            var result = await ApplyAsync(lab, one, export, new() { AreDefinitionsApplied = true });
+            results.Add(result);
             var actual = await DumpAsync(lab, Kept, one);
             var unnamed = actual.Keys.Where(table => actual[table] != expected[table]).ToList();
-            if (result is { Exit: 3, Held: > 0 })
+            if (result.Held > 0)
             {
-                var listing = await RecoverAsync(lab, one, export, "--definitions-applied", "--dry-run");
-                unnamed.RemoveAll(listing.NamesAsMissing);
+                var missing = await ListMissingAsync(lab, one, export);
+                unnamed.RemoveAll(table => missing.Contains(table, StringComparison.Ordinal));
             }
             await RecordAsync(major, one, result, isWrong: unnamed.Count > 0);
             if (unnamed is [var first, ..])
                 faults.Add(Describe(one, first, expected[first].Split('\n'), actual[first].Split('\n')));
         }
         Assert.True(faults is [], string.Join("\n\n", faults));
+        var (held, all) = (results.Sum(one => one.Held), results.Sum(one => one.Total));
+        var reasons = results.SelectMany(one => one.HeldBack, (one, some) => $"{one.Database}: {some.Reason}");
+        Assert.True(all - held >= ShareMin * all, $"{held} of {all} are held back.\n{string.Join('\n', reasons)}");
     }
 
     static Repetition RepetitionOf(RandomDeployment deployment) => (Repetition)(deployment.Seed % 3);
@@ -141,12 +150,13 @@ public sealed class RandomDeploymentTests : IDisposable
     }
 
     /// <summary>Adds a line to the file from which the benchmark computes its figures.</summary>
-    static async Task RecordAsync(int major, RandomDeployment deployment, Result result, bool isWrong)
+    static async Task RecordAsync(int major, RandomDeployment deployment, MergeResult result, bool isWrong)
     {
         if (Environment.GetEnvironmentVariable("PRIMACY_DEPLOYMENT_RESULTS") is not { } file)
             return;
-        var counts = $"{major} {deployment.Seed} {result.Back} {result.Held} {(isWrong ? "wrong" : "right")}";
-        await File.AppendAllLinesAsync(file, [$"{counts} {string.Join(" | ", result.Reasons)}"], Cancellation);
+        var counts = $"{major} {deployment.Seed} {result.Applied + result.Earlier} {result.Held}";
+        var reasons = string.Join(" | ", result.HeldBack.Select(held => held.Reason));
+        await File.AppendAllLinesAsync(file, [$"{counts} {(isWrong ? "wrong" : "right")} {reasons}"], Cancellation);
     }
 
     /// <summary>Decodes as "recover --from" does, but once for all databases. Returns the export.</summary>
@@ -159,35 +169,43 @@ public sealed class RandomDeploymentTests : IDisposable
         return _files[name];
     }
 
-    async Task<Result> RecoverAsync(MergeLab lab, RandomDeployment deployment, string export, params string[] options)
+    /// <summary>Merges as "recover --yes" does, but without the dry run before it, which takes as long.</summary>
+    static async Task<MergeResult> ApplyAsync(
+        MergeLab lab,
+        RandomDeployment deployment,
+        string export,
+        MergeOptions options
+    )
+    {
+        var primary = WalEvidenceLab.Settings(lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
+        var runner = new MergeRunner(primary, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
+        var script = MergeScript.FindAll(new(Path.Combine(export, deployment.Database))).Single();
+        var result = await runner.ApplyAsync(new(script.FullName, deployment.Database), options, _ => true);
+        Assert.True(result.Committed, $"Seed {deployment.Seed}: {result.Error}");
+        return result;
+    }
+
+    /// <summary>Returns the held transactions and the gaps, but not the changes that were repeated.</summary>
+    async Task<string> ListMissingAsync(MergeLab lab, RandomDeployment deployment, string export)
     {
         var servers = lab.Servers.Lab;
         var terminal = new Terminal(new() { ["XDG_STATE_HOME"] = _files.Path, ["PGPASSWORD"] = servers.Password });
         string[] source = ["--from", export, "--database", deployment.Database];
         string[] target = ["--primary", $"host=127.0.0.1 port={servers.Instances[Kept - 1].RealPort}"];
-        var run = await terminal.RecoverAsync([.. source, .. target, "--yes", "--output", "json", .. options]);
-        Assert.True(run.Exit is 0 or 3, $"Seed {deployment.Seed}: {run.Error}");
-        return new(run.Exit, JsonElement.Parse(run.Out).GetProperty("copies")[0]);
-    }
-
-    sealed record Result(int Exit, JsonElement Copy)
-    {
-        public int Back => Database.GetProperty("applied").GetInt32() + Database.GetProperty("earlier").GetInt32();
-
-        public int Held => Database.GetProperty("held").GetInt32();
-
-        public IEnumerable<string> Reasons =>
-            Database.GetProperty("heldBack").EnumerateArray().Select(held => $"{held.GetProperty("reason")}");
-
-        JsonElement Database => Copy.GetProperty("databases")[0];
-
-        /// <summary>The list of changes to repeat does not count: the operator has repeated them.</summary>
-        public bool NamesAsMissing(string table) =>
-            Database
-                .GetProperty("transactions")
-                .EnumerateArray()
-                .Where(transaction => transaction.GetProperty("state").ValueEquals("held"))
-                .Append(Copy.GetProperty("gaps"))
-                .Any(part => part.GetRawText().Contains(table, StringComparison.Ordinal));
+        var run = await terminal.RecoverAsync([
+            .. source,
+            .. target,
+            "--definitions-applied",
+            "--dry-run",
+            "--output",
+            "json",
+        ]);
+        Assert.True(run.Exit is 3, $"Seed {deployment.Seed}: {run.Error}");
+        var copy = JsonElement.Parse(run.Out).GetProperty("copies")[0];
+        var held = copy.GetProperty("databases")[0]
+            .GetProperty("transactions")
+            .EnumerateArray()
+            .Where(transaction => transaction.GetProperty("state").ValueEquals("held"));
+        return string.Concat(held.Append(copy.GetProperty("gaps")));
     }
 }

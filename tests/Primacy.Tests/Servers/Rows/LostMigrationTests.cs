@@ -31,6 +31,7 @@ public sealed class LostMigrationTests
             await lab.RunAsync(Lost, database, LostMigrationCases.All.Keys.Select(name => $"CREATE SCHEMA {name}"));
             await RunAllAsync(lab, Lost, database, one => [one.Fork]);
         }
+        await lab.RunAsync(Lost, Queried, "VACUUM FULL pg_class, pg_attribute");
         await lab.RunAsync(Lost, Early, "VACUUM FULL pg_class, pg_attribute, pg_type", "CHECKPOINT");
         await lab.Servers.SplitAsync(Kept);
         foreach (var database in Databases)

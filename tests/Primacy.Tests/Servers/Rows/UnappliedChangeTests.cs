@@ -93,6 +93,33 @@ public sealed class UnappliedChangeTests
     }
 
     [Fact]
+    public async Task Export_OnlyOptionsAndNumbersWereLost_CountsThoseOfClientsAndMovesTheSequence()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await lab.RunAsync(Lost, "template1", "CREATE SEQUENCE tickets");
+        await lab.Servers.SplitAsync(Kept);
+        await lab.Servers.RunAsync(
+            Lost,
+            "ALTER ROLE postgres SET work_mem = '1MB'",
+            "ALTER DATABASE postgres CONNECTION LIMIT 90",
+            "ALTER ROLE postgres IN DATABASE template0 SET application_name = 'primacy_fence'",
+            "SELECT txid_current(), pg_logical_emit_message(false, 'heartbeat', '')"
+        );
+
+        await AssertListedAsync(lab, ["altered database postgres", "altered the setting work_mem of role postgres"]);
+        Assert.Equal(2, (await lab.ExportAsync("counted")).Sides[0].Commits);
+
+        await lab.RunAsync(Lost, "template1", "SELECT setval('tickets', 500)");
+        await lab.RunAsync(Lost, Database, "INSERT INTO t VALUES (1)");
+        var summary = Primacy.Losses.Copies.ExportSummary.Of(await lab.ExportAsync("queried"));
+        await lab.ExportRecordingAsync(export: "decoded");
+        Assert.Contains("template1", summary.WithApplicable(lab.FindFile("", "", "queried")).Sides[0].Databases!);
+
+        await lab.MergeAsync("template1", export: "decoded");
+        Assert.Equal("501", await lab.RunAsync(Kept, "template1", "SELECT nextval('tickets')"));
+    }
+
+    [Fact]
     public async Task Rescue_OnlyATruncationWasLostInADatabase_NamesItInListAndScript()
     {
         await using var failover = await LossyFailover.StartAsync();

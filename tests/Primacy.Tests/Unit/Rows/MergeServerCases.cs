@@ -28,12 +28,32 @@ internal static class MergeServerCases
                 Printed = "2 carried, 0 held back",
             },
             ["old_id_of_an_updated_row_is_asked"] = UpdatedPrice,
+            ["old_id_after_setval_is_asked"] = UpdatedPrice with
+            {
+                Lost = $"SELECT setval('price_id_seq', 10); {UpdatedPrice.Lost}",
+            },
+            ["reserved_id_is_not_old"] = UpdatedPrice with
+            {
+                Fork = $"{Prices}; ALTER SEQUENCE price_id_seq INCREMENT 50",
+                Lost = "INSERT INTO price VALUES (5, 2025) | INSERT INTO price (year) VALUES (2026)",
+                Query = "SELECT year FROM price WHERE id > 10",
+                Expected = "(2025) (2026)",
+                Printed = "2 carried, 0 held back",
+            },
             ["old_id_stays_by_decision"] = UpdatedPrice with
             {
                 Decisions = "sequence price.id none",
                 Expected = null,
                 Printed = "2 carried, 0 held back",
             },
+            ["short_copy_keeps_null_despite_new_default"] = new(
+                "CREATE TABLE a AS SELECT 1 AS id; ALTER TABLE a ADD ok bool; CREATE TABLE b (LIKE a)",
+                "INSERT INTO b SELECT * FROM a",
+                "ALTER TABLE b ALTER ok SET DEFAULT true, ADD later int | ALTER TABLE b ALTER later SET DEFAULT 7",
+                "TABLE b",
+                "(1,,7)",
+                "1 carried, 0 held back"
+            ),
             ["checks_see_the_row_as_the_server"] = new(
                 """
                 CREATE TABLE b (id int PRIMARY KEY, gone int, low int, high int CHECK (tableoid <> 0),

@@ -12,7 +12,7 @@ CREATE TEMP TABLE merge_branch_end (lsn text);
 CREATE TEMP TABLE merge_fork (last_transaction int8);
 -- The range of the values that the loser has logged in the file of a sequence; 0 for a file that it has created. A row
 -- without values shows that the list is complete. Empty up to release 0.5.
-CREATE TEMP TABLE merge_draws (file oid, earliest int8, low int8, high int8);
+CREATE TEMP TABLE merge_draws (file oid, earliest int8, low int8, high int8, records int8, name text);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
 -- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).

@@ -1,0 +1,191 @@
+using Primacy.RowComparison;
+using Primacy.Wal;
+
+namespace Primacy.RowDecoding;
+
+/// <summary>
+/// Finds the transactions in WAL that have dropped or truncated a table, dropped or converted a column, or updated or
+/// deleted unusually many rows. It keeps a few for each table and kind, so that periodic jobs hide nothing else.
+/// </summary>
+/// <param name="databases">The databases to search, by their OIDs.</param>
+internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, Decompressor zstd)
+{
+    /// <summary>A transaction stands out if it changes this many times the rows of a usual one.</summary>
+    public const int Factor = 5;
+
+    const int KeptMax = 3;
+    const long PageBytesMax = 64 << 20;
+
+    readonly RowDecoder _catalogs = new(
+        (file, _) => databases.GetValueOrDefault(file.Database)?.FindLayout(file.Number) is not null,
+        zstd,
+        PageBytesMax
+    );
+
+    /// <summary>The number of rows for each effect of the open transactions and subtransactions.</summary>
+    readonly Dictionary<uint, Dictionary<Effect, long>> _open = [];
+    readonly Dictionary<Effect, Ranking> _committed = [];
+
+    enum Kind
+    {
+        DeletedRows,
+        UpdatedRows,
+        DroppedTable,
+        DroppedColumn,
+        ConvertedColumn,
+
+        /// <summary>A truncation, unless the transaction also has a <see cref="Rewrite"/> of the table.</summary>
+        NewFile,
+        Rewrite,
+
+        /// <summary>A change of pg_class on a page whose image precedes the WAL.</summary>
+        Unknown,
+    }
+
+    /// <summary>The time of the first commit, in microseconds since 2000; null if there is none.</summary>
+    public long? FirstCommit { get; private set; }
+
+    public void Add(in WalRecord record)
+    {
+        foreach (var change in _catalogs.Decode(record))
+        {
+            if (FindEffect(change) is not { } effect)
+                continue;
+            if (!_open.TryGetValue(record.TransactionId, out var effects))
+                _open[record.TransactionId] = effects = [];
+            effects[effect] = effects.GetValueOrDefault(effect) + 1;
+        }
+        if (record.ResourceManager is ResourceManager.Transaction && TransactionEnd.TryRead(record, out var end))
+            AddEnd(end);
+    }
+
+    /// <summary>Returns the transactions with their changes in words, newest first.</summary>
+    public IEnumerable<(RecordedCommit Commit, string[] Changes)> List() =>
+        from effect in _committed
+        from one in effect.Value.Largest
+        where !effect.Key.IsOfRows || one.Rows >= Factor * effect.Value.Usual
+        let names = databases[effect.Key.Database]
+        let text = Describe(names, effect.Key, one.Rows)
+        where text is not null
+        group $"{text} in {names.Database}" by one.Commit into transaction
+        orderby transaction.Key.At descending
+        select (transaction.Key, transaction.ToArray());
+
+    static string? Describe(TableNames names, Effect effect, long rows) =>
+        (effect.Kind, effect.IsOfRows ? names.DescribeFile(effect.Number) : names.FindTable(effect.Number)) switch
+        {
+            (Kind.Unknown, _) => "dropped, truncated or rewrote a relation",
+            (_, null) => null,
+            (Kind.DeletedRows, var table) => $"deleted {HumanReadable.Count(rows, "row")} of {table}",
+            (Kind.UpdatedRows, var table) => $"updated {HumanReadable.Count(rows, "row")} of {table}",
+            (Kind.DroppedTable, var table) => $"dropped {table}",
+            (Kind.DroppedColumn, var table) => $"dropped the column {effect.Column} of {table}",
+            (Kind.ConvertedColumn, var table) => $"changed the type of {table}.{effect.Column}",
+            (Kind.NewFile, var table) => $"truncated {table}",
+            _ => null,
+        };
+
+    static Effect? FindEffectOnColumn(uint database, StoredCatalogRow old, StoredCatalogRow row)
+    {
+        var dropped = new Effect(database, Kind.DroppedColumn, row.GetNumber("attrelid"), old.GetText("attname"));
+        if (row.Differs(old, "attisdropped"))
+            return dropped;
+        var isConverted = row.Differs(old, "atttypid") || row.Differs(old, "atttypmod");
+        return isConverted ? dropped with { Kind = Kind.ConvertedColumn } : null;
+    }
+
+    Effect? FindEffectOnTable(StoredChange change, StoredCatalogRow? old, StoredCatalogRow? row)
+    {
+        var database = change.File.Database;
+        var names = databases[database];
+        foreach (var version in new[] { old, row }.OfType<StoredCatalogRow>())
+            names.Add(version);
+        if (change.Operation is RowOperation.Insert)
+            return row?.GetNumber("relrewrite") is > 0 and var rewritten
+                ? new(database, Kind.Rewrite, rewritten)
+                : null;
+        if (old is null)
+            return new(database, Kind.Unknown, 0);
+        if (names.FindTable(old.Oid) is null)
+            return null;
+        if (row is null)
+            return new(database, Kind.DroppedTable, old.Oid);
+        var hasNewFile = row.Differs(old, "relfilenode") && !row.Differs(old, "reltablespace");
+        return hasNewFile ? new(database, Kind.NewFile, old.Oid) : null;
+    }
+
+    Effect? FindEffect(StoredChange change)
+    {
+        var (database, file) = (change.File.Database, change.File.Number);
+        if (!databases.TryGetValue(database, out var names))
+            return null;
+        if (names.FindLayout(file) is not { } layout)
+            return change.Operation switch
+            {
+                RowOperation.Delete => new(database, Kind.DeletedRows, file),
+                RowOperation.Update => new(database, Kind.UpdatedRows, file),
+                _ => null,
+            };
+        var old = change.Old is null ? null : StoredCatalogRow.Split(change.Old, layout);
+        var row = change.New is null ? null : StoredCatalogRow.Split(change.New, layout);
+        if (names.FindRelation(file) == CatalogFiles.Relations)
+            return FindEffectOnTable(change, old, row);
+        return old is null || row is null ? null : FindEffectOnColumn(database, old, row);
+    }
+
+    void AddEnd(in TransactionEnd end)
+    {
+        var effects = _open.Remove(end.TransactionId, out var own) ? own : [];
+        for (var i = 0; i < end.SubtransactionCount; i++)
+        {
+            foreach (var (effect, rows) in _open.Remove(end.Subtransaction(i), out var part) ? part : [])
+                effects[effect] = effects.GetValueOrDefault(effect) + rows;
+        }
+        if (end is not { IsCommit: true, IsValid: true })
+            return;
+        FirstCommit ??= end.At;
+        foreach (var (effect, rows) in effects)
+        {
+            var isHarmless = effect.Kind switch
+            {
+                Kind.NewFile => effects.ContainsKey(effect with { Kind = Kind.Rewrite }),
+                Kind.Unknown => !end.DropsFiles,
+                _ => false,
+            };
+            if (isHarmless)
+                continue;
+            if (!_committed.TryGetValue(effect, out var ranking))
+                _committed[effect] = ranking = new();
+            ranking.Add(new(end.TransactionId, end.At), effect.IsOfRows ? rows : 0);
+        }
+    }
+
+    /// <param name="Number">The file of changed rows, or else the OID of a table.</param>
+    readonly record struct Effect(uint Database, Kind Kind, uint Number, string? Column = null)
+    {
+        public bool IsOfRows => Kind is Kind.DeletedRows or Kind.UpdatedRows;
+    }
+
+    /// <summary>The transactions with one effect.</summary>
+    sealed class Ranking
+    {
+        long _others;
+        long _rowsOfOthers;
+
+        /// <summary>The largest ones. Of equal ones, the newest come first.</summary>
+        public List<(RecordedCommit Commit, long Rows)> Largest { get; } = [];
+
+        /// <summary>The mean number of rows of the others; 0 if there are none.</summary>
+        public long Usual => _rowsOfOthers / Math.Max(_others, 1);
+
+        public void Add(RecordedCommit commit, long rows)
+        {
+            Largest.Insert(Largest.Count(one => one.Rows > rows), (commit, rows));
+            if (Largest.Count <= KeptMax)
+                return;
+            _others++;
+            _rowsOfOthers += Largest[KeptMax].Rows;
+            Largest.RemoveAt(KeptMax);
+        }
+    }
+}
