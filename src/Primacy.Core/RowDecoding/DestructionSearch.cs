@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.RowComparison;
 using Primacy.Wal;
 

@@ -177,6 +177,9 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
             .Select(row => (row.Table, Origin: row.Origin!.Value))
             .ToList();
         await _values.ReadAsync(side, olds, cancellation);
+        var identifying = olds.Where(row => row.Table.Rows is { HasPrimaryKey: false })
+            .SelectMany(row => _values.FindUnchangedValues(row.Table, row.Origin));
+        await StoredChunks.ReadAsync(side.Session, identifying, _values);
         if (kept is not null)
         {
             var supplied = await kept.ReadAsync(olds.Where(row => NeedsKeptRow(row.Table, row.Origin)));

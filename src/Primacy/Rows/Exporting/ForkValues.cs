@@ -150,6 +150,16 @@ internal sealed class ForkValues
             .Where(i => stored.IsUnchanged(i) && !stored.AtFork[i].IsEmpty)
             .Any(i => Print(table.Side, source.Storage[i].Type, stored.AtFork[i].Span) is null);
 
+    /// <summary>Returns the large values that a row has kept since the fork.</summary>
+    public IEnumerable<(uint Table, uint Value)> FindUnchangedValues(ExportedTable table, RowPosition origin) =>
+        table.Side.Wal.Changes.Files.GetValueOrDefault(table.File) is { IsCreated: false }
+        && Split(table, origin) is { } stored
+            ? FindPointers(table, stored.AtFork.Index().Where(value => stored.IsUnchanged(value.Index)))
+            : [];
+
+    public void SupplyChunk((uint Table, uint Value, int Number) chunk, byte[] content) =>
+        Keep(_chunks, chunk, content);
+
     /// <summary>Returns the values that are known, by column; null if the row was not found.</summary>
     /// <param name="sides">The present row on each side; null where it is deleted.</param>
     public Dictionary<string, string?>? Find(

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Primacy.Lab;
+using Primacy.Peers;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Rows;
