@@ -7,7 +7,7 @@ internal sealed class RestoreSuspects(IReadOnlyList<LostTransaction> missing)
     /// <summary>A transaction stands out if it changes this many times the rows of a usual one.</summary>
     const int Factor = RowDecoding.DestructionSearch.Factor;
 
-    /// <summary>Those that stand out: DDL and large changes in turn, so that neither hides the other.</summary>
+    /// <summary>Those that stand out: DDL, large and unknown changes in turn, so that no kind hides another.</summary>
     public IReadOnlyList<LostTransaction> Suspects { get; } = FindSuspects(missing);
 
     /// <summary>
@@ -15,7 +15,7 @@ internal sealed class RestoreSuspects(IReadOnlyList<LostTransaction> missing)
     /// a target can be early, and a large transaction can be right.
     /// </summary>
     public LostTransaction? Mistake =>
-        missing is [_] || (Suspects is [var only] && only == missing[0]) ? missing[0] : null;
+        missing is [_] || (Suspects is [{ LacksRows: false } only] && only == missing[0]) ? missing[0] : null;
 
     static LostTransaction[] FindSuspects(IReadOnlyList<LostTransaction> missing)
     {
@@ -23,8 +23,8 @@ internal sealed class RestoreSuspects(IReadOnlyList<LostTransaction> missing)
         return
         [
             .. missing
-                .Where(one => one.ChangesDefinitions || CountRows(one) >= Factor * Math.Max(median, 1))
-                .GroupBy(one => one.ChangesDefinitions)
+                .Where(one => one.ChangesDefinitions || one.LacksRows || CountRows(one) >= Factor * Math.Max(median, 1))
+                .GroupBy(one => (one.ChangesDefinitions, one.LacksRows))
                 .SelectMany(kind => kind.OrderByDescending(CountRows).Index())
                 .OrderBy(one => (one.Index, !one.Item.ChangesDefinitions))
                 .Select(one => one.Item),

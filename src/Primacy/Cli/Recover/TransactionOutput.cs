@@ -115,7 +115,8 @@ internal sealed class TransactionOutput(CommandCall call)
         var tables = transaction.Tables.Select(one =>
             $"{one.Table}{Count('+', one.Inserted)}{Count('~', one.Updated)}{Count('-', one.Deleted)}"
         );
-        var all = string.Join(", ", transaction.ChangesDefinitions ? tables.Prepend("DDL or TRUNCATE") : tables);
+        if (transaction.LacksRows) tables = tables.Append("rows that were not exported");
+var all = string.Join(", ", transaction.ChangesDefinitions ? tables.Prepend("DDL or TRUNCATE") : tables);
         return (database is null ? "" : $"{database}: ") + (all is "" ? "no rows of its own" : all);
 
         static string Count(char sign, long rows) => rows > 0 ? $" {sign}{rows}" : "";

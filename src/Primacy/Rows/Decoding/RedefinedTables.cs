@@ -59,7 +59,12 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
     static string?[] WithoutMarks(string?[] row) =>
         Array.ConvertAll(row, value => value is RewrittenRows.Undecoded ? null : value);
 
-    FileHistory HistoryOf(TableFile file) => side.Log.Files.GetValueOrDefault(file.File) ?? new();
+    /// <summary>The copies of a later rewrite may supply those of a row without a key.</summary>
+static bool LacksOnlyUnchangedValues(TableHistory table, DecodedChange change) =>
+!table.HasKey && change is { Old: { Unknown: null } old, Row: { } row }
+&& row.Zip(old.Values).All(pair => pair.First is not RewrittenRows.Undecoded || pair.First == pair.Second);
+
+FileHistory HistoryOf(TableFile file) => side.Log.Files.GetValueOrDefault(file.File) ?? new();
 
     IEnumerable<int> ListWriters(TableHistory table) => table.Files.SelectMany(file => HistoryOf(file).Transactions);
 
@@ -95,12 +100,12 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
             }
             await foreach (var change in decoder.ReadAsync(Open(table, file), cancellation))
             {
-                if (change is not { IsComplete: true, History: { } history } || rows.HasFailed)
+                if (change.History is not { } history || !(change.IsComplete || LacksOnlyUnchangedValues(table, change)) || rows.HasFailed)
                     return null;
                 rows.Add(new(history, change.Old?.Values, change.Row));
             }
         }
-        return rows.HasFailed ? null : rows;
+        return rows.HasFailed || rows.LacksValues ? null : rows;
     }
 
     void Add(TableHistory table, TableFile first, RewrittenRows rows)

@@ -36,7 +36,7 @@ public sealed class RestoreTests : IAsyncLifetime
     static readonly (string Sql, string Listed)[] Mistakes =
     [
         ("DELETE FROM customers", "deleted 20 rows of public.customers"),
-        ("UPDATE products SET price = 0 WHERE id <> 7", "updated 9 rows of public.products"),
+        ("UPDATE products SET price = 0", "updated 10 rows of public.products"),
         ("TRUNCATE items", "truncated public.items"),
         ("DROP TABLE notes", "dropped public.notes"),
         ("ALTER TABLE orders DROP coupon", "dropped the column coupon of public.orders"),

@@ -196,7 +196,14 @@ internal static class LostMigrationCases
                 """,
                 "t(1,1) t(1,1) t(2,2)"
             ),
-            ["converted"] = new(
+            ["large_value_without_key"] = new(
+$"CREATE TABLE t (note text, n int); INSERT INTO t VALUES ({Long}, 1), ('', 2)",
+"""
+UPDATE t SET n = 5 WHERE n = 1
+!ALTER TABLE t ALTER n TYPE int8
+UPDATE t SET note = 'x'
+""", "t(\"\",2) t4a3b376a8c4c653bf057f972f9dee1e6"),
+["converted"] = new(
                 Keyed,
                 """
                 INSERT INTO t VALUES (3, 3), (4, 4)

@@ -129,17 +129,19 @@ CREATE FUNCTION keyless_content_of(t merge_tables) RETURNS SETOF merge_columns L
 $$;
 
 -- The condition for this server's own rows changes with each commit, but ask_once needs the same query again.
-CREATE TEMP TABLE merge_recent (staged text, condition text);
+CREATE TEMP TABLE merge_recent (staged text, condition text, rewritten text);
 
 -- Returns the inserts of some transactions that equal a row which this server has written since the fork.
-CREATE FUNCTION find_equal_rows(t merge_tables, transactions int8[]) RETURNS SETOF int LANGUAGE plpgsql AS $$
+-- "also" selects further rows.
+CREATE FUNCTION find_equal_rows(t merge_tables, transactions int8[], also text = 'false')
+RETURNS SETOF int LANGUAGE plpgsql AS $$
 DECLARE
     inserts text := format('FROM %I WHERE "#change" = ''i'' AND "#transaction" IN (SELECT unnest(%L::int8[]))',
                            t.staged, transactions);
     query text := (
         SELECT format('SELECT "#row" %s AND ROW(%s)::text COLLATE "C" IN (SELECT content FROM (SELECT ROW(%s)::text, '
-                      'xmin::text::int8 FROM %s) AS a (content, "#transaction") WHERE %s)', inserts,
-                      string_agg(typed, ', '), string_agg(quote_ident(name), ', '), whole(t.root),
+                      'xmin::text::int8, %s FROM %s) AS a (content, "#transaction", also) WHERE also OR %s)', inserts,
+                      string_agg(typed, ', '), string_agg(quote_ident(name), ', '), also, whole(t.root),
                       (SELECT condition FROM merge_recent AS n WHERE n.staged = t.staged))
           FROM keyless_content_of(t));
 BEGIN
@@ -155,6 +157,10 @@ DECLARE
         SELECT id FROM merge_transactions
          WHERE NOT changes_definitions AND g NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
            AND committed > (SELECT min(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
+    -- Later definitions may have rewritten the rows of these.
+    enclosed int8[] := ARRAY(
+        SELECT id FROM merge_transactions JOIN unnest(later) AS l (id) USING (id)
+         WHERE committed < (SELECT max(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
     m record;
 BEGIN
     IF later = '{}' THEN
@@ -168,7 +174,10 @@ BEGIN
         EXECUTE format('INSERT INTO merge_repeats SELECT ''migration'', $1, $2, $3, "#row", "#group", "#transaction", '
                        '%s FROM %I AS b WHERE "#row" IN (SELECT unnest($4)) '
                        'AND "#group" NOT IN (SELECT g FROM merge_held)', describe_row('b', m.columns), (m.t).staged)
-          USING (m.t).staged, (m.t).root, m.columns, ARRAY(SELECT find_equal_rows(m.t, later));
+          USING (m.t).staged, (m.t).root, m.columns, ARRAY(
+              SELECT find_equal_rows(m.t, later)
+              UNION SELECT find_equal_rows(m.t, enclosed, rewritten) FROM merge_recent
+                     WHERE staged = (m.t).staged AND enclosed <> '{}');
     END LOOP;
     INSERT INTO merge_effective SELECT DISTINCT g FROM merge_repeats WHERE code = 'migration';
 END $$;

@@ -2,6 +2,9 @@
 --
 --   unfinished  Held transactions have changed a row after applied ones, so it comes back in an earlier state.
 --   tainted     Applied transactions have written a row after a skipped one, and may have read its mistake.
+--   doubled     A repeated migration may have inserted the rows of an earlier run again (Migrations.sql).
+
+CREATE TEMP TABLE merge_doubled (root regclass, transaction int8);
 
 CREATE TEMP VIEW merge_caveats AS
 WITH real_changes AS (
@@ -22,4 +25,9 @@ SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transaction
            WHEN 'tainted' THEN 'wrote rows of %s after a transaction that stays out, and may have read its values'
            ELSE 'not applied, so rows of %s come back in an earlier state; a job may run again' END, root)) AS caveat
   FROM merge_caveats JOIN merge_steps USING (r) JOIN merge_tables USING (staged)
- WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root ORDER BY 1, 2;
+ WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root
+UNION ALL
+SELECT 'doubled', root::text, array_agg(DISTINCT transaction),
+       printable(format('merged earlier, and %s has got equal rows since; if the migration has inserted them again, '
+                        'delete one of each', root))
+  FROM merge_doubled GROUP BY root ORDER BY 1, 2;

@@ -8,6 +8,27 @@ CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS 
         OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
 $$;
 
+-- Such a tool also commits a migration's inserts on their own, between its definitions and its record.
+CREATE PROCEDURE hold_possible_seeds() LANGUAGE sql AS $$
+    SELECT hold(format($query$
+        WITH marked AS (
+            SELECT *, id IN (%s) AS is_record FROM merge_transactions WHERE id NOT IN (TABLE merge_left_out)),
+        bounded AS (
+            SELECT *, max(committed) FILTER (WHERE changes_definitions) OVER earlier AS defined,
+                   max(committed) FILTER (WHERE is_record) OVER earlier AS recorded,
+                   min(committed) FILTER (WHERE changes_definitions) OVER later AS next_defined,
+                   min(committed) FILTER (WHERE is_record) OVER later AS next_recorded
+              FROM marked WINDOW earlier AS (ORDER BY committed), later AS (ORDER BY committed DESC))
+        SELECT g FROM bounded
+         WHERE defined > coalesce(recorded, '-infinity') AND next_recorded < coalesce(next_defined, 'infinity')
+           AND id IN (%s)
+        $query$, string_agg(writers, ' UNION ') FILTER (WHERE records_migrations(t)),
+        string_agg(writers || ' AND "#change" = ''i''', ' UNION ')),
+        'may be a part of a migration; repeat that, then use ' || spell_option('definitions_applied', '1'), 'migration')
+      FROM merge_tables AS t, format('SELECT "#transaction" FROM %I WHERE "#transaction" > 0', staged) AS writers
+    HAVING bool_or(records_migrations(t))
+$$;
+
 CREATE PROCEDURE hold_definitions() LANGUAGE plpgsql AS $$
 BEGIN
     IF (SELECT definitions_applied FROM merge_options) THEN
@@ -22,6 +43,7 @@ BEGIN
                      format('may record a migration in %s, whose definitions are held back', name),
                      'migration', root)
            FROM merge_tables AS t WHERE records_migrations(t);
+        CALL hold_possible_seeds();
     END IF;
 END $$;
 

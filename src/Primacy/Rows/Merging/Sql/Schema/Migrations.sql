@@ -133,6 +133,10 @@ BEGIN
         CONTINUE WHEN NOT (m.c).has_default;
         SELECT pg_get_expr(adbin, adrelid) INTO expression
           FROM pg_attrdef WHERE adrelid = (m.t).rel AND names(adrelid, ARRAY[adnum]) = ARRAY[(m.c).name];
+        IF NOT FOUND THEN
+            SELECT pg_get_expr(typdefaultbin, 0) INTO expression FROM pg_attribute JOIN pg_type ON oid = atttypid
+             WHERE attrelid = (m.t).rel AND attname = (m.c).name;
+        END IF;
         -- A dry run must not draw numbers.
         IF expression !~ 'nextval' THEN
             PERFORM run_as_owner((m.t).rel, format(
@@ -290,6 +294,73 @@ SELECT c.staged, c.name, c.number, is_record,
    AND NOT (is_record AND (c.name ~* '^(execution_time|installed_by|deployment_id|batch)$'
                            OR c.name = 'id' AND (has_default OR t.name ~ '_prisma_migrations')));
 
+-- A migration can write a row in several transactions, as by a backfill, and its repetition shows only the result. So
+-- these steps are folded into the first one.
+CREATE PROCEDURE fold_migration_steps() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+    c merge_columns;
+    firsts int[];
+    followers int[];
+BEGIN
+    FOR m IN
+        SELECT t, (t).staged IN (SELECT staged FROM merge_repeatable_columns WHERE is_record) AS is_record
+          FROM merge_replayed
+         WHERE EXISTS (SELECT FROM merge_options, merge_transactions WHERE definitions_applied AND changes_definitions)
+    LOOP
+        EXECUTE format($query$
+            WITH steps AS (
+                SELECT "#net" AS net, "#row" AS r, first_value("#row") OVER w AS first,
+                       "#group" NOT IN (SELECT g FROM merge_held) AS is_open,
+                       "#change" = 'u'
+                       AND ($1 OR "#transaction" IN (SELECT id FROM merge_transactions WHERE changes_definitions))
+                       AND (first_value("#change") OVER w = 'i' OR $1 AND "#columns" <@ first_value("#columns") OVER w)
+                           AS may_follow
+                  FROM %I WHERE "#net" > 0 AND "#change" <> 'o' WINDOW w AS (PARTITION BY "#net" ORDER BY "#row")),
+            runs AS (
+                SELECT *, bool_and(is_open AND (r = first OR may_follow)) OVER (PARTITION BY net ORDER BY r) AS leads
+                  FROM steps)
+            SELECT array_agg(first), array_agg(r) FROM runs WHERE leads AND r <> first
+            $query$, (m.t).staged) INTO firsts, followers USING m.is_record;
+        CONTINUE WHEN followers IS NULL;
+        FOR c IN SELECT * FROM columns_of(m.t) WHERE number > 0 LOOP
+            EXECUTE format($query$
+                UPDATE %1$I AS b SET %2$I = last.value FROM (
+                    SELECT DISTINCT ON (u.first) u.first, s.%2$I FROM unnest($1, $2) AS u (first, r)
+                      JOIN %1$I AS s ON s."#row" = u.r AND s."#change" = 'u' AND $3 = ANY (s."#columns")
+                     ORDER BY u.first, u.r DESC) AS last (first, value)
+                 WHERE b."#row" = last.first AND b."#change" <> 'o'
+                $query$, c.staged, c.name) USING firsts, followers, c.number;
+        END LOOP;
+        EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT unnest($1))', (m.t).staged) USING followers;
+    END LOOP;
+END $$;
+
+-- Returns a condition for this server's rows that its migrations have rewritten, and that may be newer than the fork.
+CREATE FUNCTION is_rewritten_and_new(t merge_tables) RETURNS text LANGUAGE sql AS $$
+    SELECT concat(format('xmin::text::int8 = ANY (%L::int8[])', ARRAY(
+                      SELECT DISTINCT id FROM pg_attribute, CAST(xmin::text AS int8) AS id, first_after_fork() AS first
+                       WHERE attrelid = t.rel AND without_epoch(id - first) < count_ids_from(first) ORDER BY id)),
+                  (SELECT format(' AND %I > %s', col, if_drawn) FROM merge_serials JOIN merge_fork_values USING (seq)
+                    WHERE staged = t.staged AND is_drawn AND if_drawn < if_set ORDER BY if_drawn LIMIT 1))
+$$;
+
+-- Notes the rows that an earlier run has merged, and that the repeated migration may have inserted again.
+CREATE PROCEDURE find_doubled_seeds() LANGUAGE plpgsql AS $$
+DECLARE
+    merged int8[] := ARRAY(
+        SELECT id FROM merge_transactions JOIN merge_held USING (g), merge_options
+         WHERE definitions_applied AND state = 'earlier' AND NOT changes_definitions
+           AND committed > (SELECT min(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
+    one merge_tables;
+BEGIN
+    FOR one IN SELECT (t).* FROM merge_writable WHERE merged <> '{}' AND EXISTS (SELECT FROM keyless_content_of(t)) LOOP
+        EXECUTE format('INSERT INTO merge_doubled SELECT $1, "#transaction" FROM %I '
+                       'WHERE "#row" IN (SELECT unnest($2))', one.staged)
+          USING one.root, ARRAY(SELECT find_equal_rows(one, merged));
+    END LOOP;
+END $$;
+
 -- A repeated migration has written its rows itself: its record, and rows that it inserts along with its definitions.
 -- Each lost row that has such a twin is left out. A person must compare if the twin has another ID, to which lost rows
 -- do not refer, or if the migration has filled a new table differently.
@@ -314,7 +385,8 @@ BEGIN
           FROM merge_writable JOIN pg_type AS y ON typrelid = (t).rel, LATERAL (
                SELECT is_record, string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE is_drawn) AS ids,
                       string_agg(quote_ident(name), ', ' ORDER BY number) FILTER (WHERE NOT is_drawn) AS content,
-                      string_agg(format('CASE WHEN %s <> ALL (b."#columns") THEN o.%2$I ELSE b.%2$I END AS %2$I',
+                      string_agg(format('CASE WHEN %s <> ALL (b."#columns") THEN coalesce(o.%2$I, b.%2$I) '
+                                     'ELSE b.%2$I END AS %2$I',
                                         number, name), ', ') AS completed
                  FROM merge_repeatable_columns WHERE staged = (t).staged GROUP BY is_record) AS c
     LOOP
