@@ -306,7 +306,11 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             return;
         }
         var transaction = end.Subtransactions.IsEmpty ? Take(end.TransactionId) : Merge(end);
-        Uncounted.AddEnd(end, isLost: end.IsCommit && record.Lsn >= Fork, hasRows: transaction is not null);
+        Uncounted.AddEnd(
+            end,
+            isLost: end.IsCommit && record.Lsn >= Fork,
+            hasRows: transaction is not null || _commits > 0
+        );
         if (!end.IsCommit)
             return;
         if (_baseline.Next is null)

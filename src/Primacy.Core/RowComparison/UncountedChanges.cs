@@ -23,7 +23,10 @@ internal sealed class UncountedChanges
     readonly Dictionary<uint, uint> _setters = [];
     readonly HashSet<uint> _counted = [];
 
-    /// <summary>The number of transactions in which clients have only sent messages or changed options.</summary>
+    /// <summary>
+    /// The transactions in which clients have only sent messages or changed options, up to the first one with rows.
+    /// They open a loss. Later ones would only keep it open, because no merge applies them.
+    /// </summary>
     public int Commits => _counted.Count;
 
     /// <summary>True if there may be such a transaction.</summary>
@@ -62,6 +65,7 @@ internal sealed class UncountedChanges
             _openSenders.Add(record.TransactionId);
     }
 
+    /// <param name="hasRows">True if this or an earlier lost transaction has changed rows.</param>
     public void AddEnd(in TransactionEnd end, bool isLost, bool hasRows)
     {
         if (_openSenders.Count + _openSetters.Count + _openDraws.Count == 0)

@@ -6,13 +6,16 @@ namespace Primacy.RowDecoding;
 
 /// <summary>
 /// Finds the transactions in WAL that have dropped or truncated a table, dropped or converted a column, or updated or
-/// deleted unusually many rows. It keeps a few for each table and kind, so that periodic jobs hide nothing else.
+/// deleted several rows. It keeps the last few for each table, kind and size, so that periodic jobs hide nothing else.
 /// </summary>
 /// <param name="databases">The databases to search, by their OIDs.</param>
 internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, Decompressor zstd)
 {
-    /// <summary>A transaction stands out if it changes this many times the rows of a usual one.</summary>
-    public const int Factor = 5;
+    /// <summary>The least number of rows that is listed, and the ratio of two classes of sizes.</summary>
+    const int RowsMin = 5;
+
+    /// <summary>Similar transactions within this time of each other are one series, such as a script's.</summary>
+    const long PauseMicroseconds = 60_000_000;
 
     const int KeptMax = 3;
     const long PageBytesMax = 64 << 20;
@@ -25,7 +28,7 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
 
     /// <summary>The number of rows for each effect of the open transactions and subtransactions.</summary>
     readonly Dictionary<uint, Dictionary<Effect, long>> _open = [];
-    readonly Dictionary<Effect, Ranking> _committed = [];
+    readonly Dictionary<(Effect Effect, int Size), List<Series>> _committed = [];
 
     enum Kind
     {
@@ -46,6 +49,11 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
     /// <summary>The time of the first commit, in microseconds since 2000; null if there is none.</summary>
     public long? FirstCommit { get; private set; }
 
+    public long LastCommit { get; private set; }
+
+    /// <summary>Earlier commits are ignored.</summary>
+    public Topology.Lsn Start { get; init; }
+
     public void Add(in WalRecord record)
     {
         foreach (var change in _catalogs.Decode(record))
@@ -57,20 +65,20 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
             effects[effect] = effects.GetValueOrDefault(effect) + 1;
         }
         if (record.ResourceManager is ResourceManager.Transaction && TransactionEnd.TryRead(record, out var end))
-            AddEnd(end);
+            AddEnd(end, isSearched: record.Lsn >= Start);
     }
 
-    /// <summary>Returns the transactions with their changes in words, newest first.</summary>
+    /// <summary>Returns the transactions with their changes in words: DDL first, and then by size.</summary>
     public IEnumerable<(RecordedCommit Commit, string[] Changes)> List() =>
         from effect in _committed
-        from one in effect.Value.Largest
-        where !effect.Key.IsOfRows || one.Rows >= Factor * effect.Value.Usual
-        let names = databases[effect.Key.Database]
-        let text = Describe(names, effect.Key, one.Rows)
+        from series in effect.Value
+        let names = databases[effect.Key.Effect.Database]
+        let text = Describe(names, effect.Key.Effect, series.Rows)
         where text is not null
-        group $"{text} in {names.Database}" by one.Commit into transaction
-        orderby transaction.Key.At descending
-        select (transaction.Key, transaction.ToArray());
+        let more = series.Count > 1 ? $" (the first of {series.Count} similar transactions)" : ""
+        group (Text: $"{text} in {names.Database}{more}", effect.Key.Size) by series.First into transaction
+        orderby transaction.Max(one => one.Size) descending, transaction.Key.At descending
+        select (transaction.Key, transaction.Select(one => one.Text).ToArray());
 
     static string? Describe(TableNames names, Effect effect, long rows) =>
         (effect.Kind, effect.IsOfRows ? names.DescribeFile(effect.Number) : names.FindTable(effect.Number)) switch
@@ -134,7 +142,7 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
         return old is null || row is null ? null : FindEffectOnColumn(database, old, row);
     }
 
-    void AddEnd(in TransactionEnd end)
+    void AddEnd(in TransactionEnd end, bool isSearched)
     {
         var effects = _open.Remove(end.TransactionId, out var own) ? own : [];
         for (var i = 0; i < end.SubtransactionCount; i++)
@@ -142,23 +150,34 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
             foreach (var (effect, rows) in _open.Remove(end.Subtransaction(i), out var part) ? part : [])
                 effects[effect] = effects.GetValueOrDefault(effect) + rows;
         }
-        if (end is not { IsCommit: true, IsValid: true })
+        if (!isSearched || end is not { IsCommit: true, IsValid: true })
             return;
         FirstCommit ??= end.At;
+        LastCommit = end.At;
         foreach (var (effect, rows) in effects)
         {
             var isHarmless = effect.Kind switch
             {
                 Kind.NewFile => effects.ContainsKey(effect with { Kind = Kind.Rewrite }),
                 Kind.Unknown => !end.DropsFiles,
-                _ => false,
+                _ => effect.IsOfRows && rows < RowsMin,
             };
-            if (isHarmless)
-                continue;
-            if (!_committed.TryGetValue(effect, out var ranking))
-                _committed[effect] = ranking = new();
-            ranking.Add(new(end.TransactionId, end.At), effect.IsOfRows ? rows : 0);
+            if (!isHarmless)
+                Keep(effect, new(end.TransactionId, end.At), rows);
         }
+    }
+
+    void Keep(Effect effect, RecordedCommit commit, long rows)
+    {
+        var key = (effect, effect.IsOfRows ? (int)Math.Log(rows, RowsMin) : int.MaxValue);
+        if (!_committed.TryGetValue(key, out var kept))
+            _committed[key] = kept = [];
+        if (kept is [.., var last] && commit.At - last.LastAt < PauseMicroseconds)
+            kept[^1] = last with { Count = last.Count + 1, LastAt = commit.At };
+        else
+            kept.Add(new(commit, rows, Count: 1, commit.At));
+        if (kept.Count > KeptMax)
+            kept.RemoveAt(0);
     }
 
     /// <param name="Number">The file of changed rows, or else the OID of a table.</param>
@@ -167,26 +186,6 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
         public bool IsOfRows => Kind is Kind.DeletedRows or Kind.UpdatedRows;
     }
 
-    /// <summary>The transactions with one effect.</summary>
-    sealed class Ranking
-    {
-        long _others;
-        long _rowsOfOthers;
-
-        /// <summary>The largest ones. Of equal ones, the newest come first.</summary>
-        public List<(RecordedCommit Commit, long Rows)> Largest { get; } = [];
-
-        /// <summary>The mean number of rows of the others; 0 if there are none.</summary>
-        public long Usual => _rowsOfOthers / Math.Max(_others, 1);
-
-        public void Add(RecordedCommit commit, long rows)
-        {
-            Largest.Insert(Largest.Count(one => one.Rows > rows), (commit, rows));
-            if (Largest.Count <= KeptMax)
-                return;
-            _others++;
-            _rowsOfOthers += Largest[KeptMax].Rows;
-            Largest.RemoveAt(KeptMax);
-        }
-    }
+    /// <summary>Transactions with one effect and a similar size. A restore has to stop before the first.</summary>
+    sealed record Series(RecordedCommit First, long Rows, long Count, long LastAt);
 }

@@ -24,16 +24,16 @@ internal sealed class RewrittenRows(TableHistory table, long bytesMax)
     int[] _compared = [];
     int[] _converted = [];
 
-/// <summary>The identifying columns with large values that only the copies of the present rewrite show.</summary>
-int[] _lacking = [];
+    /// <summary>The identifying columns with large values that only the copies of the present rewrite show.</summary>
+    int[] _lacking = [];
 
     /// <summary>True if rows could not be told apart, or did not fit. The changes must not be applied then.</summary>
     public bool HasFailed { get; private set; }
 
     /// <summary>True if a row without a key still lacks a value, and so cannot be identified.</summary>
-public bool LacksValues => !_hasKey && _changes.Exists(change => change.Old?.Contains(Undecoded) is true);
+    public bool LacksValues => !_hasKey && _changes.Exists(change => change.Old?.Contains(Undecoded) is true);
 
-public long Bytes { get; private set; }
+    public long Bytes { get; private set; }
 
     public IReadOnlyList<CombinedChange> Changes => _changes;
 
@@ -59,8 +59,8 @@ public long Bytes { get; private set; }
         foreach (var deleted in _changes.Where(one => changesIdentity && one is { Old: not null, New: null }))
             Unconverted.Add(deleted.History.Transaction);
         var compared = Identity.Intersect(_converted).Any() ? Lasting.Except(_converted) : Identity;
-_lacking = [.. compared.Where(i => table.Converts(file) && _changes.Exists(one => one.New?[i] is Undecoded))];
-IndexBy([.. compared.Except(_lacking)]);
+        _lacking = [.. compared.Where(i => table.Converts(file) && _changes.Exists(one => one.New?[i] is Undecoded))];
+        IndexBy([.. compared.Except(_lacking)]);
         if (_earlier.Count == 0)
             return false;
         HasFailed |= _compared.Any(i => !TypeIn(former, _columns[i]).PrintsLike(TypeIn(file, _columns[i])));
@@ -83,8 +83,9 @@ IndexBy([.. compared.Except(_lacking)]);
         HasFailed |= same.Count != 1 && _converted.Length + _lacking.Length > 0;
         if (HasFailed || !same.TryPop(out var change))
             return;
-        foreach (var column in _lacking.Where(i => change.Old?[i] is Undecoded && change.New![i] is Undecoded)) change.Old![column] = change.New![column] = copy[column];
-foreach (var column in _converted)
+        foreach (var column in _lacking.Where(i => change.Old?[i] is Undecoded && change.New![i] is Undecoded))
+            change.Old![column] = change.New![column] = copy[column];
+        foreach (var column in _converted)
             Convert(change, column, copy[column]);
         HasFailed |= !Agree(change.New!, copy);
     }

@@ -138,9 +138,9 @@ internal sealed record LostTransaction(
     public const string Skipped = "skipped";
     public const string Earlier = "earlier";
 
-/// <summary>True if the export lacks rows of it, as it does those of a huge transaction.</summary>
-[JsonIgnore]
-public bool LacksRows { get; init; }
+    /// <summary>True if the export lacks rows of it, as it does those of a huge transaction.</summary>
+    [JsonIgnore]
+    public bool LacksRows { get; init; }
 }
 
 internal sealed record ChangedTable(string Table, long Inserted, long Updated, long Deleted);

@@ -110,7 +110,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         );
         var byId = tables.ToLookup(one => one.Id, one => one.Table);
         return await session.ListAsync(
-            "SELECT id, committed, state, reason, changes_definitions, lacks_rows " + "FROM merge_transaction_list ORDER BY 2, 1",
+            "SELECT id, committed, state, reason, changes_definitions, lacks_rows "
+                + "FROM merge_transaction_list ORDER BY 2, 1",
             row => new LostTransaction(
                 Number(row[0]),
                 Time(row[1]),
@@ -118,7 +119,10 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 row[3] is "" ? null : row[3],
                 row[4] is "t",
                 [.. byId[row[0]]]
-            ) { LacksRows = row[5] is "t" }
+            )
+            {
+                LacksRows = row[5] is "t",
+            }
         );
     }
 

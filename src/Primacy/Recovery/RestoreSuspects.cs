@@ -5,7 +5,7 @@ namespace Primacy.Recovery;
 internal sealed class RestoreSuspects(IReadOnlyList<LostTransaction> missing)
 {
     /// <summary>A transaction stands out if it changes this many times the rows of a usual one.</summary>
-    const int Factor = RowDecoding.DestructionSearch.Factor;
+    const int Factor = 5;
 
     /// <summary>Those that stand out: DDL, large and unknown changes in turn, so that no kind hides another.</summary>
     public IReadOnlyList<LostTransaction> Suspects { get; } = FindSuspects(missing);

@@ -2,6 +2,7 @@ using Primacy.Postgres;
 using Primacy.RowDecoding;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Reading;
+using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.Recovery;
@@ -22,15 +23,22 @@ internal static class RestoreTargetFinder
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
+    /// <param name="start">The position before which no commit is wanted.</param>
     public static async Task<RestoreTargetList> FindAsync(
         RecordedServer own,
+        Lsn start,
         ConnectionSettings primary,
         Action<string> warn,
         CancellationToken cancellation
     )
     {
-        var search = new DestructionSearch(await ReadDatabasesAsync(primary, warn, cancellation), Zstd.Decompress);
-        var reader = new WalReader(own.Wal.FindLastSegments(SegmentsMax));
+        var search = new DestructionSearch(await ReadDatabasesAsync(primary, warn, cancellation), Zstd.Decompress)
+        {
+            Start = start,
+        };
+        var reader = new WalReader(
+            Lsn.Max(own.Wal.FindLastSegments(SegmentsMax), start.SegmentStart(own.Info.SegmentBytes))
+        );
         while (reader.Error is null && own.Wal.TryReadInto(reader, new(ulong.MaxValue)))
         {
             cancellation.ThrowIfCancellationRequested();
@@ -47,7 +55,11 @@ internal static class RestoreTargetFinder
                 TimePrinter.PrintTimestamp(one.Commit.At),
                 one.Changes
             ));
-        return new(search.FirstCommit is { } first ? TimePrinter.PrintTimestamp(first) : null, [.. targets]);
+        var last = TimePrinter.PrintTimestamp(search.LastCommit);
+        return new(
+            search.FirstCommit is { } first ? $"{TimePrinter.PrintTimestamp(first)} to {last}" : null,
+            [.. targets]
+        );
     }
 
     static async Task<Dictionary<uint, TableNames>> ReadDatabasesAsync(
@@ -103,9 +115,9 @@ internal static class RestoreTargetFinder
             .ToDictionaryAsync(row => (uint)row.GetInt64(0), row => row.GetString(1));
 }
 
-/// <param name="Since">The time of the first commit that was read; null if there was none.</param>
-/// <param name="Targets">Newest first.</param>
-internal sealed record RestoreTargetList(string? Since, IReadOnlyList<RestoreTarget> Targets);
+/// <param name="Period">The times of the first and the last commit that was read; null if there was none.</param>
+/// <param name="Targets">DDL first, and then by size.</param>
+internal sealed record RestoreTargetList(string? Period, IReadOnlyList<RestoreTarget> Targets);
 
 /// <summary>A destructive transaction, with the values for recovery_target_xid, _timeline and _time.</summary>
 internal sealed record RestoreTarget(long Id, long Timeline, string Committed, IReadOnlyList<string> Changes);

@@ -84,7 +84,14 @@ internal sealed class CopyFinder(
                 return;
             var found = await dialog.WaitAsync(
                 "Searching for destructive transactions",
-                () => RestoreTargetFinder.FindAsync(own, primary.Settings, dialog.Warn, call.Cancellation)
+                () =>
+                    RestoreTargetFinder.FindAsync(
+                        own,
+                        _restored?.Saved.From ?? default,
+                        primary.Settings,
+                        dialog.Warn,
+                        call.Cancellation
+                    )
             );
             new TransactionOutput(call).WriteTargets(found);
             (RestoreTargets ??= []).AddRange(found.Targets);
@@ -135,7 +142,7 @@ internal sealed class CopyFinder(
             if (call.GetValue(RecoverOptions.DryRun) && call.GetValue(RecoverOptions.From) is not null)
                 await ListTargetsAsync(recording);
         }
-        var isBeforeRestore = RestoreTargets is [_, ..] && unused is [];
+        var isBeforeRestore = RestoreTargets is [_, ..];
         if (copies is [] && !isBeforeRestore)
         {
             var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";

@@ -25,6 +25,9 @@ internal sealed class CopyMerge(
     /// <summary>The choice for the copy that is being merged; null if none was stated.</summary>
     MergeSkips? _skips;
 
+    /// <summary>False once a database has failed, because the list would lack its transactions.</summary>
+    bool _mayAskAgain = true;
+
     /// <summary>Merges the copies of one branch in turn. The last one has all of its transactions.</summary>
     public async IAsyncEnumerable<CopyReport> RunAsync(ExportedCopy[] copies, TransactionChoice? choice)
     {
@@ -95,6 +98,13 @@ internal sealed class CopyMerge(
             results.Add(await PrepareAsync(script));
         if (!results.Exists(AwaitsChoice))
             return results;
+        if (
+            results.Exists(one => one.Error is not null) && results.Exists(one => AwaitsChoice(one) && !one.NeedsChoice)
+        )
+        {
+            _mayAskAgain = false;
+            return await PrepareAllAsync(scripts);
+        }
         _transactions.WriteRestore(primary.Name, results);
         // The list lacks the transactions of a database that has failed, and the mistake may be among them.
         if (!dialog.MayAsk || results.Exists(one => one.Error is not null))
@@ -103,10 +113,13 @@ internal sealed class CopyMerge(
         var skipped = Array.FindAll(missing, one => one.State is LostTransaction.Skipped);
         // A choice whose merge was undone may have been the reason for the undo.
         var isAfresh = results.TrueForAll(one => one.Earlier == 0);
+        var earlier = string.Join(',', skipped.Select(one => one.Id));
+        if (skipped is not [] && isAfresh)
+            _output.WriteSentence($"Your answer replaces your earlier one, which was {earlier}.");
         var proposal =
-            skipped is [] || isAfresh
-                ? $"{new RestoreSuspects(missing).Mistake?.Id}"
-                : string.Join(',', skipped.Select(one => one.Id));
+            skipped is [] ? $"{new RestoreSuspects(missing).Mistake?.Id}"
+            : isAfresh ? ""
+            : earlier;
         HashSet<long> ids = [.. missing.Select(one => one.Id)];
         var choice = await dialog.AskSkippedAsync(proposal, ids);
         _skips = (isAfresh ? choice with { Replaces = true } : choice).Select(ids);
@@ -116,7 +129,9 @@ internal sealed class CopyMerge(
     /// <summary>In a terminal, a restore's choice is asked for again as long as none of its work is back.</summary>
     bool AwaitsChoice(MergeResult result) =>
         result.NeedsChoice
-        || (dialog.MayAsk && _skips is null && result is { Restore: not null, Earlier: 0, Applied: > 0 });
+        || (
+            dialog.MayAsk && _skips is null && _mayAskAgain && result is { Restore: not null, Earlier: 0, Applied: > 0 }
+        );
 
     SavedScript[] SelectScripts(ExportedCopy copy)
     {

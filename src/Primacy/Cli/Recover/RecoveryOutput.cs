@@ -143,7 +143,7 @@ internal sealed class RecoveryOutput(CommandCall call)
         {
             _screen.Line(
                 report.Undo ? $"{report.Primary} has no merge that can be undone."
-                : report.RestoreTargets is not null ? $"There is nothing to merge: {report.Primary} has these commits."
+                : report.RestoreTargets is not null ? "No rows to merge were found."
                 : report.OpenLosses is [_, ..] ? "There is nothing more to merge."
                 : $"{call.GetValue(RecoverOptions.Cluster)} has no open loss."
             );

@@ -53,22 +53,24 @@ internal sealed class TransactionOutput(CommandCall call)
 
     public void WriteTargets(RestoreTargetList found)
     {
-        if (found.Since is not { } since)
+        if (found.Period is not { } period)
             return;
         _screen.Line();
         if (found.Targets is [])
         {
-            _screen.Paragraph($"No transaction of the primary's history since {since} stands out as destructive.");
+            _screen.Paragraph($"No transaction of the primary's history from {period} stands out as destructive.");
             return;
         }
         var shown = call.GetValue(RecoverOptions.Show) ? found.Targets : [.. found.Targets.Take(TransactionsShown)];
-        _screen.Paragraph($"The most destructive transactions of the primary's history since {since}, newest first:");
+        _screen.Paragraph($"The most destructive transactions of the primary's history from {period}, newest first:");
         _screen.Line();
         _screen.Table(
             ["ID", "COMMITTED", "CHANGES"],
-            shown.Select(one =>
-                (string[])[$"{one.Id}", one.Committed, ConsoleOutput.Sanitize(string.Join(", ", one.Changes))]
-            )
+            shown
+                .OrderByDescending(one => one.Committed, StringComparer.Ordinal)
+                .Select(one =>
+                    (string[])[$"{one.Id}", one.Committed, ConsoleOutput.Sanitize(string.Join(", ", one.Changes))]
+                )
         );
         if (found.Targets.Count > shown.Count)
             _screen.Line($"and {found.Targets.Count - shown.Count} more, which --show prints");
@@ -115,8 +117,9 @@ internal sealed class TransactionOutput(CommandCall call)
         var tables = transaction.Tables.Select(one =>
             $"{one.Table}{Count('+', one.Inserted)}{Count('~', one.Updated)}{Count('-', one.Deleted)}"
         );
-        if (transaction.LacksRows) tables = tables.Append("rows that were not exported");
-var all = string.Join(", ", transaction.ChangesDefinitions ? tables.Prepend("DDL or TRUNCATE") : tables);
+        if (transaction.LacksRows)
+            tables = tables.Append("rows that were not exported");
+        var all = string.Join(", ", transaction.ChangesDefinitions ? tables.Prepend("DDL or TRUNCATE") : tables);
         return (database is null ? "" : $"{database}: ") + (all is "" ? "no rows of its own" : all);
 
         static string Count(char sign, long rows) => rows > 0 ? $" {sign}{rows}" : "";

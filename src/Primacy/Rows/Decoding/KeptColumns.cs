@@ -27,10 +27,9 @@ internal sealed class KeptColumns(TimeSpan timeout, TimeProvider time, List<Gap>
     /// <param name="certain">The number that the catalog proves.</param>
     public async Task<int> CountAsync(ExportedSide side, uint oid, int certain)
     {
-        // An updated row stores all columns of its side.
         if (
             side.Database.Relations.FirstOrDefault(one => one.Oid == oid) is not { } table
-            || side.Wal.Changes.Files.GetValueOrDefault(table.File)?.Rows is not { InsertedCount: > 0, UpdatedCount: 0 }
+            || side.Wal.Changes.Files.GetValueOrDefault(table.File)?.Rows is not { InsertedCount: > 0 }
         )
             return certain;
         var columns = await side

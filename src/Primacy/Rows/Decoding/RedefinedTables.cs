@@ -59,12 +59,13 @@ internal sealed class RedefinedTables(ExportedSide side, MergeScript script, Tab
     static string?[] WithoutMarks(string?[] row) =>
         Array.ConvertAll(row, value => value is RewrittenRows.Undecoded ? null : value);
 
-    /// <summary>The copies of a later rewrite may supply those of a row without a key.</summary>
-static bool LacksOnlyUnchangedValues(TableHistory table, DecodedChange change) =>
-!table.HasKey && change is { Old: { Unknown: null } old, Row: { } row }
-&& row.Zip(old.Values).All(pair => pair.First is not RewrittenRows.Undecoded || pair.First == pair.Second);
+    /// <summary>The copies of a later rewrite may supply the unchanged values of a row without a key.</summary>
+    static bool LacksOnlyUnchangedValues(TableHistory table, DecodedChange change) =>
+        !table.HasKey
+        && change is { Old: { Unknown: null } old, Row: { } row }
+        && row.Zip(old.Values).All(pair => pair.First is not RewrittenRows.Undecoded || pair.First == pair.Second);
 
-FileHistory HistoryOf(TableFile file) => side.Log.Files.GetValueOrDefault(file.File) ?? new();
+    FileHistory HistoryOf(TableFile file) => side.Log.Files.GetValueOrDefault(file.File) ?? new();
 
     IEnumerable<int> ListWriters(TableHistory table) => table.Files.SelectMany(file => HistoryOf(file).Transactions);
 
@@ -100,7 +101,11 @@ FileHistory HistoryOf(TableFile file) => side.Log.Files.GetValueOrDefault(file.F
             }
             await foreach (var change in decoder.ReadAsync(Open(table, file), cancellation))
             {
-                if (change.History is not { } history || !(change.IsComplete || LacksOnlyUnchangedValues(table, change)) || rows.HasFailed)
+                if (
+                    change.History is not { } history
+                    || !(change.IsComplete || LacksOnlyUnchangedValues(table, change))
+                    || rows.HasFailed
+                )
                     return null;
                 rows.Add(new(history, change.Old?.Values, change.Row));
             }

@@ -87,6 +87,9 @@ public sealed class RandomDeploymentTests : IDisposable
                 faults.Add(Describe(one, first, expected[first].Split('\n'), actual[first].Split('\n')));
         }
         Assert.True(faults is [], string.Join("\n\n", faults));
+        // The benchmark computes the share of all its failovers together.
+        if (Environment.GetEnvironmentVariable("PRIMACY_DEPLOYMENT_RESULTS") is not null)
+            return;
         var (held, all) = (results.Sum(one => one.Held), results.Sum(one => one.Total));
         var reasons = results.SelectMany(one => one.HeldBack, (one, some) => $"{one.Database}: {some.Reason}");
         Assert.True(all - held >= ShareMin * all, $"{held} of {all} are held back.\n{string.Join('\n', reasons)}");

@@ -79,15 +79,23 @@ public sealed class RestoreTests : IAsyncLifetime
             ids.Add(await RunAsync(Kept, $"SELECT txid_current(); {sql}"));
             await RunAsync(Kept, Order, "CREATE TEMP TABLE scratch (x int)", "DROP TABLE scratch");
         }
+        // The mistake is repeated, and only its first run is a target.
+        await RunAsync(Kept, "UPDATE products SET price = price");
         Archive(Kept);
 
         var listing = await _terminal.RecoverAsync([.. Options(Kept), "--dry-run", "--output", "json"]);
 
         Expect(listing, 2);
-        var targets = JsonElement.Parse(listing.Out).GetProperty("restoreTargets").EnumerateArray().Reverse().ToList();
+        var targets = JsonElement
+            .Parse(listing.Out)
+            .GetProperty("restoreTargets")
+            .EnumerateArray()
+            .OrderBy(one => one.GetProperty("id").GetInt64());
         Assert.Equal(
             ids.Zip(Mistakes, (id, mistake) => $"{id} {mistake.Listed} in postgres"),
-            targets.Select(one => $"{one.GetProperty("id")} {one.GetProperty("changes").EnumerateArray().Single()}")
+            targets
+                .Select(one => $"{one.GetProperty("id")} {one.GetProperty("changes").EnumerateArray().Single()}")
+                .Select(line => line.Split(" (the first of 2 ")[0])
         );
 
         Archive(Lost);

@@ -145,24 +145,31 @@ public sealed class LostMigrationTests
     }
 
     [Fact]
-public async Task Merge_BeforeTheRepetition_HoldsTheSeedsOfARecordedMigration_AndNamesOthersAfterwards() {
-const string Database = "postgres";
-await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
-await lab.RunAsync(Lost, Database, "CREATE TABLE roles (name text)", "CREATE TABLE schema_migrations (v int)");
-await lab.Servers.SplitAsync(Kept);
-string[] migration = ["CREATE INDEX ON roles (name)", "INSERT INTO roles VALUES ('recorded')", "INSERT INTO schema_migrations VALUES (1)", "INSERT INTO roles VALUES ('other')"];
-await lab.RunAsync(Lost, Database, migration);
-await lab.ExportRecordingAsync();
+    public async Task Merge_BeforeTheRepetition_HoldsTheSeedsOfARecordedMigration_AndNamesOthersAfterwards()
+    {
+        const string Database = "postgres";
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await lab.RunAsync(Lost, Database, "CREATE TABLE roles (name text)", "CREATE TABLE schema_migrations (v int)");
+        await lab.Servers.SplitAsync(Kept);
+        string[] migration =
+        [
+            "CREATE INDEX ON roles (name)",
+            "INSERT INTO roles VALUES ('recorded')",
+            "INSERT INTO schema_migrations VALUES (1)",
+            "INSERT INTO roles VALUES ('other')",
+        ];
+        await lab.RunAsync(Lost, Database, migration);
+        await lab.ExportRecordingAsync();
 
-await lab.MergeAsync(Database, Plain);
-await lab.RunAsync(Kept, Database, migration);
-var output = await lab.MergeAsync(Database, Applied);
+        await lab.MergeAsync(Database, Plain);
+        await lab.RunAsync(Kept, Database, migration);
+        var output = await lab.MergeAsync(Database, Applied);
 
-Assert.Equal("(other) (other) (recorded)", await lab.ListAsync(Kept, Database, "TABLE roles"));
-Assert.Contains("public.roles has got equal rows since", output, StringComparison.Ordinal);
-}
+        Assert.Equal("(other) (other) (recorded)", await lab.ListAsync(Kept, Database, "TABLE roles"));
+        Assert.Contains("public.roles has got equal rows since", output, StringComparison.Ordinal);
+    }
 
-[Fact]
+    [Fact]
     public async Task Export_RowSecurityHidesTheRowsFromQueries_DecodesThem()
     {
         const string Database = "postgres";

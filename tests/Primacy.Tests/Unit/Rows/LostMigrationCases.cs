@@ -20,6 +20,22 @@ internal static class LostMigrationCases
     public static Dictionary<string, LostMigration> All { get; } =
         new()
         {
+            // The cases share a database, and inserts wait if a record of a migration follows them.
+            ["own_rows"] = new(
+                """
+                CREATE TABLE schema_migrations (version text PRIMARY KEY);
+                CREATE TABLE django_migrations (id serial PRIMARY KEY, name text, applied timestamptz);
+                CREATE TABLE alembic_version (version_num text PRIMARY KEY); INSERT INTO alembic_version VALUES ('a')
+                """,
+                """
+                !CREATE TABLE t AS SELECT 1 AS x; INSERT INTO schema_migrations VALUES ('1')
+                !INSERT INTO django_migrations (name, applied) VALUES ('t', now())
+                !UPDATE alembic_version SET version_num = 'b'
+                INSERT INTO schema_migrations VALUES ('by hand')
+                INSERT INTO t VALUES (1)
+                """,
+                "alembic_version(a)"
+            ),
             ["copied_rows"] = new(
                 $"{Keyed}; ALTER TABLE t ADD ok bool; ALTER TABLE t ALTER ok SET DEFAULT true; "
                     + "CREATE TABLE short (LIKE t INCLUDING ALL); CREATE TABLE mixed (LIKE t INCLUDING ALL)",
@@ -197,13 +213,15 @@ internal static class LostMigrationCases
                 "t(1,1) t(1,1) t(2,2)"
             ),
             ["large_value_without_key"] = new(
-$"CREATE TABLE t (note text, n int); INSERT INTO t VALUES ({Long}, 1), ('', 2)",
-"""
+                $"CREATE TABLE t (note text, n int); INSERT INTO t VALUES ({Long}, 1), ('', 2)",
+                """
 UPDATE t SET n = 5 WHERE n = 1
 !ALTER TABLE t ALTER n TYPE int8
 UPDATE t SET note = 'x'
-""", "t(\"\",2) t4a3b376a8c4c653bf057f972f9dee1e6"),
-["converted"] = new(
+""",
+                "t(\"\",2) t4a3b376a8c4c653bf057f972f9dee1e6"
+            ),
+            ["converted"] = new(
                 Keyed,
                 """
                 INSERT INTO t VALUES (3, 3), (4, 4)
@@ -222,21 +240,6 @@ UPDATE t SET note = 'x'
                 INSERT INTO t VALUES ('11:00:00.25')
                 """,
                 "t(10:00:00)"
-            ),
-            ["own_rows"] = new(
-                """
-                CREATE TABLE schema_migrations (version text PRIMARY KEY);
-                CREATE TABLE django_migrations (id serial PRIMARY KEY, name text, applied timestamptz);
-                CREATE TABLE alembic_version (version_num text PRIMARY KEY); INSERT INTO alembic_version VALUES ('a')
-                """,
-                """
-                !CREATE TABLE t AS SELECT 1 AS x; INSERT INTO schema_migrations VALUES ('1')
-                !INSERT INTO django_migrations (name, applied) VALUES ('t', now())
-                !UPDATE alembic_version SET version_num = 'b'
-                INSERT INTO schema_migrations VALUES ('by hand')
-                INSERT INTO t VALUES (1)
-                """,
-                "alembic_version(a)"
             ),
         };
 }

@@ -18,7 +18,7 @@ internal static class UncertainMigrationCases
     const string Insert = "INSERT INTO t VALUES (2, 2)";
     const string Widen = "ALTER TABLE t ALTER n TYPE int8";
     const string Index = "CREATE INDEX ON t (n)";
-const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
+    const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
     const string Swap =
         "CREATE TABLE u (id int PRIMARY KEY, n int) | INSERT INTO u TABLE t | DROP TABLE t; ALTER TABLE u RENAME TO t";
 
@@ -68,20 +68,46 @@ const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
                 "('b')",
                 "4 carried, 0 held back"
             ),
-            ["seed_is_rewritten"] = RepeatedInFull(Filled, $"{Index} | INSERT INTO t (n) VALUES (5) | {Widen}", "(1) (5)", "1 held back"),
-["seed_is_backfilled"] = RepeatedInFull(Empty, $"{Index} | INSERT INTO t (n) VALUES (5) | ALTER TABLE t ADD m int; UPDATE t SET m = 1", "(5)", "1 held back"),
-["version_moves_twice"] = RepeatedInFull("CREATE TABLE alembic_version AS SELECT 1 AS n",
-$"{Empty}; UPDATE alembic_version SET n = 2 | {Index}; UPDATE alembic_version SET n = 3", "(3)", "2 carried, 0 held back") with { Query = "TABLE alembic_version" },
-["record_is_completed"] = RepeatedInFull("CREATE TABLE _prisma_migrations (id uuid PRIMARY KEY, n int)",
-$"INSERT INTO _prisma_migrations VALUES (gen_random_uuid(), 0) | {Empty} | " + "UPDATE _prisma_migrations SET n = 1", "(1)", "3 carried, 0 held back") with { Query = "SELECT n FROM _prisma_migrations" },
-["seed_is_held"] = Seeded("", "(1) (2)", "2 carried, 1 held back"),
+            ["seed_is_rewritten"] = RepeatedInFull(
+                Filled,
+                $"{Index} | INSERT INTO t (n) VALUES (5) | {Widen}",
+                "(1) (5)",
+                "1 held back"
+            ),
+            ["seed_is_backfilled"] = RepeatedInFull(
+                Empty,
+                $"{Index} | INSERT INTO t (n) VALUES (5) | ALTER TABLE t ADD m int; UPDATE t SET m = 1",
+                "(5)",
+                "2 held back"
+            ),
+            ["version_moves_twice"] = RepeatedInFull(
+                "CREATE TABLE alembic_version AS SELECT 1 AS n",
+                $"{Empty}; UPDATE alembic_version SET n = 2 | {Index}; UPDATE alembic_version SET n = 3",
+                "(3)",
+                "2 carried, 0 held back"
+            ) with
+            {
+                Query = "TABLE alembic_version",
+            },
+            ["record_is_completed"] = RepeatedInFull(
+                "CREATE TABLE _prisma_migrations (id uuid PRIMARY KEY, n int)",
+                $"INSERT INTO _prisma_migrations VALUES (gen_random_uuid(), 0) | {Empty} | "
+                    + "UPDATE _prisma_migrations SET n = 1",
+                "(1)",
+                "3 carried, 0 held back"
+            ) with
+            {
+                Query = "SELECT n FROM _prisma_migrations",
+            },
+            ["seed_is_held"] = Seeded("", "(1) (2)", "2 carried, 1 held back"),
             ["seed_is_repeated"] = Seeded("repeated t.n", "(1) (2)", "2 carried, 0 held back"),
             ["seed_is_independent"] = Seeded("independent t.n", "(1) (1) (2)", "3 carried, 0 held back"),
         };
 
-    static UncertainMigration RepeatedInFull(string fork, string migration, string rows, string output) => new(fork, migration, migration, rows, output) { Query = "SELECT n FROM t" };
+    static UncertainMigration RepeatedInFull(string fork, string migration, string rows, string output) =>
+        new(fork, migration, migration, rows, output) { Query = "SELECT n FROM t" };
 
-static UncertainMigration Seeded(string decisions, string rows, string output) =>
+    static UncertainMigration Seeded(string decisions, string rows, string output) =>
         new(Nothing, $"{Seed} | INSERT INTO t (n) VALUES (2)", Seed, rows, output)
         {
             Query = "SELECT n FROM t",

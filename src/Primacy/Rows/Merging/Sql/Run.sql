@@ -23,6 +23,7 @@ BEGIN
     CALL fold_migration_steps();
     PERFORM check_columns(t) FROM merge_tables AS t;
     CALL omit_rows_of_repeated_migrations();
+    CALL find_doubled_seeds();
     INSERT INTO merge_recent SELECT staged, is_written_since_fork(t), is_rewritten_and_new(t) FROM merge_tables AS t;
     CALL open_nets();
 END $$;
@@ -58,7 +59,6 @@ BEGIN
     PERFORM hold_conflicts(c) FROM merge_contested;
     PERFORM find_repeats(t) FROM merge_modified WHERE EXISTS (SELECT FROM merge_disputed);
     CALL find_repeated_seeds();
-    CALL find_doubled_seeds();
     CALL hold_repeats();
     CALL hold_mentions_of_changed_keys();
     CALL hold_published_rows();

@@ -2,7 +2,8 @@
 -- The values are those of the loser, before any key was changed. A row without versions belongs to its last writer.
 
 CREATE TEMP VIEW merge_transaction_list AS
-SELECT id, committed, changes_definitions, r.reason, g IN (SELECT g FROM merge_held WHERE code = 'export') AS lacks_rows,
+SELECT id, committed, changes_definitions, r.reason,
+       g IN (SELECT g FROM merge_held WHERE code = 'export') AS lacks_rows,
        CASE WHEN id IN (TABLE merge_skipped) THEN 'skipped' WHEN r.transaction IS NOT NULL THEN 'held'
             WHEN g IN (SELECT g FROM merge_held) THEN 'earlier' ELSE 'ready' END AS state
   FROM merge_transactions LEFT JOIN merge_held_report AS r (transaction, at) ON r.transaction = id;

@@ -28,6 +28,6 @@ SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transaction
  WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root
 UNION ALL
 SELECT 'doubled', root::text, array_agg(DISTINCT transaction),
-       printable(format('merged earlier, and %s has got equal rows since; if the migration has inserted them again, '
-                        'delete one of each', root))
+       printable(format('merged earlier, and %s has got equal rows since; compare them, because the migration may '
+                        'have inserted them again', root))
   FROM merge_doubled GROUP BY root ORDER BY 1, 2;

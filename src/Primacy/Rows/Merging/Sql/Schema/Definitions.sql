@@ -16,11 +16,10 @@ CREATE PROCEDURE hold_possible_seeds() LANGUAGE sql AS $$
         bounded AS (
             SELECT *, max(committed) FILTER (WHERE changes_definitions) OVER earlier AS defined,
                    max(committed) FILTER (WHERE is_record) OVER earlier AS recorded,
-                   min(committed) FILTER (WHERE changes_definitions) OVER later AS next_defined,
                    min(committed) FILTER (WHERE is_record) OVER later AS next_recorded
               FROM marked WINDOW earlier AS (ORDER BY committed), later AS (ORDER BY committed DESC))
         SELECT g FROM bounded
-         WHERE defined > coalesce(recorded, '-infinity') AND next_recorded < coalesce(next_defined, 'infinity')
+         WHERE defined > coalesce(recorded, '-infinity') AND next_recorded IS NOT NULL
            AND id IN (%s)
         $query$, string_agg(writers, ' UNION ') FILTER (WHERE records_migrations(t)),
         string_agg(writers || ' AND "#change" = ''i''', ' UNION ')),

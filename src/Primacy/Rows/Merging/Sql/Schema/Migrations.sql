@@ -295,7 +295,7 @@ SELECT c.staged, c.name, c.number, is_record,
                            OR c.name = 'id' AND (has_default OR t.name ~ '_prisma_migrations')));
 
 -- A migration can write a row in several transactions, as by a backfill, and its repetition shows only the result. So
--- these steps are folded into the first one.
+-- these steps are folded into the first one, and their transactions need each other.
 CREATE PROCEDURE fold_migration_steps() LANGUAGE plpgsql AS $$
 DECLARE
     m record;
@@ -332,34 +332,44 @@ BEGIN
                  WHERE b."#row" = last.first AND b."#change" <> 'o'
                 $query$, c.staged, c.name) USING firsts, followers, c.number;
         END LOOP;
-        EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT unnest($1))', (m.t).staged) USING followers;
+        EXECUTE format($query$
+            WITH folded AS (
+                DELETE FROM %1$I AS s USING unnest($1, $2) AS u (first, r), %1$I AS b
+                 WHERE s."#row" = u.r AND b."#row" = u.first RETURNING b."#group" AS earlier, s."#group" AS later)
+            INSERT INTO merge_prerequisites SELECT earlier, later FROM folded UNION SELECT later, earlier FROM folded
+            $query$, (m.t).staged) USING firsts, followers;
     END LOOP;
 END $$;
 
 -- Returns a condition for this server's rows that its migrations have rewritten, and that may be newer than the fork.
+-- Only the table's creator has written its system columns.
 CREATE FUNCTION is_rewritten_and_new(t merge_tables) RETURNS text LANGUAGE sql AS $$
     SELECT concat(format('xmin::text::int8 = ANY (%L::int8[])', ARRAY(
-                      SELECT DISTINCT id FROM pg_attribute, CAST(xmin::text AS int8) AS id, first_after_fork() AS first
-                       WHERE attrelid = t.rel AND without_epoch(id - first) < count_ids_from(first) ORDER BY id)),
+                      SELECT id FROM pg_attribute, CAST(xmin::text AS int8) AS id, first_after_fork() AS first
+                       WHERE attrelid = t.rel AND without_epoch(id - first) < count_ids_from(first)
+                       GROUP BY id HAVING min(attnum) > 0 ORDER BY id)),
                   (SELECT format(' AND %I > %s', col, if_drawn) FROM merge_serials JOIN merge_fork_values USING (seq)
                     WHERE staged = t.staged AND is_drawn AND if_drawn < if_set ORDER BY if_drawn LIMIT 1))
 $$;
 
--- Notes the rows that an earlier run has merged, and that the repeated migration may have inserted again.
-CREATE PROCEDURE find_doubled_seeds() LANGUAGE plpgsql AS $$
-DECLARE
-    merged int8[] := ARRAY(
-        SELECT id FROM merge_transactions JOIN merge_held USING (g), merge_options
-         WHERE definitions_applied AND state = 'earlier' AND NOT changes_definitions
-           AND committed > (SELECT min(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
-    one merge_tables;
-BEGIN
-    FOR one IN SELECT (t).* FROM merge_writable WHERE merged <> '{}' AND EXISTS (SELECT FROM keyless_content_of(t)) LOOP
-        EXECUTE format('INSERT INTO merge_doubled SELECT $1, "#transaction" FROM %I '
-                       'WHERE "#row" IN (SELECT unnest($2))', one.staged)
-          USING one.root, ARRAY(SELECT find_equal_rows(one, merged));
-    END LOOP;
-END $$;
+-- Notes the inserts of earlier runs whose content this server has got more often than they explain.
+CREATE PROCEDURE find_doubled_seeds() LANGUAGE sql AS $$
+    INSERT INTO merge_doubled
+    SELECT (t).root, id::int8 FROM merge_writable, LATERAL (
+           SELECT string_agg(typed, ', '), string_agg(quote_ident(name), ', ') FROM keyless_content_of(t)
+           HAVING count(*) > 0) AS content (lost, kept), ask_owner((t).rel, format($query$
+           WITH merged (content, ids) AS (
+               SELECT ROW(%1$s)::text COLLATE "C", array_agg("#transaction") FROM %3$I
+                WHERE "#change" = 'i' AND "#group" IN (SELECT unnest(%7$L::int[])) GROUP BY 1),
+           present (content, copies) AS (
+               SELECT ROW(%2$s)::text COLLATE "C", count(*) FROM ONLY %4$s
+                WHERE EXISTS (TABLE merged) AND (xmin::text::int8 - %5$L::int8) & 4294967295 < %6$L::int8 GROUP BY 1)
+           SELECT unnest(ids) FROM merged JOIN present USING (content) WHERE copies > cardinality(ids)
+           $query$, lost, kept, (t).staged, (t).rel, first_after_fork(), count_ids_from(first_after_fork()),
+           ARRAY(SELECT g FROM merge_held WHERE state = 'earlier'))) AS id
+     WHERE EXISTS (SELECT FROM merge_options, merge_transactions, merge_carried
+                    WHERE definitions_applied AND changes_definitions)
+$$;
 
 -- A repeated migration has written its rows itself: its record, and rows that it inserts along with its definitions.
 -- Each lost row that has such a twin is left out. A person must compare if the twin has another ID, to which lost rows
