@@ -11,10 +11,14 @@ internal sealed record MergeOutcome(
     int Unanswered
 )
 {
-    public const string Heading = """
-        | application | back | held | discarded | twice | wrong | warnings | questions: median, most | unanswered |
-        | --- | --- | --- | --- | --- | --- | --- | --- | --- |
-        """;
+    public const string Heading =
+        "| application | back | held | discarded | twice | wrong | warnings | questions: median, most | unanswered "
+        + "| false pairs |\n| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |";
+
+    public int Pairs { get; init; }
+
+    /// <summary>The offered pairs whose lost transaction belongs to an action that nobody has repeated.</summary>
+    public int FalsePairs { get; init; }
 
     /// <summary>Returns a row of the table, with the sums of some rounds.</summary>
     public static string Format(string name, MergeOutcome[] rounds)
@@ -25,7 +29,8 @@ internal sealed record MergeOutcome(
             + $"| {Sum(MergeFinding.Held)} | {Sum(MergeFinding.Discarded)} "
             + $"| {Sum(MergeFinding.Twice)} of {rounds.Sum(one => one.Verdict.Repeated)} "
             + $"| {Sum(MergeFinding.Wrong)} | {Sum(MergeFinding.Warning)} "
-            + $"| {median}, {questions[^1]} | {rounds.Sum(one => one.Unanswered)} |";
+            + $"| {median}, {questions[^1]} | {rounds.Sum(one => one.Unanswered)} "
+            + $"| {rounds.Sum(one => one.FalsePairs)} of {rounds.Sum(one => one.Pairs)} |";
 
         int Sum(MergeFinding kind) => rounds.Sum(one => one.Verdict.Count(kind));
     }

@@ -71,7 +71,13 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
         string[] recoverable = [.. Actions.FindActions(held).Except(Actions.FindActions(leftOut))];
         var verdict = new MergeVerdict(LoserActions, Read("loser"), Read("kept"), Read("merged"), recoverable);
         await File.WriteAllLinesAsync($"{Output}/verdict.txt", verdict.Details);
-        return new(round.Application.Name, round.Arm, verdict, person.Questions, person.Unanswered);
+        return new(round.Application.Name, round.Arm, verdict, person.Questions, person.Unanswered)
+        {
+            Pairs = person.OfferedPairs.Count,
+            FalsePairs = Actions
+                .FindActions(person.OfferedPairs)
+                .Count(tag => LoserActions.Contains(tag) && !verdict.IsRepeated(tag)),
+        };
 
         string[] Read(string listing) => File.ReadAllLines($"{Output}/{listing}.txt");
     }

@@ -111,6 +111,9 @@ internal sealed class ConsoleOutput(TextWriter output)
 
     public void Line(string text = "") => output.WriteLine(Safe(text, LineMax));
 
+    /// <summary>Writes a line that is copied into a file, and so must not be cut off.</summary>
+    public void WholeLine(string text) => output.WriteLine(Safe(text, text.Length));
+
     /// <summary>
     /// Writes a line whose first word is coloured by severity. Only a terminal wraps it: Nagios reads a single line.
     /// </summary>

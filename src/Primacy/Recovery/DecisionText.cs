@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Rows.Exporting;
 
@@ -9,15 +10,20 @@ namespace Primacy.Recovery;
 /// </summary>
 internal sealed partial record DecisionText(string Text)
 {
+    /// <summary>The first words that Decisions.sql accepts, for a check without a server.</summary>
+    internal const string Verbs =
+        "reference plain add greatest kept loser omit migrations sequence into repeated independent consumer skip "
+        + "same distinct redone unrelated overwrite interim";
+
     /// <summary>Returns the text for one database. Other lines are emptied, so that line numbers stay.</summary>
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
 
-    /// <summary>Returns the decisions for one database, without comments and skipped transactions.</summary>
+    /// <summary>Returns the decisions for one database, without comments and those about transactions.</summary>
     public IReadOnlyList<string> List(string database) =>
         [
             .. Parse()
-                .Where(line => line.AppliesTo(database) && line is { Text: [not '#', ..], IsSkip: false })
+                .Where(line => line.AppliesTo(database) && line is { Text: [not '#', ..], IsAboutTransactions: false })
                 .Select(line => line.Text),
         ];
 
@@ -36,8 +42,30 @@ internal sealed partial record DecisionText(string Text)
     }
 
     /// <summary>Returns the headings that name none of these databases.</summary>
-    public IEnumerable<string> FindUnknownHeadings(IReadOnlyList<string> databases) =>
-        Parse().Select(line => line.Database).OfType<string>().Except(databases);
+    public IEnumerable<string> FindUnknownHeadings(IReadOnlyList<string> databases) => ListHeadings().Except(databases);
+
+    public IEnumerable<string> ListHeadings() => Parse().Select(line => line.Database).OfType<string>().Distinct();
+
+    /// <summary>Returns the first line that does not begin with a decision.</summary>
+    public (int Number, string Verb)? FindUnknownVerb()
+    {
+        foreach (var (index, line) in Parse().Index())
+        {
+            if (
+                line is { IsHeading: false, Words: [[not '#', ..] verb, ..] }
+                && !Verbs.Split(' ').Contains(verb.ToLowerInvariant())
+            )
+                return (index + 1, verb);
+        }
+        return null;
+    }
+
+    /// <summary>Returns the transactions that the lines "skip" name.</summary>
+    public IEnumerable<long> ListSkipped() =>
+        Parse()
+            .Where(line => line.IsSkip)
+            .SelectMany(line => line.Words[1..^2])
+            .Select(id => long.Parse(id, CultureInfo.InvariantCulture));
 
     public DecisionText Add(string database, string decision)
     {
@@ -61,7 +89,7 @@ internal sealed partial record DecisionText(string Text)
     /// <summary>Replaces the transactions of a copy that stay out by those of a dry run.</summary>
     public DecisionText WithSkipsOf(MergeResult result)
     {
-        var rest = Join(Parse().Where(line => !line.IsSkip || !result.SkipAnchors.Contains(line.Text.Split(' ')[^1])));
+        var rest = Join(Parse().Where(line => !line.IsSkip || !result.SkipAnchors.Contains(line.Anchor)));
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
 
@@ -99,6 +127,13 @@ internal sealed partial record DecisionText(string Text)
             new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
 
         public bool IsSkip => Text.StartsWith("skip ", StringComparison.Ordinal);
+
+        public string[] Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+
+        public bool IsAboutTransactions => Words is ["skip" or "same" or "distinct" or "redone" or "unrelated", ..];
+
+        /// <summary>The time by which such a line names its copy.</summary>
+        public string? Anchor => Words.SkipWhile(word => word is not "at").ElementAtOrDefault(1);
 
         public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);
 

@@ -58,8 +58,15 @@ internal sealed record MergeResult(string Database)
     /// <summary>The effects of applying only some transactions of a row.</summary>
     public IReadOnlyList<MergeCaveat> Caveats { get; init; } = [];
 
-    /// <summary>The open questions. The first one holds back the most transactions.</summary>
+    /// <summary>The open questions. Pairs come first, and then what holds back the most.</summary>
     public IReadOnlyList<MergeQuestion> Questions { get; init; } = [];
+
+    /// <summary>The tables in which a dry run has searched only a part of the rows for repeated work.</summary>
+    public IReadOnlyList<string> PartlyCompared { get; init; } = [];
+
+    /// <summary>The lines for pairs that a decision "repeated" confirms, and that this run has not used yet.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> ImpliedDecisions { get; init; } = [];
 
     public IReadOnlyList<MergeInference> Inferences { get; init; } = [];
 
@@ -106,17 +113,60 @@ internal sealed record OverlappingRow(string Table, string Key, string Lost, str
 internal sealed record MergeCaveat(string Code, string Table, string Text, IReadOnlyList<long> Transactions);
 
 /// <param name="Subject">Identifies the question in every run.</param>
-/// <param name="Transactions">The number of transactions that it holds back.</param>
+/// <param name="Transactions">The number of transactions that it is about.</param>
 internal sealed record MergeQuestion(
     string Subject,
     string Question,
     string Example,
     long Transactions,
     IReadOnlyList<MergeChoice> Choices
-);
+)
+{
+    /// <summary>True if answers to earlier questions may make this one unnecessary.</summary>
+    public bool Dependent { get; init; }
 
-/// <param name="Line">The answer as a line in a file of decisions.</param>
-internal sealed record MergeChoice(string Label, string Line);
+    /// <summary>All that the first transactions of a conflict have written, one sentence each.</summary>
+    public IReadOnlyList<string> Work { get; init; } = [];
+
+    /// <summary>Work that may have been done twice, which can be answered one by one.</summary>
+    public IReadOnlyList<QuestionItem> Items { get; init; } = [];
+
+    /// <summary>True for the pairs, which only a dry run searches for.</summary>
+    [JsonIgnore]
+    public bool IsAboutPairs { get; init; }
+}
+
+/// <param name="Number">The number to type. A rule for a conflict has the same one in every question.</param>
+/// <param name="Line">The answer as a line in a file of decisions; several lines for pairs.</param>
+internal sealed record MergeChoice(int Number, string Label, string Line);
+
+/// <param name="Same">The line of the decision that it was done again.</param>
+/// <param name="Other">The line of the decision that it is other work.</param>
+internal sealed record QuestionItem(
+    IReadOnlyList<long> Transactions,
+    DateTimeOffset? Committed,
+    string Content,
+    string Same,
+    string Other
+)
+{
+    /// <summary>False if the work is applied while there is no answer.</summary>
+    public bool Held { get; init; } = true;
+
+    /// <summary>The time of the repetition, if its rows show that.</summary>
+    public DateTimeOffset? Again { get; init; }
+
+    /// <summary>The number of other lost transactions that would use the newer rows.</summary>
+    public int Dependents { get; init; }
+
+    /// <summary>The columns, or the table, of each step that both servers took. A pair has none.</summary>
+    public IReadOnlyList<string> Steps { get; init; } = [];
+
+    public IReadOnlyList<string> Differences { get; init; } = [];
+
+    /// <summary>The lost rows, each followed by the newer one.</summary>
+    public IReadOnlyList<string> Rows { get; init; } = [];
+}
 
 /// <summary>A decision that follows from the primary's existing rows.</summary>
 internal sealed record MergeInference(string Line, string Reason);

@@ -92,6 +92,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         // No answer gets a transaction back that stays out, or awaits the choice.
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })
             result = result with { Questions = [] };
+        if (!result.NeedsChoice && result.Applied + result.Held > 0)
+            result = await new PairReader(session).AddPairsAsync(result);
         if (listing is MergeListing.None && result.Restore is null)
             return result;
         await session.RunAsync(new MergeStatement(MergeSql.Read("Listing")));
@@ -142,13 +144,31 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     async Task<IReadOnlyList<MergeQuestion>> ReadQuestionsAsync()
     {
         var choices = await session.ListAsync(
-            "SELECT question, label, line FROM merge_choices ORDER BY number",
-            row => (Question: row[0], Choice: new MergeChoice(row[1], row[2]))
+            "SELECT question, number, label, line FROM merge_choices ORDER BY number",
+            row => (Question: row[0], Choice: new MergeChoice((int)Number(row[1]), row[2], row[3]))
         );
         var byQuestion = choices.ToLookup(one => one.Question, one => one.Choice);
+        var items = await session.ListAsync(
+            "SELECT subject, id, committed, content, same, other, array_to_string(steps, chr(10)) "
+                + "FROM merge_items ORDER BY committed",
+            row =>
+                (
+                    Subject: row[0],
+                    Item: new QuestionItem([Number(row[1])], Time(row[2]), row[3], row[4], row[5])
+                    {
+                        Steps = row[6].Split('\n'),
+                    }
+                )
+        );
         return await session.ListAsync(
-            "SELECT number, subject, question, example, transactions FROM merge_questions ORDER BY number",
+            "SELECT number, subject, question, example, transactions, is_cause, array_to_string(work, chr(10)) "
+                + "FROM merge_questions ORDER BY number",
             row => new MergeQuestion(row[1], row[2], row[3], Number(row[4]), [.. byQuestion[row[0]]])
+            {
+                Dependent = row[5] is not "t",
+                Work = row[6].Split('\n', StringSplitOptions.RemoveEmptyEntries),
+                Items = [.. items.Where(one => one.Subject == row[1]).Select(one => one.Item)],
+            }
         );
     }
 

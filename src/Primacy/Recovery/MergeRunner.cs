@@ -50,6 +50,19 @@ internal sealed class MergeRunner(
     public Task<MergeResult> UndoAsync(string database, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
         RunAsync(database, options, MergeStatements.ForUndo, reader => reader.ReadCountsAsync(), mayCommit);
 
+    /// <summary>Checks decisions against the tables of a database, without an export.</summary>
+    public Task<MergeResult> CheckAsync(string database, MergeOptions options) =>
+        RunAsync(
+            database,
+            options with
+            {
+                IsDryRun = true,
+            },
+            MergeStatements.ForCheck,
+            _ => Task.FromResult(new MergeResult(database)),
+            _ => false
+        );
+
     public async Task<IReadOnlyList<string>> ListDatabasesAsync()
     {
         await using var server = await MergeSession.OpenAsync(primary, time, cancellation);

@@ -64,7 +64,7 @@ internal sealed class MergeVerdict
     public int Count(MergeFinding kind) => _findings.Count(one => one.Kind == kind);
 
     /// <summary>Another action can do all of the same by chance, as by paying the same invoice.</summary>
-    bool IsRepeated(string tag) => _kept.Contains(tag) || _loser[tag].All(_contested.Contains);
+    public bool IsRepeated(string tag) => _kept.Contains(tag) || _loser[tag].All(_contested.Contains);
 
     void JudgeMissing(string tag, bool isHeld)
     {

@@ -22,6 +22,9 @@ internal sealed class CopyMerge(
     readonly TransactionOutput _transactions = new(call);
     readonly MergeOptions _options = RecoverOptions.ReadMergeOptions(call);
 
+    /// <summary>The lines that follow from other decisions. Each applies only to its own transaction.</summary>
+    readonly List<string> _implied = [];
+
     /// <summary>The choice for the copy that is being merged; null if none was stated.</summary>
     MergeSkips? _skips;
 
@@ -66,7 +69,7 @@ internal sealed class CopyMerge(
         };
         _output.WriteMissing(report);
         if (results.Exists(one => one.Tables.Any(table => table.Inserted > 0)))
-            _output.WriteBlindSpot();
+            _output.WriteBlindSpot(results);
         results.ForEach(_output.WriteExpectedWait);
         if (RecoverOptions.IsDryRun(call))
             return report;
@@ -78,13 +81,21 @@ internal sealed class CopyMerge(
                 await answers.KeepSkipsAsync(results[index]);
             if (IsWorthApplying(results[index]))
             {
-                results[index] = await ApplyAsync(script, results[index]);
+                results[index] = WithPairsOf(results[index], await ApplyAsync(script, results[index]));
                 if (results[index] is { Error: null, Committed: false })
                     return report with { Declined = true };
             }
         }
         return report;
     }
+
+    /// <summary>A real run does not search for pairs, because writers would wait for that.</summary>
+    static MergeResult WithPairsOf(MergeResult dryRun, MergeResult real) =>
+        real with
+        {
+            Questions = [.. dryRun.Questions.Where(one => one.IsAboutPairs), .. real.Questions],
+            PartlyCompared = dryRun.PartlyCompared,
+        };
 
     /// <summary>A merge without new transactions records that its copy is covered, which can close the loss.</summary>
     static bool IsWorthApplying(MergeResult dryRun) =>
@@ -144,7 +155,6 @@ internal sealed class CopyMerge(
             : selected;
     }
 
-    /// <summary>Repeats the dry run after each answer, because one answer often settles other questions.</summary>
     async Task<MergeResult> PrepareAsync(SavedScript script)
     {
         var result = await DryRunAsync(script, answers.Current);
@@ -153,29 +163,45 @@ internal sealed class CopyMerge(
         _output.WriteHeading(result);
         if (answers.File is null)
             _output.WriteKeptAnswers(answers.Current.List(script.Database));
-        HashSet<string> asked = [];
-        while (
-            dialog.MayAsk
-            && result.Questions.Where(one => !asked.Contains(one.Subject)).ToArray() is [var question, .. var later]
-        )
-        {
-            if (await dialog.AskAsync(question, later.Length) is { } line)
-            {
-                var decided = await DryRunAsync(script, answers.Current.Add(script.Database, line));
-                if (decided.Error is not null)
-                    continue;
-                await answers.AddAsync(script.Database, line);
-                result = decided;
-            }
-            asked.Add(question.Subject);
-        }
+        if (dialog.MayAsk)
+            result = await AskAllAsync(script, result);
         if (Listing is MergeListing.Transactions && !result.NeedsChoice)
             _transactions.WriteList(result);
         _output.WriteResult(result);
-        if (!dialog.MayAsk)
-            _output.WriteQuestions(result);
+        if (!dialog.MayAsk && !RecoverOptions.IsDraft(call))
+            new QuestionOutput(call).WriteOpenQuestions(result);
         if (call.GetValue(RecoverOptions.Show))
             _output.WriteRows(result);
+        return result;
+    }
+
+    /// <summary>Repeats the dry run after each answer, because one answer often settles other questions.</summary>
+    async Task<MergeResult> AskAllAsync(SavedScript script, MergeResult result)
+    {
+        HashSet<string> asked = [];
+        while (result.Questions.Where(one => !asked.Contains(one.Subject)).ToArray() is [var question, .. var later])
+        {
+            if (await dialog.AskAsync(question, later.Length) is not { } line)
+            {
+                asked.Add(question.Subject);
+                continue;
+            }
+            // Like --skip, this is kept only after the confirmation. The conflict may have further transactions.
+            if (new DecisionText(line).ListSkipped().ToArray() is [_, ..] skipped)
+            {
+                _skips = new([.. _skips?.Transactions ?? [], .. skipped], _skips is { Replaces: true });
+                result = await DryRunAsync(script, answers.Current);
+                continue;
+            }
+            var decided = await DryRunAsync(script, answers.Current.Add(script.Database, line));
+            if (decided.Error is not null)
+                continue;
+            await answers.AddAsync(script.Database, line);
+            result = decided;
+            // Each answer settles its items, so the same subject can only return with others.
+            if (question.Items is [])
+                asked.Add(question.Subject);
+        }
         return result;
     }
 
@@ -184,7 +210,20 @@ internal sealed class CopyMerge(
         : call.GetValue(RecoverOptions.DryRun) || call.GetValue(RecoverOptions.Show) ? MergeListing.Transactions
         : MergeListing.None;
 
-    Task<MergeResult> DryRunAsync(SavedScript script, DecisionText decisions)
+    async Task<MergeResult> DryRunAsync(SavedScript script, DecisionText decisions)
+    {
+        var result = await DryRunOnceAsync(script, decisions);
+        if (result.ImpliedDecisions is [])
+            return result;
+        _implied.AddRange(result.ImpliedDecisions);
+        _output.WriteSentence(
+            $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will stay out by the decision "
+                + "'repeated': the primary has equal rows with the same unique key."
+        );
+        return await DryRunOnceAsync(script, decisions);
+    }
+
+    Task<MergeResult> DryRunOnceAsync(SavedScript script, DecisionText decisions)
     {
         var onRequest = dialog.MayAsk ? RowsShown : 0;
         var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
@@ -246,7 +285,7 @@ internal sealed class CopyMerge(
         _options with
         {
             Skips = _skips,
-            Decisions = decisions.For(script.Database),
+            Decisions = string.Join('\n', [decisions.For(script.Database), .. _implied]),
             DecisionsName = answers.File ?? KeptAnswers.KeptName,
         };
 }

@@ -41,6 +41,13 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     public async Task LoadAsync(IReadOnlyList<string> databases)
     {
         await LoadAsync();
+        CorrectHeadings(databases);
+        if (File is not null)
+            Current = Current.WithSkipsOf(await read());
+    }
+
+    void CorrectHeadings(IReadOnlyList<string> databases)
+    {
         Current = Current.SpelledAs(databases);
         foreach (var heading in Current.FindUnknownHeadings(databases))
             call.Report(
@@ -49,8 +56,6 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
                         + $"has no such database, only {string.Join(", ", databases)}"
                 )
             );
-        if (File is not null)
-            Current = Current.WithSkipsOf(await read());
     }
 
     /// <summary>Adds an answer. It counts for this run even if it cannot be kept.</summary>
@@ -60,7 +65,7 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         if (File is null)
             await TryKeepAsync(kept => kept.Add(database, line));
         else
-            call.Screen.Line($"To keep this answer, add it to {File}: {line}");
+            Array.ForEach([$"To keep this answer, add it to {File}:", .. line.Split('\n')], call.Screen.WholeLine);
     }
 
     /// <summary>Keeps the choice of a dry run outside of the database, where a failover can lose it.</summary>
@@ -83,9 +88,12 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     }
 
     /// <summary>Changes the kept answers as the command line requests, and prints them.</summary>
-    public async Task EditAsync()
+    /// <param name="runner">Checks the names in a given file; null if there is no login on the primary.</param>
+    public async Task EditAsync(MergeRunner? runner)
     {
         await LoadAsync();
+        if (File is not null)
+            await CheckAsync(File, runner);
         var forgotten = call.GetValue(RecoverOptions.Forget);
         if (forgotten is not null)
             Current =
@@ -101,8 +109,38 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         call.Show(
             Current,
             ApiJson.Readable.DecisionText,
-            (screen, answers) => Array.ForEach(answers.Text.TrimEnd().Split('\n'), screen.Line)
+            (screen, answers) => Array.ForEach(answers.Text.TrimEnd().Split('\n'), screen.WholeLine)
         );
+    }
+
+    /// <summary>Each named database must accept its lines. Without a heading, any database may be meant.</summary>
+    async Task CheckAsync(string file, MergeRunner? runner)
+    {
+        const string Unchanged = "The kept answers are unchanged.";
+        if (Current.FindUnknownVerb() is var (number, verb))
+            throw new RecoveryException($"{file}, line {number}: {verb} is not a decision. {Unchanged}");
+        if (runner is null)
+            return;
+        var all = await runner.ListDatabasesAsync();
+        CorrectHeadings(all);
+        string[] named = [.. all.Intersect(Current.ListHeadings())];
+        List<MergeResult> results = [];
+        foreach (var database in named is [] ? all.Where(name => name is not "template1") : named)
+        {
+            results.Add(
+                await runner.CheckAsync(database, new() { Decisions = Current.For(database), DecisionsName = file })
+            );
+            if (named is [] && results[^1].Error is null)
+                return;
+        }
+        var errors = string.Join(
+            ' ',
+            results.Where(one => one.Error is not null).Select(one => $"Database {one.Database}: {one.Error}")
+        );
+        if (results.Exists(one => one.HasInvalidDecision))
+            throw new RecoveryException($"{Unchanged} {errors}");
+        if (errors is not "")
+            call.Report(ConsoleOutput.Sanitize($"warning: the names in {file} are not checked. {errors}"));
     }
 
     static DecisionText ReadFile(string path)

@@ -20,6 +20,8 @@ internal sealed class RecoverCommand(
             Show the lost transactions, ask the open questions, and apply them after a confirmation.
         primacy recover orders --dry-run --output csv > lost.csv
             Write the lost rows with their transactions to a file for a spreadsheet.
+        primacy recover orders --dry-run --output draft > answers.txt
+            Write the open questions, and the work that seems to be repeated, to a file for --decisions.
         primacy recover orders --undo
             Take the last merge back.
         primacy recover --from lost --primary 'host=db2 user=postgres' --yes
@@ -101,13 +103,7 @@ internal sealed class RecoverCommand(
         using var scratch = new ScratchDirectory(isInPod ? configured?.StateDirectory : null);
         scratch.DeleteAbandoned();
         if (call.GetValue(RecoverOptions.Answers) || call.GetValue(RecoverOptions.Forget) is not null)
-        {
-            var answers = service is null
-                ? KeptAnswers.OfUser(call, await Primaries.FindAsync())
-                : KeptAnswers.Of(call, service);
-            await answers.EditAsync();
-            return ExitCodes.Success;
-        }
+            return await EditAnswersAsync();
         if (RecoverOptions.ReadPruneAge(call) is { } age)
         {
             var pruning = new JournalPruning(call, dialog, CreateRunner(await Primaries.FindAsync()));
@@ -124,6 +120,24 @@ internal sealed class RecoverCommand(
         )
             call.Error.WriteLine(ConsoleOutput.Sanitize(step));
         return report.ExitCode;
+    }
+
+    async Task<int> EditAnswersAsync()
+    {
+        var primary = service is null ? await Primaries.FindAsync() : null;
+        var answers = primary is null ? KeptAnswers.Of(call, service!) : KeptAnswers.OfUser(call, primary);
+        try
+        {
+            if (answers.File is not null)
+                primary ??= await Primaries.FindAsync();
+        }
+        // The service stores answers without a login on the primary, and scripts rely on that.
+        catch (RecoveryException fault)
+        {
+            dialog.Warn($"the names in {answers.File} are not checked: {fault.Message}");
+        }
+        await answers.EditAsync(primary is null ? null : CreateRunner(primary));
+        return ExitCodes.Success;
     }
 
     async Task<RecoveryReport> RecoverAsync(ScratchDirectory scratch)
@@ -159,6 +173,8 @@ internal sealed class RecoverCommand(
             if (copies[^1].Declined)
                 break;
         }
+        if (RecoverOptions.IsDraft(call))
+            new QuestionOutput(call).WriteDraft(answers.Current, copies.SelectMany(copy => copy.Databases));
         return await ReportAsync(primary, copies) with { RestoreTargets = finder.RestoreTargets };
     }
 

@@ -22,7 +22,7 @@ internal static class RecoverOptions
 
     public static readonly Option<bool> Yes = new("--yes", "-y")
     {
-        Description = "Ask nothing. Transactions with an open question are held back.",
+        Description = "Ask nothing. An open question holds its transactions back; unconfirmed pairs are only listed.",
     };
 
     public static readonly Option<bool> Undo = Flag("--undo", "Take the last merge back.");
@@ -59,7 +59,7 @@ internal static class RecoverOptions
     public static readonly Option<string?> Forget = Text(
         "--forget",
         "TABLE.COLUMN",
-        "Remove the kept answers about a column."
+        "Remove the kept answers about a column, or about a transaction with this ID."
     );
 
     public static readonly Option<string?> Prune = Text(
@@ -155,9 +155,9 @@ internal static class RecoverOptions
         Exclude(Forget, DryRun, Decisions);
         if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
             result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
-        var isCsv = result.GetResult(SharedOptions.OutputWithCsv)?.Tokens is [{ Value: "csv" }];
-        if (isCsv && (!needsRows || (Has(Yes) && !Has(DryRun))))
-            result.AddError("--output csv only lists the lost rows, so use it with --dry-run");
+        var format = result.GetResult(SharedOptions.OutputWithCsv)?.Tokens is [var given] ? given.Value : null;
+        if (format is "csv" or "draft" && (!needsRows || (Has(Yes) && !Has(DryRun))))
+            result.AddError($"--output {format} only writes a list, so use it with --dry-run");
 
         bool Has(Option option) => result.GetResult(option) is { Implicit: false };
 
@@ -188,13 +188,15 @@ internal static class RecoverOptions
 
     public static bool IsCsv(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "csv";
 
-    public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || IsCsv(call);
+    public static bool IsDraft(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "draft";
 
-    /// <summary>Returns the place of texts for people. Beside CSV, they still name what the copy lacks.</summary>
+    public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || IsCsv(call) || IsDraft(call);
+
+    /// <summary>Returns the place of texts for people. Beside a file, they still name what the copy lacks.</summary>
     public static ConsoleOutput ScreenOf(CommandCall call) =>
         new(
             call.IsJson ? TextWriter.Null
-            : IsCsv(call) ? call.Error
+            : IsCsv(call) || IsDraft(call) ? call.Error
             : call.Output
         );
 

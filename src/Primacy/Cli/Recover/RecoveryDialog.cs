@@ -24,23 +24,26 @@ internal sealed class RecoveryDialog(CommandCall call)
     public async Task<string?> AskAsync(MergeQuestion question, int later)
     {
         var screen = call.Screen;
-        new RecoveryOutput(call).WriteQuestion(question, later);
-        foreach (var (index, choice) in question.Choices.Index())
-            screen.Paragraph(choice.Label, $"  {index + 1}) ");
+        new QuestionOutput(call).WriteQuestion(question, later);
+        if (question.Items is not [])
+            return await AskItemsAsync(question);
+        foreach (var choice in question.Choices)
+            screen.Paragraph(choice.Label, $"  {choice.Number}) ");
+        var numbers = string.Join('/', question.Choices.Select(choice => choice.Number));
         screen.Paragraph(
             $"Skip: hold back {HumanReadable.Count(question.Transactions, "transaction")} for now.",
             "  s) "
         );
         while (true)
         {
-            var answer = await _prompt.AskAsync($"Your answer, for all such rows [1-{question.Choices.Count}/s]:");
+            var answer = await _prompt.AskAsync($"Your answer, for all such rows [{numbers}/s]:");
             if (IsQuit(answer))
                 throw Stopped();
             if (answer.ToLowerInvariant() is "s" or "skip")
                 return null;
             if (
                 int.TryParse(answer.TrimEnd(')', '.'), CultureInfo.InvariantCulture, out var number)
-                && question.Choices.ElementAtOrDefault(number - 1) is { } choice
+                && question.Choices.FirstOrDefault(one => one.Number == number) is { } choice
             )
                 return choice.Line;
             if (IsReference(answer))
@@ -51,6 +54,40 @@ internal sealed class RecoveryDialog(CommandCall call)
         }
 
         static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.OrdinalIgnoreCase);
+    }
+
+    /// <summary>Returns the decisions for all items: those that the answer does not name are other work.</summary>
+    async Task<string?> AskItemsAsync(MergeQuestion question)
+    {
+        HashSet<long> numbers = [.. question.Items.Select((_, index) => index + 1L)];
+        call.Screen.Paragraph(
+            $"The same work stays out for good, and the rest counts as other work. "
+                + $"If you skip this question, {QuestionOutput.DescribeDefault(question)}."
+        );
+        while (true)
+        {
+            var show = question.IsAboutPairs ? "/show" : "";
+            var answer = (
+                await _prompt.AskAsync($"Which are the same work? [all/none/1,3-5{show}/skip]")
+            )?.ToLowerInvariant();
+            if (IsQuit(answer))
+                throw Stopped();
+            if (answer is "s" or "skip")
+                return null;
+            var choice = TransactionChoice.Parse(answer is "all" ? $"1-{numbers.Count}" : answer);
+            if (choice?.FindUnknown(numbers) is [])
+            {
+                HashSet<long> same = [.. choice.Select(numbers).Transactions];
+                var lines = question.Items.Select((item, index) => same.Contains(index + 1) ? item.Same : item.Other);
+                return string.Join('\n', lines.Distinct());
+            }
+            if (answer is "show")
+                new QuestionOutput(call).WriteItems(question, hasRows: true);
+            else
+                call.Screen.Paragraph(
+                    "Type all, none, or numbers of the list. For a file to review, type q, and add --output draft."
+                );
+        }
     }
 
     /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal, if any.</summary>

@@ -32,26 +32,6 @@ internal sealed class RecoveryOutput(CommandCall call)
     public void WriteKeptAnswers(IReadOnlyList<string> lines) =>
         WriteList("Your earlier answers (--forget TABLE.COLUMN removes one):", lines);
 
-    /// <param name="later">The number of questions that follow. An answer can change it.</param>
-    public void WriteQuestion(MergeQuestion question, int later = 0)
-    {
-        WriteSentence(
-            later > 0 ? $"{question.Question} ({HumanReadable.Count(later, "more question")})" : question.Question
-        );
-        if (question.Example.Length > 0)
-            _screen.Paragraph(question.Example, "  Example: ");
-    }
-
-    public void WriteQuestions(MergeResult result)
-    {
-        foreach (var question in result.Questions)
-        {
-            WriteQuestion(question);
-            foreach (var choice in question.Choices)
-                _screen.Line($"    {choice.Line}  # {choice.Label}");
-        }
-    }
-
     public void WriteChangedResult(MergeResult result)
     {
         WriteSentence($"Clients have changed {result.Database} since the dry run. The result is now:");
@@ -93,12 +73,15 @@ internal sealed class RecoveryOutput(CommandCall call)
         _screen.Section("Check afterwards:", [.. result.Caveats.Select(one => Describe(one.Transactions, one.Text))]);
     }
 
-    /// <summary>States what a merge cannot detect.</summary>
-    public void WriteBlindSpot() =>
+    /// <summary>States which repeated work a merge will double.</summary>
+    public void WriteBlindSpot(IReadOnlyList<MergeResult> results)
+    {
+        string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
         WriteSentence(
-            "Work that was simply done again with new rows, such as an order that was placed again, cannot be "
-                + "detected, and will exist twice."
+            "Work that was done again with other or very common content is not found, and will exist twice."
+                + (tables is [] ? "" : $" Only a part of the rows was compared in {string.Join(", ", tables)}.")
         );
+    }
 
     public void WriteExpectedWait(MergeResult result)
     {

@@ -40,6 +40,7 @@ internal static class MergeSql
         "OldKeys",
         "DeletedKeys",
         "References",
+        "Twins",
         "Mentions",
         "Guesses",
         "Evidence",

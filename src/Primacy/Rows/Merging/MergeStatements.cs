@@ -40,6 +40,10 @@ internal static class MergeStatements
     public static IEnumerable<MergeStatement> ForPrune(MergeOptions options) =>
         Begin(options).Append(new(MergeSql.Read("Prune")));
 
+    /// <summary>Only reads the decisions, which fails if one is invalid.</summary>
+    public static IEnumerable<MergeStatement> ForCheck(MergeOptions options) =>
+        Begin(options).Append(new("CALL read_decisions()"));
+
     public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
 
     /// <exception cref="InvalidDataException">The file is not a script.</exception>

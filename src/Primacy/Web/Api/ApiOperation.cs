@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.AspNetCore.Http.Features;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Access;
 
@@ -15,6 +16,9 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
     public IReadOnlyList<ApiParameter> Parameters { get; private init; } = [.. ApiParameter.In(Path)];
 
     public JsonTypeInfo? Body { get; private init; }
+
+    /// <summary>A higher limit for the request body, which applies once access is checked.</summary>
+    public long? BodyBytesMax { get; init; }
 
     /// <summary>The type of the response body; null for plain text.</summary>
     public JsonTypeInfo? Response { get; private init; }
@@ -98,11 +102,16 @@ internal sealed record ApiOperation(string Method, string Path, string Id, strin
         json.GetTypeInfo(typeof(T)) as JsonTypeInfo<T>
         ?? throw new InvalidOperationException($"{nameof(ApiJson)} does not list {typeof(T)}.");
 
-    static async Task<T> ReadBodyAsync<T>(HttpContext context, JsonTypeInfo<T> type)
+    async Task<T> ReadBodyAsync<T>(HttpContext context, JsonTypeInfo<T> type)
     {
         // Browsers send JSON to another site only after a preflight request, which is never granted.
         if (!context.Request.HasJsonContentType())
             throw new RequestException(415, "The content type must be application/json.");
+        if (
+            BodyBytesMax is { } most
+            && context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size
+        )
+            size.MaxRequestBodySize = most;
         try
         {
             return await context.Request.ReadFromJsonAsync(type, context.RequestAborted)

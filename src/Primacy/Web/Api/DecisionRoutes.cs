@@ -10,12 +10,18 @@ internal sealed class DecisionRoutes(ClusterLookup clusters, DecisionStore store
 {
     const string Route = "/api/v1/clusters/{name}/decisions";
 
+    /// <summary>A reviewed draft has about 500 bytes for each pair.</summary>
+    const int AnswersBytesMax = 8 << 20;
+
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
         new ApiOperation("GET", Route, "getDecisions", "Get the kept answers for merges in a cluster.")
             .Requires(Permission.Approve)
             .Returns((DecisionRoutes routes, ApiRequest request) => routes.Read(request)),
         new ApiOperation("PUT", Route, "setDecisions", "Replace the kept answers for merges in a cluster.")
+        {
+            BodyBytesMax = AnswersBytesMax,
+        }
             .Requires(Permission.Approve)
             .Returns((DecisionRoutes routes, ApiRequest request, DecisionText body) => routes.Write(request, body)),
     ];

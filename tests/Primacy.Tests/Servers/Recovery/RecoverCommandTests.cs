@@ -14,7 +14,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
 {
     const string Shop = """
         CREATE TABLE products (name text PRIMARY KEY, stock int);
-        CREATE TABLE orders (id serial PRIMARY KEY, customer text UNIQUE);
+        CREATE TABLE orders (id serial PRIMARY KEY, customer text UNIQUE, note text);
         CREATE TABLE invoices (order_id int REFERENCES orders);
         INSERT INTO products VALUES ('tea', 40)
         """;
@@ -98,7 +98,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     [Fact]
     public async Task Confirmation_CoversOnlyWhatWasShown()
     {
-        await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer) VALUES ('bob')");
+        await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer, note) VALUES ('bob', 'a namesake')");
         await _lab.RunAsync(Kept, "store", "UPDATE products SET stock = 40");
         await _lab.ExportAsync();
         string[] merge = [.. Target, "--side", "node-1", "--decisions", Decide("add products.stock")];

@@ -72,9 +72,8 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         var unreached = string.Join(", ", _recorder.UncalledRoutines.Concat(documented.Except(_recorder.Codes)));
         Assert.True(unreached is "", $"Not reached: {unreached}");
         Assert.Equal(documented, _recorder.Codes.Order(StringComparer.Ordinal));
-        // Only the sign of repeated work has the form of a code without being one.
         var literals = HyphenatedLiteral().Matches(MergeRecorder.Sql).Select(one => one.Groups[1].Value);
-        Assert.Equal(["same-key"], literals.Except(documented));
+        Assert.Empty(literals.Except(documented));
     }
 
     async Task LoseTwiceAsync()
@@ -127,6 +126,11 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
                 false
             ),
         };
+        await _recorder.RunAsync(Kept, Held, Script(Held), options with { IsDryRun = true });
+        var pair = _recorder
+            .LastDryRun!.Questions[0]
+            .Items.Single(one => _expected[$"{one.Transactions[0]}"] is "repeated");
+        options = options with { Decisions = $"{options.Decisions}\n{pair.Same}" };
         var before = await _lab.DumpAsync(Held);
         foreach (var isDryRun in (bool[])[true, false])
         {

@@ -325,7 +325,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     {
         const string Database = "overlapping";
 
-        Expect(await RecoverAsync(Database, [], "2", "1", "y"), 0, "2 transactions are back", "left out for good");
+        Expect(await RecoverAsync(Database, [], "none", "3", "y"), 0, "2 transactions are back", "left out for good");
 
         Assert.Equal("(a) (a) (b) (b) (payment)", await Lab.ListAsync(Kept, Database, "TABLE log"));
     }

@@ -35,6 +35,8 @@ internal sealed partial class MergeRecorder(MergeLab lab)
 
     public HashSet<string> Codes { get; } = [];
 
+    public MergeResult? LastDryRun { get; private set; }
+
     public IEnumerable<string> UncalledRoutines =>
         Routine().Matches(Sql).Select(one => $"called {one.Groups[1]}/{Hash(one.Groups[2].Value)}").Except(_called);
 
@@ -56,7 +58,7 @@ internal sealed partial class MergeRecorder(MergeLab lab)
             statements(options).Select(one => one with { Sql = WithoutInlining(one.Sql) }).Prepend(new(Track))
         );
         if (options.IsDryRun)
-            await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Rows);
+            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Rows);
         var codes = await session.ListAsync(
             "SELECT id, coalesce(code, 'applied') FROM merge_transactions LEFT JOIN merge_held USING (g)",
             row => (row[0], row[1])

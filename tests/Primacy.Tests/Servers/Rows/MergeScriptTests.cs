@@ -50,7 +50,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
             given.Expected ?? await Lab.ListAsync(Lost, database, given.Query),
             await Lab.ListAsync(Kept, database, given.Query)
         );
-        Assert.True(output.Contains(given.Printed, StringComparison.Ordinal), output);
+        Assert.True(output.Contains(given.PrintedByPsql ?? given.Printed, StringComparison.Ordinal), output);
         Assert.DoesNotContain("MARKER", output, StringComparison.Ordinal);
         Assert.Matches("^[0-9]+ done, 0 held$|has no merge", await Lab.UndoAsync(database));
         Assert.Equal(before, await Lab.DumpAsync(database));

@@ -35,6 +35,20 @@ UPDATE person SET seen_at = now(), lock_version = 2 WHERE name = 'flo'
 -- lost skipped
 INSERT INTO log VALUES ('a mistake')
 
+-- A second sign-up, in a table that is too large to be read.
+-- fork
+CREATE TABLE client (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
+  WITH (fillfactor = 10);
+CREATE TABLE purchase (client uuid REFERENCES client);
+INSERT INTO client (email) SELECT generate_series(1, 4200);
+DELETE FROM client WHERE email <> '4200';
+-- kept
+INSERT INTO client (email) VALUES ('ada@example.org');
+-- lost repeated
+INSERT INTO client (email) VALUES ('ada@example.org')
+-- lost applied
+INSERT INTO purchase SELECT id FROM client WHERE email = 'ada@example.org'
+
 -- Partitions.
 -- fork
 CREATE TABLE job (name text, state text, PRIMARY KEY (name, state)) PARTITION BY LIST (state);

@@ -36,6 +36,18 @@ public sealed class RecoverInputTests
     }
 
     [Fact]
+    public void Verbs_ThatAreCheckedWithoutAServer_AreThoseOfTheMerge()
+    {
+        var list = MergeSql.Read("Decisions").Split("result.verb NOT IN (")[1].Split(')')[0];
+
+        Assert.Equivalent(
+            list.Split(',').Select(verb => verb.Trim().Trim('\'')),
+            DecisionText.Verbs.Split(' '),
+            strict: true
+        );
+    }
+
+    [Fact]
     public void Decisions_Removed_AreOnlyThoseAboutTheColumn()
     {
         var decisions = new DecisionText("add s.t.x\nadd s.at.x\nreference s.u.y s.t.x\nkept 'my s.t.x'");

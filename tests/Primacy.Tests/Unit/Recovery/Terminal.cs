@@ -29,6 +29,9 @@ sealed class Terminal(Dictionary<string, string> variables)
     /// <summary>What others do while the operator thinks about the next question.</summary>
     public Func<Task>? Meanwhile { get; set; }
 
+    /// <summary>The output of the last command, with its line breaks.</summary>
+    public string Output { get; private set; } = "";
+
     public Task<CliRun> RecoverAsync(string[] arguments, params string?[] answers) =>
         RunAsync(["recover", .. arguments], answers);
 
@@ -40,6 +43,7 @@ sealed class Terminal(Dictionary<string, string> variables)
         (Current.Value, _answers) = (this, new(answers));
         var exit = await CommandLine.RunAsync(Root, arguments, output, error);
         TestContext.Current.TestOutputHelper?.WriteLine($"{output}{error}");
+        Output = $"{output}";
         Assert.Empty(_answers);
         Assert.DoesNotContain("internal error", $"{error}", StringComparison.Ordinal);
         return new(exit, string.Join(' ', $"{output}".Split('\n', StringSplitOptions.TrimEntries)), $"{error}");

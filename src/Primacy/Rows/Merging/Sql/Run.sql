@@ -12,6 +12,7 @@ BEGIN
     CALL hold_repeated_merges();
     CALL hold_transactions();
     CALL hold_skipped();
+    CALL leave_out_repeated();
     CALL hold_definitions();
     CALL hold_waiting();
     CALL follow_skipped_column_drops();
@@ -60,10 +61,10 @@ BEGIN
     PERFORM find_repeats(t) FROM merge_modified WHERE EXISTS (SELECT FROM merge_disputed);
     CALL find_repeated_seeds();
     CALL hold_repeats();
+    CALL hold_children_without_twins();
     CALL hold_mentions_of_changed_keys();
     CALL hold_published_rows();
     CALL check_constraints();
-    CALL compare_other_inserts();
     CALL skip_repeats();
     CALL list_questions();
     IF NOT has_locks() THEN

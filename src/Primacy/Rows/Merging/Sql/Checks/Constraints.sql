@@ -63,8 +63,6 @@ DECLARE
         i.condition, kept(t.rel, selected, i.condition), matches(i.operators, i.collations, i.has_equal_nulls)))::int);
 BEGIN
     IF rows <> '{}' THEN
-        PERFORM note_same_keys(t, i, rows || ARRAY(
-            SELECT first FROM merge_folds WHERE net = ANY (rows) AND (sources ?| i.columns::text[]) IS NOT TRUE));
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),
                      format('a key of %s belongs to another row', i.name), 'key-taken', t.root);
         PERFORM blame_steps(i.columns);

@@ -24,7 +24,7 @@ BEGIN
     result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
                            'sequence', 'into', 'repeated', 'independent', 'consumer', 'skip', 'overwrite',
-                           'interim') THEN
+                           'interim', 'same', 'distinct', 'redone', 'unrelated') THEN
         RAISE '%: % is not a decision', place, words[1]
               USING ERRCODE = 'config_file_error',
                     HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
@@ -43,14 +43,19 @@ BEGIN
             EXIT;
         END IF;
     END LOOP;
-    IF result.verb IN ('reference', 'sequence') THEN
+    IF result.verb IN ('reference', 'sequence') OR result.verb = 'same' AND lower(words[last - 2]) = 'at' THEN
         result.parent := words[last];
         last := last - 1;
     END IF;
-    IF result.verb IN ('consumer', 'repeated', 'independent', 'interim', 'skip')
+    IF result.verb IN ('consumer', 'repeated', 'independent', 'interim',
+                       'skip', 'same', 'distinct', 'redone', 'unrelated')
        AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
         last := last - 2;
+    END IF;
+    IF result.verb IN ('same', 'distinct', 'redone', 'unrelated') AND result.prefix IS NULL THEN
+        RAISE '%: % lacks the time of its transaction', place, result.verb
+              USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
     END IF;
     IF last < 2 THEN
         RAISE '%: % lacks a name', place, result.verb
@@ -171,6 +176,7 @@ BEGIN
     DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent', 'interim') AND prefix IS NOT NULL
        AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
     CALL read_kept_skips();
+    CALL read_pair_answers();
     IF NOT EXISTS (SELECT FROM merge_lines) THEN
         RETURN;
     END IF;

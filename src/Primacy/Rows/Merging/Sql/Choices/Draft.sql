@@ -16,12 +16,17 @@ CREATE FUNCTION for_this_loss(line text) RETURNS text LANGUAGE sql AS $$
     SELECT concat(line, ' at ' || (SELECT fork FROM merge_branch))
 $$;
 
+CREATE FUNCTION for_transactions(verb text, ids int8[]) RETURNS text LANGUAGE sql AS $$
+    SELECT format('%s %s at %s', verb, array_to_string(ids, ' '), exact_time(committed)) FROM merge_transactions
+     WHERE id = ids[1]
+$$;
+
 CREATE FUNCTION printable(words text) RETURNS text LANGUAGE sql AS $$
     SELECT regexp_replace(words, '[[:cntrl:]]', ' ', 'g')
 $$;
 
 CREATE FUNCTION as_comment(words text) RETURNS text LANGUAGE sql AS $$
-    SELECT '# ' || printable(left(words, 300))
+    SELECT '# ' || printable(left(words, 2000))
 $$;
 
 -- Returns the words that limit a decision to a slot.
@@ -53,9 +58,15 @@ CREATE PROCEDURE draft_decisions() LANGUAGE sql AS $$
         '#   omit TABLE...                                 is not merged',
         '#   migrations TABLE...                           records migrations')) FROM merge_options;
     INSERT INTO merge_draft (line)
-    SELECT array_to_string(ARRAY['', as_comment(q.question), as_comment('Example: ' || example)] || lines, E'\n')
+    SELECT array_to_string(ARRAY['', as_comment(q.question), as_comment('Example: ' || example)]
+                           || ARRAY(SELECT as_comment(unnest(work))) || lines, E'\n')
       FROM merge_questions AS q, merge_options, LATERAL (
-           SELECT array_agg(CASE WHEN is_proposed THEN line ELSE '#' || line END ORDER BY number) AS lines
-             FROM merge_choices WHERE question = q.number) AS c
+           SELECT coalesce(
+               (SELECT array_agg(line ORDER BY id, i)
+                  FROM merge_items,
+                       unnest(ARRAY[as_comment(content), '#' || same, '#' || other]) WITH ORDINALITY AS l (line, i)
+                 WHERE subject = q.subject),
+               (SELECT array_agg(CASE WHEN is_proposed THEN line ELSE '#' || line END ORDER BY number)
+                  FROM merge_choices WHERE question = q.number)) AS lines) AS c
      WHERE NOT lines <@ string_to_array(decided, E'\n') ORDER BY q.number;
 $$;

@@ -1,19 +1,53 @@
 -- Lists what only a person can decide. Each question has an example, and its answers as lines of decisions.
 
--- The first question holds back most. "subject" is the same in each run.
-CREATE TEMP TABLE merge_questions (number int, subject text, question text, example text, transactions int8);
--- All choices are guesses, the likeliest first. "is_proposed" means that the name of a key points to exactly one table.
+-- The first question holds back most. "subject" is the same in each run. "work" describes the transactions that a
+-- choice would leave out.
+CREATE TEMP TABLE merge_questions (
+    number int, subject text, question text, example text, transactions int8, is_cause bool, work text[]);
+-- The choices have a fixed order, so that habit gives no wrong answer. One that does not apply leaves its number out.
+-- "is_proposed" means that the name of a key points to exactly one table.
 CREATE TEMP TABLE merge_choices (question int, number int, label text, line text, is_proposed bool);
--- Questions before they are ordered. One that is not a cause goes away when other groups are no longer held back.
+-- The transactions of a question that can be answered one by one, with the lines for the same and for other work.
+CREATE TEMP TABLE merge_items (
+    subject text, id int8, committed timestamptz, content text, same text, other text, steps text[]);
+-- Questions before they are ordered. One that is not a cause may go away with the answers to the others.
 CREATE TEMP TABLE merge_doubts (
     subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
-    is_first_proposed bool DEFAULT false);
+    is_first_proposed bool DEFAULT false, shown int8[]);
 
--- Returns about 60 characters of a value, around a place.
-CREATE FUNCTION excerpt(value text, place int) RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT CASE WHEN start > 1 THEN '...' ELSE '' END || substr(value, start, 60)
-           || CASE WHEN length(value) >= start + 60 THEN '...' ELSE '' END
-      FROM greatest(1, least(place - 30, length(value) - 59)) AS start
+-- The transactions that an answer could bring back.
+CREATE TEMP VIEW merge_open AS
+SELECT g, id, committed FROM merge_transactions JOIN merge_held USING (g)
+ WHERE state = 'held' AND id NOT IN (TABLE merge_skipped);
+
+-- Describes the changes of transactions to a table, by the first row of each kind.
+CREATE FUNCTION describe_changes(t merge_tables, ids int8[]) RETURNS TABLE (id int8, change "char", content text)
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN QUERY EXECUTE format($query$
+        SELECT "#transaction", "#change",
+               concat(CASE "#change" WHEN 'i' THEN 'inserts ' WHEN 'u' THEN 'updates ' ELSE 'deletes ' END,
+                      nullif(count(*), 1) || ' rows of ', $1, ': ', excerpt(min(%s), 1, 120))
+          FROM %I AS b WHERE "#transaction" IN (SELECT unnest($2)) AND "#change" IN ('i', 'u', 'd', 'm') GROUP BY 1, 2
+        $query$,
+        describe_row('b', t.columns, 'CASE "#change" WHEN ''u'' THEN %2$s = ANY ("#columns") '
+                                     'ELSE length(b.%1$I) > 0 AND %1$L <> ALL ($3) END AND %1$L <> ALL ($4)'),
+        original_of(t))
+      USING t.name, ids,
+            ARRAY(SELECT name FROM columns_of(t) WHERE type = ANY ('{uuid,timestamp,timestamptz}'::regtype[])),
+            ARRAY(SELECT name FROM columns_of(t) WHERE is_named_as_secret(name));
+END $$;
+
+CREATE FUNCTION describe_work(ids int8[]) RETURNS TABLE (id int8, content text) LANGUAGE sql AS $$
+    SELECT id, printable(string_agg(content, '; ' ORDER BY change <> 'i', content))
+      FROM merge_tables AS t, describe_changes(t, ids) WHERE ids <> '{}' GROUP BY id
+$$;
+
+-- Returns a part of a value, around a place.
+CREATE FUNCTION excerpt(value text, place int, size int = 60) RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT CASE WHEN start > 1 THEN '...' ELSE '' END || substr(value, start, size)
+           || CASE WHEN length(value) >= start + size THEN '...' ELSE '' END
+      FROM greatest(1, least(place - size / 2, length(value) - size + 1)) AS start
 $$;
 
 -- Returns the place of a key in a value: after its prefix if it has one, and not within a longer word or number.
@@ -58,12 +92,20 @@ BEGIN
                   excerpt(replace_keys(before, key_pattern(nullif(s.prefix, '')), m.root, m.col), place));
 END $$;
 
--- The slots with a key that is not carried as it is.
+-- The slots with a key that is not carried as it is. The key of a held row matters only to a group that has no other
+-- reason to be held back.
 CREATE TEMP VIEW merge_suspects AS
 SELECT slot, array_agg(DISTINCT m.g) AS groups, bool_or(m.state <> 'new') AS is_cause,
        min(ARRAY[m.staged, m.r::text, m.value]) AS example
   FROM merge_matches AS m JOIN merge_held AS own ON own.g = m.g LEFT JOIN merge_held AS h ON h.g = m.parent_group
- WHERE own.state = 'held' AND (m.state <> 'new' OR h.state = 'held' AND h.g <> m.g) GROUP BY slot;
+ WHERE m.g IN (SELECT g FROM merge_open)
+   AND m.g NOT IN (SELECT child_group FROM merge_links JOIN merge_held AS p ON p.g = parent_group
+                    WHERE p.g <> child_group AND p.code = 'skipped')
+   AND (m.state <> 'new'
+        OR h.state = 'held' AND h.g <> m.g AND own.code IN ('dependent', 'possible-reference')
+           AND m.g NOT IN (SELECT child_group FROM merge_links JOIN merge_held AS p ON p.g = parent_group
+                            WHERE p.g <> child_group AND p.state = 'held'))
+ GROUP BY slot;
 
 CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAGE sql AS $$
     SELECT ARRAY(SELECT c FROM merge_candidates AS c
@@ -76,12 +118,12 @@ $$;
 CREATE FUNCTION choices_for(s merge_slots, parents merge_candidates[], OUT labels text[], OUT lines text[])
 LANGUAGE sql AS $$
     WITH facts AS (
-        SELECT s.is_named_as_key OR parents[1].score > 0 OR 2 * parents[1].close > parents[1].matches + 1 AS is_likely,
-               s.prefix <> '' OR count(*) > 0 AS is_partial, 'plain ' || name_of(s.root, s.col) AS plain,
+        SELECT s.prefix <> '' OR count(*) > 0 AS is_partial, 'plain ' || name_of(s.root, s.col) AS plain,
                EXISTS (SELECT FROM merge_decisions
                         WHERE (root, col, place) = (s.root, s.col, 'the data')) AS is_inferred
           FROM merge_slots WHERE (root, col) = (s.root, s.col) AND prefix <> '')
-    SELECT array_agg(label ORDER BY place), array_agg(line ORDER BY place) FROM facts, LATERAL (
+    SELECT array_agg(label ORDER BY place), array_agg(line ORDER BY place)
+      FROM facts CROSS JOIN generate_series(1, 7) AS n (place) LEFT JOIN LATERAL (
         SELECT i, format(CASE WHEN s.prefix IS NULL OR s.prefix = '' AND NOT is_separable(s)
                               THEN 'Yes, every key in it refers to %s%s' ELSE 'Yes, to %s%s' END,
                          name_of(parents[i].parent, parents[i].parent_col),
@@ -90,14 +132,14 @@ LANGUAGE sql AS $$
          WHERE (s.prefix <> '' OR is_partial IS NOT TRUE)
            AND NOT EXISTS (SELECT FROM merge_columns WHERE (root, name, form) = (s.root, s.col, 'bytes'))
         UNION ALL
-        SELECT CASE WHEN is_likely THEN 6 ELSE 0 END,
-               CASE WHEN is_rest THEN 'No, but ask about numbers after a word, as in "order 41"'
-                    ELSE 'No, leave the value as it is' END,
+        SELECT 6, CASE WHEN is_rest THEN 'No, but ask about numbers after a word, as in "order 41"'
+                       ELSE 'No, leave the value as it is' END,
                concat(plain, clauses_of(s), CASE WHEN is_rest THEN ' after ''''' END)
           FROM (SELECT s.prefix IS NULL OR is_partial AND s.prefix = '') AS r (is_rest)
         UNION ALL
-        SELECT 7, 'No, and nothing else in this column does', plain WHERE is_partial AND NOT is_inferred
-    ) AS choices (place, label, line)
+        SELECT 7, 'No, and nothing else in this column does', plain
+         WHERE is_partial IS NOT FALSE AND NOT is_inferred
+    ) AS choices (place, label, line) USING (place)
 $$;
 
 -- Also names the column and its likely parent in the reasons of the groups that it holds back.
@@ -116,7 +158,10 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
                format('%s has the value %s, which is also the key of a lost row. %s', subject,
                       left(example[3], 60), CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
                       ELSE 'Should it follow the key of a table? Files and other systems keep the old number.' END),
-               example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups, is_cause, labels, lines,
+               example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups,
+               -- An answer about the whole column, its sum or its table may settle this, too.
+               is_cause AND place = 1 AND NOT is_named_as_cache(root) AND (root, col) NOT IN (
+                   SELECT (c).root, (c).name FROM merge_contested WHERE rule_of(c) IS NULL), labels, lines,
                (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
                    AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
                    AND is_separable(s)
@@ -139,19 +184,23 @@ CREATE FUNCTION may_be_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
 $$;
 
 CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[], OUT lines text[]) LANGUAGE sql AS $$
-    SELECT array_agg(label), array_agg(verb || ' ' || name_of(c.root, c.name)) FROM (
-        SELECT * FROM (VALUES
+    SELECT array_agg(label ORDER BY place), array_agg(verb || ' ' || name_of(c.root, c.name) ORDER BY place)
+      FROM (VALUES
             (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL WHEN x.is_known AND may_be_added(c)
                        THEN 'Add both changes, giving ' || x.kept::numeric + x.loser::numeric - x.fork::numeric END),
-            (2, 'kept', 'Keep the value of the current primary'),
+            (2, 'kept', 'Keep the value of the current primary, and apply the rest'),
             (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value' END),
             (4, 'greatest', CASE WHEN is_number(c.type) OR c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
                             THEN 'Take the greater value' END)) AS rules (place, verb, label)
-         WHERE label IS NOT NULL ORDER BY verb <> propose_rule(c), place) AS ordered
 $$;
 
--- A column that has a rule is not asked about again: a second rule would contradict it.
+-- A column that has a rule is not asked about again: a second rule would contradict it. Only the transactions that the
+-- question shows can be left out.
 CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
+    WITH open AS MATERIALIZED (
+        SELECT root, col, x, c, x.g, id, committed FROM merge_conflicts AS x
+          JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col) JOIN merge_open ON id = x.transaction
+         WHERE rule IS NULL)
     INSERT INTO merge_doubts
     SELECT 'conflict ' || name,
            format(CASE WHEN (x).is_known AND (x).fork IS NOT DISTINCT FROM (x).kept
@@ -160,34 +209,41 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
                       || '%s before, %L in the lost row, %L now. Which value is right?', name,
                   CASE WHEN (x).is_known THEN quote_nullable(left((x).fork, 40)) ELSE 'unknown' END,
                   left((x).loser, 40), left((x).kept, 40)),
-           example_of((x).staged, (x).r, ''), groups, true, labels, lines
-      FROM (SELECT DISTINCT ON (root, col) root, col, x, c FROM merge_conflicts AS x
-              JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col)
-             WHERE rule IS NULL ORDER BY root, col, num_nulls(fork, loser, kept), r) AS first
-      JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups FROM merge_conflicts JOIN merge_tables USING (staged)
-             WHERE rule IS NULL GROUP BY 1, 2) AS held USING (root, col), name_of(root, col) AS name, rules_for(c, x)
+           example_of((x).staged, (x).r, ''), groups, true,
+           labels || format('Leave out transaction %s for good', array_to_string(shown, ', ')),
+           lines || for_transactions('skip', shown), false, shown
+      FROM (SELECT DISTINCT ON (root, col) root, col, x, c FROM open
+             ORDER BY root, col, num_nulls((x).fork, (x).loser, (x).kept), id, (x).r) AS first
+      JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups, (array_agg(DISTINCT id))[:3] AS shown FROM open
+             GROUP BY 1, 2) AS held USING (root, col), name_of(root, col) AS name, rules_for(c, x)
      WHERE rule_of(c) IS NULL
 $$;
 
--- A row whose key is taken cannot be applied, so there is only one answer about it. An answer is about
--- these rows, and not about those of the next loss.
+-- One question lists each transaction with a sign, and all that it wrote. Its answers are about this loss only.
 CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
+    WITH signs AS MATERIALIZED (
+        SELECT id, committed, min(code || ' ' || names) AS subject, array_agg(names) AS steps,
+               string_agg(format('%s %s: %s', CASE code WHEN 'equal-change' THEN 'changed'
+                                                        WHEN 'shared-deletion' THEN 'deleted from'
+                                                        ELSE 'inserted after a migration into' END, root, example),
+                          '; ') AS description
+          FROM (SELECT DISTINCT ON (transaction, names) * FROM merge_judged_repeats WHERE verb IS NULL
+                 ORDER BY transaction, names, r) AS first JOIN merge_open ON id = transaction GROUP BY 1, 2)
+    INSERT INTO merge_items
+    SELECT first_value(subject) OVER (ORDER BY id), id, committed,
+           printable(format('Both servers %s. The lost transaction %s', description, content)),
+           format('redone %s at %s', id, exact_time(committed)),
+           format('unrelated %s at %s', id, exact_time(committed)), steps
+      FROM signs JOIN describe_work(ARRAY(SELECT id FROM signs)) USING (id);
     INSERT INTO merge_doubts
-    SELECT format('%s %s', code, names),
-           format('Both servers %s, %s. Was the same work done twice?',
-                  CASE code WHEN 'equal-change' THEN equal_change(columns) || ' ' || names
-                            WHEN 'shared-deletion' THEN 'deleted the same row of ' || names
-                            ELSE 'inserted an equal row with the same ' || names END,
-                  CASE code WHEN 'migration' THEN 'perhaps as part of the repeated migration'
-                            ELSE 'and the lost transaction also wrote other data' END),
-           concat(list('transaction %s', (array_agg(concat(transaction, ', ', example) ORDER BY r))[:10], '; '),
-                  CASE WHEN count(*) > 10 THEN format('; and %s more', count(*) - 10) END), array_agg(DISTINCT g), true,
-           array_remove(ARRAY['Yes, leave these transactions out for good', CASE WHEN code <> 'same-key'
-                              THEN 'No, each side did its own work: apply the rest of them' END], NULL),
-           array_remove(ARRAY[for_this_loss('repeated ' || names), CASE WHEN code <> 'same-key'
-                              THEN for_this_loss('independent ' || names) END], NULL)
-      FROM merge_judged_repeats WHERE verb IS NULL AND g IN (SELECT g FROM merge_held WHERE state = 'held')
-     GROUP BY code, names, columns
+    SELECT subject, 'Both servers took the same step, and applying the rest of a lost transaction may double its '
+                    'effect. Was the same work done twice?',
+           (array_agg(content ORDER BY id))[1], array_agg(DISTINCT g), true,
+           ARRAY['Yes, leave these transactions out for good',
+                 'No, each side did its own work: apply the rest of them'],
+           ARRAY[for_transactions('redone', array_agg(id ORDER BY id)),
+                 for_transactions('unrelated', array_agg(id ORDER BY id))]
+      FROM merge_items JOIN merge_open USING (id) GROUP BY subject;
 $$;
 
 CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
@@ -209,13 +265,15 @@ DECLARE
     name text;
     groups int[];
 BEGIN
-    FOR t IN SELECT * FROM merge_tables WHERE root::text ~* 'cache|session' LOOP
+    FOR t IN SELECT * FROM merge_tables WHERE is_named_as_cache(root) LOOP
         name := name_of(t.root, NULL);
         EXECUTE format('SELECT array_agg(DISTINCT h.g) FROM %I AS b JOIN merge_held AS h ON h.g = b."#group" '
                        'WHERE h.root = $1', t.staged) INTO groups USING t.root;
         INSERT INTO merge_doubts
         SELECT 'cache ' || name, format('By its name, %s may be a cache. Can its lost rows be left out?', name),
-               example_of(t.staged, NULL, ''), groups, true, '{"Yes, leave them out"}', ARRAY['omit ' || name]
+               example_of(t.staged, NULL, ''), groups,
+               EXISTS (SELECT FROM merge_held WHERE root = t.root AND code <> 'conflict'),
+               '{"Yes, leave them out"}', ARRAY['omit ' || name]
          WHERE groups IS NOT NULL;
     END LOOP;
 END $$;
@@ -234,16 +292,18 @@ BEGIN
     CALL doubt_caches();
     WITH counted AS (
         SELECT subject, count(DISTINCT id) AS transactions
-          FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_transactions USING (g)
-         WHERE id NOT IN (TABLE merge_skipped) GROUP BY 1),
+          FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_open USING (g) GROUP BY 1),
+    described AS MATERIALIZED (SELECT * FROM describe_work(ARRAY(SELECT unnest(shown) FROM merge_doubts))),
     ordered AS (
         SELECT row_number() OVER (ORDER BY is_cause DESC, transactions DESC, subject) AS number, *
           FROM (SELECT DISTINCT ON (subject) * FROM merge_doubts ORDER BY subject, is_cause DESC) AS d
           JOIN counted USING (subject)),
     questions AS (
         INSERT INTO merge_questions
-        SELECT number, subject, printable(question), printable(coalesce(example, '')), transactions FROM ordered)
+        SELECT number, subject, printable(question), printable(coalesce(example, '')), transactions, is_cause,
+               ARRAY(SELECT format('Transaction %s %s', id, content) FROM described WHERE id = ANY (shown) ORDER BY id)
+          FROM ordered)
     INSERT INTO merge_choices
     SELECT number, i, printable(label), line, i = 1 AND is_first_proposed IS TRUE
-      FROM ordered, unnest(labels, lines) WITH ORDINALITY AS c (label, line, i);
+      FROM ordered, unnest(labels, lines) WITH ORDINALITY AS c (label, line, i) WHERE label IS NOT NULL;
 END $$;

@@ -58,7 +58,7 @@ BEGIN
                    'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '
                    'LATERAL (%3$s) AS v (col, number, fork, loser, kept) '
                    'WHERE o."#change" IN (''o'', ''d'', ''m'') AND (%4$s) '
-                   'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = ''earlier'')',
+                   'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state <> ''held'')',
                    t.staged, disputed_pairs(t), versions, condition);
     IF t.has_steps THEN
         CALL date_net_conflicts();
@@ -120,6 +120,9 @@ BEGIN
     PERFORM set_current_table(c.root);
     UPDATE merge_conflicts AS x SET rule = CASE
                WHEN is_known AND fork IS NOT DISTINCT FROM loser THEN 'kept'
+               -- Repeated work has moved the status on, as when it has completed a job that this step claims.
+               WHEN is_named_as_status(c.name)
+                    AND (r, col, hashtextextended(kept COLLATE "C", 0)) IN (TABLE merge_passed_cells) THEN 'kept'
                WHEN decided = 'add' AND (num_nulls(fork, loser, kept) > 0 OR net IS NOT NULL) THEN NULL
                WHEN decided = 'loser' AND NOT is_known THEN NULL
                WHEN decided IS NOT NULL THEN decided

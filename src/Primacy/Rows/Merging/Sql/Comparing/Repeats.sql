@@ -1,19 +1,17 @@
 -- Holds back work that both sides may have done. After a loss, people and jobs do the lost thing again: an invoice that
 -- is open again is paid once more. The two changes of the invoice agree, but the lost payment would be a second one.
+-- These signs need no equal content, unlike the pairs of Twins.sql: another person may have paid.
 
 -- The signs of it, by their code:
 --   equal-change     both sides have set "columns" of a row to the same values, or have moved its status on
 --   shared-deletion  both have deleted a row; "columns" is {NULL}
---   same-key         both have inserted a row with the same unique key in "columns", and with the same content
 --   migration        both have inserted a row with the same content in "columns", after changing definitions
 CREATE TEMP TABLE merge_repeats (
     code text, staged text, root regclass, columns name[], r int, g int, transaction int8, example text);
--- The transactions with an inserted row that has other content here, or is missing. No answer leaves them out.
-CREATE TEMP TABLE merge_unrepeated (transaction int8);
 -- The groups with a sign that write something else, too. Only these can double anything.
 CREATE TEMP TABLE merge_effective (g int);
 
--- "verb" is the decision. The answer to a question names its fork, and decides only the sign with exactly its columns.
+-- "verb" is the decision. A line that names its fork decides only the sign with exactly its columns.
 -- By other lines, work is independent only if each column is decided so. A name precedes a pattern.
 CREATE TEMP VIEW merge_judged_repeats AS
 WITH answers AS MATERIALIZED (
@@ -30,7 +28,8 @@ subjects AS MATERIALIZED (
             WHERE d.root = s.root AND d.col IS NOT DISTINCT FROM c.col AND verb IN ('repeated', 'independent')
               AND (prefix IS NULL OR is_pattern) ORDER BY is_pattern LIMIT 1) AS d ON true
      GROUP BY 1, 2)
-SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, columns) WHERE g IN (TABLE merge_effective);
+SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, columns)
+ WHERE g IN (TABLE merge_effective) AND transaction NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'unrelated');
 
 -- The conflicts whose result is not a write of its own. "is_sign" excludes times of change and unknown values.
 -- If one side has paid an order, and the other has paid and shipped it, only its status shows the common step.
@@ -63,61 +62,10 @@ CREATE FUNCTION content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE 
     SELECT * FROM columns_of(t) AS c
      WHERE number > 0 AND NOT is_generated AND NOT is_version(c)
        AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
-       AND NOT (form = 'text' AND singular(name) ~ '(^|_)(password|passwd|salt|secret|token|nonce)(_|$)') IS TRUE
+       AND NOT (form = 'text' AND is_named_as_secret(name)) IS TRUE
        AND NOT (type = 'uuid'::regtype AND NOT has_foreign_key(c)
                 AND (has_default OR name IN (SELECT unnest(keys) FROM merge_indexes WHERE rel = t.rel)))
 $$;
-
--- Returns the values of inserted rows that differ from those of this server's row with the same key. The time of the
--- commit does not count.
-CREATE FUNCTION find_other_content(t merge_tables, i merge_indexes, rows int[]) RETURNS SETOF merge_conflicts
-LANGUAGE plpgsql AS $$
-DECLARE
-    selected text := list('%s AS "#%s"', i.expressions) || ', *';
-    versions text := (SELECT string_agg(format('(%1$L, %2$s::text COLLATE "C", %3$s::text COLLATE "C")', name,
-                                               untyped(c, format('b.%I', name)),
-                                               untyped(c, format('a.%I', name))), ', ')
-                        FROM content_of(t) AS c WHERE name <> ALL (i.columns));
-BEGIN
-    IF versions IS NULL THEN
-        RETURN;
-    END IF;
-    RETURN QUERY
-    WITH found AS MATERIALIZED (
-        SELECT jsonb_populate_record(NULL::merge_conflicts, answer::jsonb) AS x FROM ask_owner(t.rel, format($query$
-            SELECT jsonb_build_object('r', b."#row", 'g', b."#group", 'transaction', s."#transaction", 'col', v.col,
-                                      'loser', left(v.loser, 60), 'kept', left(v.kept, 60))
-              FROM (SELECT %s FROM %s AS b WHERE "#row" IN (SELECT unnest(%L::int[]))) AS b JOIN %s AS a ON %s
-              JOIN %I AS s ON s."#row" = b."#row", LATERAL (VALUES %s) AS v (col, loser, kept)
-             WHERE v.loser IS DISTINCT FROM v.kept
-            $query$, selected, typed(t, '{i}'), rows, kept(t.rel, selected, i.condition),
-            matches(i.operators, i.collations, i.has_equal_nulls), t.staged, versions)) AS answer)
-    SELECT (x).* FROM found JOIN columns_of(t) AS c ON c.name = (x).col
-     WHERE CASE WHEN as_seconds((x).loser, c.type) IS NULL THEN true ELSE NOT is_stamp(x, c.type) END;
-END $$;
-
--- Notes the inserted rows whose key is taken. Numbers other than references are counted, and so clash by chance.
-CREATE FUNCTION note_same_keys(t merge_tables, i merge_indexes, rows int[]) RETURNS void LANGUAGE plpgsql AS $$
-DECLARE
-    columns name[] := ARRAY(SELECT DISTINCT unnest(i.columns) ORDER BY 1);
-BEGIN
-    IF NOT i.is_unique OR EXISTS (
-        SELECT FROM columns_of(t) AS c WHERE name = ANY (i.columns) AND is_number(type) AND NOT has_foreign_key(c)
-           AND NOT (is_named_as_key(name) AND name <> 'id' AND cardinality(i.keys) > 1)) THEN
-        RETURN;
-    END IF;
-    CALL index_transactions();
-    WITH differing AS MATERIALIZED (SELECT * FROM find_other_content(t, i, rows)),
-    noted AS (INSERT INTO merge_unrepeated SELECT DISTINCT transaction FROM differing)
-    INSERT INTO merge_held
-    SELECT g, format('a key of %s belongs to another row, which differs in %s', i.name,
-                     list('%I', array_agg(DISTINCT col))), 'key-taken', t.root
-      FROM differing GROUP BY g ON CONFLICT DO NOTHING;
-    EXECUTE format('INSERT INTO merge_repeats SELECT ''same-key'', $1, $2, $3, "#row", "#group", "#transaction", '
-                   '%s FROM %I AS b WHERE "#change" = ''i'' AND "#row" IN (SELECT unnest($4)) '
-                   'AND "#transaction" NOT IN (TABLE merge_unrepeated)',
-                   describe_row('b', columns), t.staged) USING t.staged, t.root, columns, rows;
-END $$;
 
 -- The content by which rows without a common key are compared. A repetition refers to its own new rows.
 CREATE FUNCTION keyless_content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
@@ -182,39 +130,25 @@ BEGIN
     INSERT INTO merge_effective SELECT DISTINCT g FROM merge_repeats WHERE code = 'migration';
 END $$;
 
--- An equal row shows a repetition only if this server also has the other rows that its transaction has inserted.
-CREATE PROCEDURE compare_other_inserts() LANGUAGE plpgsql AS $$
-DECLARE
-    one merge_tables;
-    others text;
-    transactions int8[];
-BEGIN
-    FOR one IN SELECT * FROM merge_tables WHERE EXISTS (TABLE merge_repeats) LOOP
-        others := format('SELECT DISTINCT "#transaction" FROM %I AS b WHERE "#change" = ''i'' AND "#transaction" IN '
-                         '(SELECT transaction FROM merge_repeats WHERE code IN (''same-key'', ''migration'')) '
-                         'AND NOT EXISTS (SELECT FROM merge_repeats WHERE r = b."#row")', one.staged);
-        EXECUTE format('SELECT ARRAY(%s ORDER BY 1)', others) INTO transactions;
-        EXECUTE format('INSERT INTO merge_unrepeated %s '
-                       'AND NOT EXISTS (SELECT FROM unnest($1) AS e (r) WHERE e.r = b."#row")', others)
-          USING ARRAY(SELECT find_equal_rows(t, transactions) FROM merge_writable WHERE (t).staged = one.staged);
-    END LOOP;
-    DELETE FROM merge_repeats WHERE code = 'same-key' AND transaction IN (TABLE merge_unrepeated);
-END $$;
-
+-- Giving further rows the same values doubles nothing, as when a worker claims a batch of jobs.
 CREATE FUNCTION find_effects(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format($query$
         WITH changes AS MATERIALIZED (
             SELECT "#row" AS r, "#group" AS g, "#change" AS change, "#columns" AS numbers FROM %I
              WHERE "#group" IN (SELECT g FROM merge_repeats)
-               AND "#row" NOT IN (SELECT r FROM merge_disputed WHERE is_missing))
+               AND "#row" NOT IN (SELECT r FROM merge_disputed WHERE is_missing)),
+        lost AS MATERIALIZED (
+            SELECT "#row" AS r, to_jsonb(b.*) AS new FROM %I AS b
+             WHERE "#change" = 'u' AND "#row" IN (SELECT r FROM changes))
         INSERT INTO merge_effective
         SELECT g FROM changes
          WHERE change = 'i' AND r NOT IN (SELECT r FROM merge_repeats) OR change IN ('d', 'm')
         UNION
-        SELECT g FROM changes, unnest(names_at($2, numbers)) AS col
-         WHERE change = 'u' AND col <> ALL ($3) AND (r, col) NOT IN (SELECT r, a.col::text FROM merge_agreements AS a)
-        $query$, t.staged)
+        SELECT g FROM changes JOIN lost USING (r), unnest(names_at($2, numbers)) AS col
+         WHERE change = 'u' AND col <> ALL ($3) AND (g, col, new -> col) NOT IN (
+                   SELECT a.g, a.col::text, l.new -> a.col::text FROM merge_agreements AS a JOIN lost AS l USING (r))
+        $query$, t.staged, original_of(t))
       USING t.staged, t.columns, ARRAY(SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c));
 END $$;
 
@@ -239,7 +173,7 @@ BEGIN
                          WHEN 'equal-change' THEN format('%s %s (%s)', equal_change(columns), root, list('%I', columns))
                          ELSE format('deleted the same row of %s', root) END,
                      CASE WHEN code <> 'migration' THEN ', and it wrote more' END), code, root
-      FROM merge_judged_repeats WHERE code <> 'same-key' AND verb IS DISTINCT FROM 'independent' ORDER BY r
+      FROM merge_judged_repeats WHERE verb IS DISTINCT FROM 'independent' ORDER BY r
         ON CONFLICT DO NOTHING;
 END $$;
 
@@ -250,12 +184,8 @@ BEGIN
     IF EXISTS (SELECT FROM merge_restore WHERE needs_choice) THEN
         RETURN;
     END IF;
-    IF EXISTS (SELECT FROM merge_repeats WHERE code = 'same-key') THEN
-        CALL hold_repeats();
-    END IF;
     INSERT INTO merge_skipped
     SELECT unnest(array_agg(id)) FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' GROUP BY g
-    HAVING bool_and(id IN (SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated'
-                           EXCEPT TABLE merge_unrepeated))
+    HAVING bool_and(id IN (SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated'))
         ON CONFLICT DO NOTHING;
 END $$;

@@ -16,7 +16,9 @@ CREATE TEMP VIEW merge_matches AS
 SELECT m.*, k.root AS parent, k.col AS parent_col, k.g AS parent_group, k.transaction AS parent_transaction, state
   FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value)
  WHERE (m.root, m.col) <> (k.root, k.col) AND (slot, k.root, k.col) NOT IN (TABLE merge_unrelated)
-UNION ALL SELECT *, 'new' FROM merge_compound_matches;
+UNION ALL
+SELECT *, CASE WHEN (parent_group, parent, parent_col) IN (SELECT g, root, col FROM merge_other_keys)
+               THEN 'renumbered' ELSE 'new' END FROM merge_compound_matches;
 
 CREATE FUNCTION as_text(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT format(CASE c.form WHEN 'bytes' THEN 'encode(b.%I, ''escape'')'
@@ -246,7 +248,10 @@ BEGIN
     INSERT INTO merge_compound_matches
     SELECT m.*, k.root, k.col, k.g, k.transaction
       FROM pairs AS k JOIN merge_parts AS m USING (staged, r, value)
-     WHERE slot IS NOT NULL AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys));
+     -- Most rows have a 0 somewhere. It tells nothing beside another part, such as the title beside a namespace.
+     WHERE (value <> '0' OR (k.root, k.keys, k.parts) NOT IN (
+                SELECT root, keys, parts FROM merge_new_compounds WHERE value <> '0'))
+       AND slot IS NOT NULL AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys));
     INSERT INTO merge_mentions
     SELECT staged, root, col, r, g, transaction, value, kind, kind_value, prefix, slot FROM merge_compound_matches
     EXCEPT TABLE merge_mentions;

@@ -27,7 +27,8 @@ CREATE TEMP TABLE merge_sequences (name text, value int8, seq regclass);
 -- docs/design/merge.md lists the codes. A group that an earlier run has carried has no reason.
 CREATE TEMP TABLE merge_held (
     g int PRIMARY KEY, reason text, code text NOT NULL DEFAULT 'export', root regclass,
-    state text GENERATED ALWAYS AS (CASE code WHEN 'carried' THEN 'earlier' ELSE 'held' END) STORED);
+    state text GENERATED ALWAYS AS (
+        CASE code WHEN 'carried' THEN 'earlier' WHEN 'repeated' THEN 'done' ELSE 'held' END) STORED);
 -- The transactions whose changes are staged with a group of their "own", but belong to the group "g".
 CREATE TEMP TABLE merge_ties (own int, g int);
 -- Whether the export has all versions of its rows, also of those that were deleted again. Empty up to release 0.5.

@@ -12,6 +12,8 @@ CREATE TEMP TABLE merge_former_sums (root oid, col name);
 CREATE TEMP TABLE merge_reopened (net int, col name);
 -- The rows whose base the application has written on this server, by repeating steps.
 CREATE TEMP TABLE merge_rebased (net int);
+-- The cells that a repeated step has replaced, with the hash of its value.
+CREATE TEMP TABLE merge_passed_cells (r int, col name, hash int8);
 
 CREATE FUNCTION find_resumed_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -170,6 +172,10 @@ CREATE PROCEDURE pass_present_steps() LANGUAGE sql AS $$
     CALL drop_overtaken_cells();
     SELECT rebase_inserts(t, ARRAY(SELECT r FROM merge_twins)) FROM merge_replayed;
     CALL rebase_updates();
+    INSERT INTO merge_passed_cells
+    SELECT c.r, c.col, done.new FROM merge_cells AS c JOIN (
+           SELECT DISTINCT ON (net, number) * FROM merge_cell_states WHERE state = 'done' ORDER BY net, number, r DESC
+           ) AS done USING (net, number) WHERE c.r < done.r;
     INSERT INTO merge_rebased SELECT net FROM merge_steps JOIN merge_held USING (g) WHERE state = 'done';
     DELETE FROM merge_steps WHERE net IN (
         SELECT net FROM merge_steps JOIN merge_held USING (g) WHERE change IN ('d', 'm') AND state <> 'held');

@@ -72,15 +72,14 @@ CREATE PROCEDURE doubt_overwrites() LANGUAGE sql AS $$
                        ELSE 'A transaction that is held back has taken back a lost change of %s. '
                             'A revoked right would return. May that change come back?' END, subject),
            example_of(a.staged, r, coalesce(col, '')), groups, false,
-           (ARRAY['Yes, it is a sum: add only their own changes',
-                  CASE code WHEN 'overwrites' THEN 'No, apply their values as they are'
-                            ELSE 'Yes, apply the earlier transactions' END])[first:],
-           (ARRAY['add ' || subject,
-                  CASE code WHEN 'overwrites' THEN decision ELSE for_this_loss(decision) END])[first:]
+           ARRAY[CASE WHEN is_addable THEN 'Yes, it is a sum: add only their own changes' END,
+                 CASE code WHEN 'overwrites' THEN 'No, apply their values as they are'
+                           ELSE 'Yes, apply the earlier transactions' END],
+           ARRAY['add ' || subject, CASE code WHEN 'overwrites' THEN decision ELSE for_this_loss(decision) END]
       FROM asked AS a LEFT JOIN merge_columns AS c ON (c.staged, c.name) = (a.staged, col),
            name_of(a.root, col) AS subject,
            concat(CASE code WHEN 'overwrites' THEN 'overwrite ' ELSE 'interim ' END, subject) AS decision,
-           LATERAL (SELECT CASE WHEN is_number(c.type) IS NOT TRUE OR rule_of(c) IS NOT NULL THEN 2
-                                WHEN may_be_added(c) THEN 1 ELSE 2 END) AS choices (first)
+           LATERAL (SELECT CASE WHEN is_number(c.type) AND rule_of(c) IS NULL THEN may_be_added(c) END
+                   ) AS choices (is_addable)
      WHERE rule_of(c) IS DISTINCT FROM 'add'
 $$;

@@ -1,7 +1,8 @@
 -- The results of a merge or an undo. Report.sql and "primacy recover" read them before the transaction ends.
 
 CREATE TEMP VIEW merge_summary AS
-SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried, count(*) FILTER (WHERE state = 'held') - count(s.id) AS held,
+SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried,
+       count(*) FILTER (WHERE state = 'held' AND s.id IS NULL) AS held,
        count(*) FILTER (WHERE state = 'earlier') AS earlier, count(s.id) AS skipped,
        min(committed) AS first_commit, max(committed) AS last_commit,
        (SELECT printable(string_agg(name, ', ')) FROM merge_incomplete WHERE is_omitted) AS omitted,

@@ -1,0 +1,92 @@
+namespace Primacy.Pairing;
+
+/// <summary>
+/// Finds lost transactions that were done again on the primary. A pair is only a proposal: equal content can be a
+/// second order, so a person decides.
+/// </summary>
+internal sealed class PairFinder
+{
+    /// <summary>The number of rare texts, and of other rare values, from which a search starts.</summary>
+    const int StartingValues = 4;
+
+    readonly ContentIndex _index;
+    readonly TwinMap _twins = new();
+
+    PairFinder(ContentIndex index) => _index = index;
+
+    /// <param name="lost">The transactions in the order of their commits, so that parents are paired first.</param>
+    /// <param name="primary">Its rows since the fork, in the order of their keys, and some older ones.</param>
+    /// <param name="isWholeLoss">False if further lost transactions exist, which may need any twin.</param>
+    public static IReadOnlyList<WorkPair> Find(
+        IReadOnlyList<LostWork> lost,
+        IReadOnlyList<ComparedRow> primary,
+        bool isWholeLoss
+    )
+    {
+        if (lost is [] || primary.All(row => row.IsOld))
+            return [];
+        var finder = new PairFinder(new(lost, primary));
+        List<WorkPair> pairs = [];
+        foreach (var work in lost)
+        {
+            if (finder._twins.Covers(work) || finder.FindPair(work) is not { } pair)
+                continue;
+            pairs.Add(pair);
+            foreach (var (row, twin) in pair.Twins.All)
+                finder._twins.Add(row, twin);
+        }
+        return pairs is [] ? [] : pairs.ConvertAll(new RowUses(finder._index, isWholeLoss).AddTo);
+    }
+
+    /// <summary>Content is common, and pairs nothing, if other rows of either server fit as well.</summary>
+    WorkPair? FindPair(LostWork work)
+    {
+        List<(Start Start, WorkPair Pair)> found = [];
+        foreach (var start in ListStarts(work))
+        {
+            if (found.Exists(one => one.Pair.Cost == 0 && one.Pair.Twins.IsTaken(start.Again)))
+                continue;
+            if (Search(start.Lost, start.Again) is not { } pair)
+                continue;
+            if (pair is { Cost: 0, IsOld: false, SharesUniqueText: true })
+                return pair;
+            if (pair.Cost == 0 && found.Exists(one => one.Pair.Cost == 0 && !one.Pair.Overlaps(pair)))
+                return null;
+            found.Add((start, pair));
+        }
+        if (found is [])
+            return null;
+        var (origin, best) = found.MinBy(one => one.Pair.Cost);
+        var isCommon = best.IsOld || found.Exists(one => one.Pair.Cost == best.Cost && !one.Pair.Overlaps(best));
+        return isCommon || HasLostRival(origin, best) ? null : best;
+    }
+
+    bool HasLostRival(Start start, WorkPair pair) =>
+        start
+            .Similar.Where(row => pair.Work.All(work => work.Id != row.Transaction))
+            .Where(row => !_twins.Covers(_index.Work[row.Transaction]))
+            .Take(TwinSearch.CandidatesMax)
+            .Any(row => Search(row, start.Again)?.Cost <= pair.Cost);
+
+    WorkPair? Search(ComparedRow lost, ComparedRow again) => new TwinSearch(_index, _twins).Run(lost, again);
+
+    IEnumerable<Start> ListStarts(LostWork work)
+    {
+        var search = new TwinSearch(_index, _twins);
+        var values =
+            from row in work.Inserts
+            from term in search.ListTerms(row)
+            let candidates = _index.Primary[(term.Column, term.Again)]
+            where candidates.Count() <= TwinSearch.CandidatesMax && candidates.Any(one => !one.IsOld)
+            orderby candidates.Count(), !term.Column.IsUnique
+            let similar = _index.Lost[(term.Column, term.Lost)]
+            group candidates.Select(again => new Start(row, again, similar)) by term.Lost.Any(char.IsLetter);
+        return values
+            .SelectMany(kind => kind.Take(StartingValues))
+            .SelectMany(starts => starts)
+            .DistinctBy(start => (start.Lost, start.Again));
+    }
+
+    /// <summary>Two rows that share a rare value, and the lost rows that have it, too.</summary>
+    sealed record Start(ComparedRow Lost, ComparedRow Again, IEnumerable<ComparedRow> Similar);
+}

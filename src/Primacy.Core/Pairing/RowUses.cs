@@ -1,0 +1,93 @@
+namespace Primacy.Pairing;
+
+/// <summary>Finds the rows of a pair that other lost transactions change, or may refer to.</summary>
+internal sealed class RowUses
+{
+    const int NamedLengthMax = 200;
+
+    readonly ContentIndex _index;
+    readonly bool _isWholeLoss;
+    readonly ILookup<(string? Parent, string Value), long> _references;
+    readonly ILookup<(ComparedTable, string), long> _changes;
+
+    public RowUses(ContentIndex index, bool isWholeLoss)
+    {
+        (_index, _isWholeLoss) = (index, isWholeLoss);
+        _references = (
+            from row in index.Work.Values.SelectMany(work => work.Rows)
+            from cell in row.Cells
+            where cell.Column.Role is not ColumnRole.Key || cell.Column.Parent is not null
+            from reference in ListReferences(cell.Column, cell.Value)
+            select (Reference: reference, row.Transaction)
+        ).ToLookup(one => one.Reference, one => one.Transaction);
+        _changes = index
+            .Work.Values.SelectMany(work => work.Modifications)
+            .ToLookup(one => IdentityOf(one.Before), one => one.Before.Transaction);
+    }
+
+    public WorkPair AddTo(WorkPair pair)
+    {
+        HashSet<long> own = [.. pair.Work.Select(work => work.Id)];
+        ComparedRow[] rows = [.. pair.Twins.All.Keys.Where(row => row.Table.Columns.Any(column => column.IsNaming))];
+        var findings = pair.Findings.Where(one => one.Column is not null).ToLookup(one => one.Lost);
+        return pair with
+        {
+            Dependents = rows.SelectMany(FindDependents).Except(own).Count(),
+            NeededRows =
+            [
+                .. from row in rows
+                where !_isWholeLoss || !FindDependents(row).Concat(FindMentions(row)).All(own.Contains)
+                select new NeededRow(row, [.. findings[row].Where(IsNeeded).Select(one => one.Column!)]),
+            ],
+        };
+    }
+
+    IEnumerable<(string?, string)> ListReferences(ComparedColumn column, string value) =>
+        column.Parent is null
+            ? ValuePattern.ListPossibleKeys(value).Select(part => ((string?)null, part))
+            : _index
+                .FindParents(column, value)
+                .Select(key => key.Column.FullName)
+                .Append(column.Parent)
+                .Select(parent => ((string?)parent, value));
+
+    IEnumerable<long> FindDependents(ComparedRow row) =>
+        row.Cells.SelectMany(cell => _references[(cell.Column.FullName, cell.Value)]).Concat(_changes[IdentityOf(row)]);
+
+    IEnumerable<long> FindMentions(ComparedRow row) =>
+        row
+            .Cells.Where(cell => cell.Column.Parent is null && IsPartOfKey(row, cell.Column))
+            .SelectMany(cell => _references[(null, cell.Value)]);
+
+    /// <summary>
+    /// A later change starts from the twin's own references and times, so that these are not conflicts. A time that
+    /// is updated may have moved on, and must not be set back.
+    /// </summary>
+    bool IsNeeded(PairFinding finding)
+    {
+        var column = finding.Column!;
+        if (column.IsNaming)
+            return true;
+        if (
+            (finding.Lost!.ValueOf(column), finding.Again!.ValueOf(column)) is not ({ } lost, { } again)
+            || lost == again
+        )
+            return false;
+        if (IsPartOfKey(finding.Lost, column))
+            return column.Role is not ColumnRole.Secret || _references.Contains((column.FullName, lost));
+        return finding.Likeness <= Likeness.Irrelevant
+            && _changes.Contains(IdentityOf(finding.Lost))
+            && column.Role is not ColumnRole.Secret
+            && again.Length <= NamedLengthMax
+            && !(_index.IsUpdated(column) && _index.PatternOf(column, lost).Parts.Any(part => part.IsTime));
+    }
+
+    static bool IsPartOfKey(ComparedRow row, ComparedColumn column) =>
+        column.Role is ColumnRole.Key || row.Table.Keys.Any(key => key.Columns.Contains(column));
+
+    static (ComparedTable, string) IdentityOf(ComparedRow row) =>
+        (row.Table, string.Join('\0', row.Cells.Where(cell => cell.Column.IsNaming).Select(cell => cell.Value)));
+}
+
+/// <summary>A lost row whose twin a merge has to know, by these columns.</summary>
+internal sealed record NeededRow(ComparedRow Row, ComparedColumn[] Columns);

@@ -1,0 +1,126 @@
+using System.Globalization;
+using Primacy.Analysis;
+using Primacy.Recovery;
+using Primacy.Rows.Exporting;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>Prints questions: for the dialogue, as a list of open ones, or as a file of decisions to review.</summary>
+internal sealed class QuestionOutput(CommandCall call)
+{
+    const int ItemsListed = 20;
+
+    const string DraftHeading = """
+        # Decisions for a merge. A line that begins with # is not in effect.
+        # Below each question or pair, remove the # before the right answer. If you are not sure, leave it.
+        # Then pass this file to primacy recover with --decisions FILE.
+        """;
+
+    readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
+
+    /// <summary>Prints a question with all of its items, because an answer covers only what was shown.</summary>
+    /// <param name="later">The number of questions that follow. An answer can change it.</param>
+    public void WriteQuestion(MergeQuestion question, int later = 0)
+    {
+        _screen.Line();
+        _screen.Paragraph(
+            later > 0 ? $"{question.Question} ({HumanReadable.Count(later, "more question")})" : question.Question
+        );
+        if (question is { Example.Length: > 0, Items: [] })
+            _screen.Paragraph(question.Example, "  Example: ");
+        foreach (var work in question.Work)
+            _screen.Paragraph(work, "  ");
+        WriteItems(question, hasRows: call.GetValue(RecoverOptions.Show));
+    }
+
+    public void WriteItems(MergeQuestion question, bool hasRows)
+    {
+        foreach (var (index, item) in question.Items.Index())
+        {
+            _screen.Paragraph(Headline(item), $"{index + 1, 3}) ");
+            foreach (var detail in ListDetails(item).Concat(hasRows ? item.Rows : []))
+                _screen.Paragraph(detail, "     ");
+        }
+    }
+
+    public void WriteOpenQuestions(MergeResult result)
+    {
+        var most = call.GetValue(RecoverOptions.Show) ? int.MaxValue : ItemsListed;
+        foreach (var question in result.Questions)
+        {
+            WriteQuestion(question with { Items = [.. question.Items.Take(most)] });
+            if (question.Items.Count > most)
+                _screen.Line($"  and {question.Items.Count - most} more, which --show prints");
+            if (question.Items is not [])
+                _screen.Paragraph(
+                    $"Without an answer, {DescribeDefault(question)}. --output draft writes the answers as a file."
+                );
+            foreach (var choice in question.Items is [] ? question.Choices : [])
+                _screen.Line($"    {choice.Line}  # {choice.Label}");
+        }
+    }
+
+    /// <summary>States what becomes of the items of a question that stays open.</summary>
+    public static string DescribeDefault(MergeQuestion question) =>
+        question.Items.Count(item => !item.Held) switch
+        {
+            0 => "they are held back",
+            var applied when applied == question.Items.Count => "they are applied, and may then exist twice",
+            _ => "those that are not held back are applied, and may then exist twice",
+        };
+
+    /// <summary>The draft begins with the present decisions, so that it can replace them.</summary>
+    public void WriteDraft(DecisionText present, IEnumerable<MergeResult> databases)
+    {
+        var output = call.Output;
+        output.WriteLine(DraftHeading);
+        output.WriteLine(present.Text.TrimEnd());
+        foreach (var result in databases.Where(one => one.Questions is not []))
+        {
+            output.WriteLine($"[{ExportDirectory.Escape(result.Database)}]");
+            foreach (var line in result.Questions.SelectMany(Draft))
+                output.WriteLine(line);
+        }
+    }
+
+    List<string> Draft(MergeQuestion question)
+    {
+        List<string> lines = ["", Comment(question.Question), .. question.Work.Select(Comment)];
+        if (question.Items is [])
+        {
+            lines.Add(Comment($"Example: {question.Example}"));
+            lines.AddRange(question.Choices.Select(choice => $"#{choice.Line}  {Comment(choice.Label)}"));
+            return lines;
+        }
+        lines.Add(Comment($"Without an answer, {DescribeDefault(question)}."));
+        foreach (var item in question.Items)
+        {
+            lines.AddRange(["", Comment(Headline(item)), .. ListDetails(item).Select(Comment)]);
+            lines.AddRange(call.GetValue(RecoverOptions.Show) ? item.Rows.Select(Comment) : []);
+            lines.AddRange([$"#{item.Same}", $"#{item.Other}"]);
+        }
+        return lines;
+    }
+
+    static string Comment(string text) => $"# {ConsoleOutput.Sanitize(text)}";
+
+    static string Headline(QuestionItem item) =>
+        $"Transaction {string.Join(", ", item.Transactions)}"
+        + FormatTime(" at", item.Committed)
+        + FormatTime(", again at", item.Again)
+        + (item.Held ? " (held back)" : "");
+
+    static string FormatTime(string label, DateTimeOffset? time) =>
+        time is null
+            ? ""
+            : string.Create(CultureInfo.InvariantCulture, $"{label} {time.Value.UtcDateTime:MM-dd HH:mm:ss}");
+
+    static IEnumerable<string> ListDetails(QuestionItem item)
+    {
+        yield return item.Content;
+        if (item.Differences is not [])
+            yield return $"Differs: {string.Join("; ", item.Differences)}";
+        if (item.Dependents > 0)
+            yield return $"{HumanReadable.Count(item.Dependents, "other lost transaction")} would use the newer rows.";
+    }
+}

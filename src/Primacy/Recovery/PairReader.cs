@@ -1,0 +1,155 @@
+using System.Globalization;
+using System.Text.Json;
+using Primacy.Pairing;
+using Primacy.Postgres;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Recovery;
+
+/// <summary>Reads the rows of both servers after a dry run, and adds the question about repeated work.</summary>
+internal sealed class PairReader(MergeSession session)
+{
+    const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
+
+    /// <summary>Pairs are only proposals, so a failed search does not fail the recovery.</summary>
+    public async Task<MergeResult> AddPairsAsync(MergeResult result)
+    {
+        await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
+        try
+        {
+            return await SearchAsync(result);
+        }
+        catch (ServerErrorException fault)
+        {
+            session.Warn?.Invoke($"the search for repeated work in {result.Database} has failed: {fault.MessageText}");
+            await session.RunAsync(new MergeStatement("ROLLBACK TO pairs"));
+            return result with { PartlyCompared = [.. result.Tables.Select(one => one.Table)] };
+        }
+    }
+
+    async Task<MergeResult> SearchAsync(MergeResult result)
+    {
+        await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
+        var tables = await ReadTablesAsync();
+        var primary = await ReadPrimaryAsync(tables);
+        var others = await ListAsync(
+            "SELECT id FROM merge_sizes WHERE id > 0 EXCEPT SELECT id FROM merge_carried "
+                + "EXCEPT TABLE merge_compared LIMIT 1"
+        );
+        var pairs = primary is []
+            ? []
+            : PairFinder.Find(await ReadLostAsync(tables), primary, isWholeLoss: others is []);
+        var question = await ReadAnswersAsync();
+        var open = pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided);
+        result = result with
+        {
+            PartlyCompared = await ListAsync("SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"),
+            ImpliedDecisions = [.. open[true].Select(question.FormatSame)],
+        };
+        return open.Contains(false)
+            ? result with
+            {
+                Questions =
+                [
+                    question.Create([.. open[false]], result),
+                    .. result.Questions.Select(later => later with { Dependent = true }),
+                ],
+            }
+            : result;
+    }
+
+    async Task<PairQuestion> ReadAnswersAsync()
+    {
+        var answers = await session.ListAsync(
+            "SELECT verb, id FROM merge_pair_answers UNION ALL SELECT 'skip', id FROM merge_skipped",
+            row => (Verb: row[0], Id: Number(row[1]))
+        );
+        var twins = await session.ListAsync(
+            "SELECT name, key, value FROM merge_named_twins, jsonb_each_text(lost)",
+            row => (row[0], row[1], row[2])
+        );
+        return new((await ListAsync("SELECT current_timeline()"))[0], [.. answers], [.. twins]);
+    }
+
+    async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
+    {
+        var columns = await session.ListAsync(
+            "SELECT root, name, full_name, role, parent, is_unique, is_naming, is_sum "
+                + "FROM merge_compared_columns ORDER BY number",
+            row => (Table: row[0], Column: ToColumn(row))
+        );
+        var byTable = columns.ToLookup(one => one.Table, one => one.Column);
+        var names = await ListAsync("SELECT root FROM merge_compared_tables");
+        var keys = (await session.ListAsync("TABLE merge_compared_keys", row => row)).ToLookup(row => row[0], ToKey);
+        return names.ToDictionary(name => name, name => new ComparedTable(name, [.. byTable[name]], [.. keys[name]]));
+
+        UniqueKey ToKey(string[] row) =>
+            new([.. byTable[row[0]].IntersectBy(ToTexts(JsonElement.Parse(row[1])), one => one.Name)], row[2] is "t");
+
+        static ComparedColumn ToColumn(string[] row) =>
+            new()
+            {
+                Name = row[1],
+                FullName = row[2],
+                Role = Enum.Parse<ColumnRole>(row[3]),
+                Parent = row[4] is "" ? null : row[4],
+                IsUnique = row[5] is "t",
+                IsNaming = row[6] is "t",
+                IsSum = row[7] is "t",
+            };
+    }
+
+    async Task<ComparedRow[]> ReadPrimaryAsync(Dictionary<string, ComparedTable> tables)
+    {
+        var rows = await session.ListAsync(
+            $"SELECT root, list_newer_rows(t) FROM {Tables} WHERE has_inserts",
+            row => ToRow(tables[row[0]], JsonElement.Parse(row[1]))
+        );
+        return [.. rows.DistinctBy(one => one.Place).Select(one => one.Row)];
+
+        static (string? Place, ComparedRow Row) ToRow(ComparedTable table, JsonElement fields) =>
+            (
+                fields[0].GetString(),
+                new(table, fields[1].GetInt64(), ToTexts(fields[3])) { IsOld = !fields[2].GetBoolean() }
+            );
+    }
+
+    async Task<IReadOnlyList<LostWork>> ReadLostAsync(Dictionary<string, ComparedTable> tables)
+    {
+        var changes = await session.ListAsync(
+            "SELECT id, root, before, after, changed, kept, is_untouched "
+                + "FROM merge_tables AS t JOIN merge_compared_tables USING (root), list_compared_changes(t) ORDER BY r",
+            row => row
+        );
+        var inserts = changes.Where(row => row[2] is "").ToLookup(row => row[0], row => ToRow(row, row[3]));
+        var modifications = changes.Where(row => row[2] is not "").ToLookup(row => row[0], ToModification);
+        return await session.ListAsync(
+            "SELECT id, committed FROM merge_compared JOIN merge_transactions USING (id) ORDER BY 2, 1",
+            row => new LostWork(
+                Number(row[0]),
+                DateTimeOffset.Parse(row[1], CultureInfo.InvariantCulture),
+                [.. inserts[row[0]]],
+                [.. modifications[row[0]]]
+            )
+        );
+
+        ComparedRow ToRow(string[] row, string values, bool isOld = false) =>
+            new(tables[row[1]], Number(row[0]), ToTexts(JsonElement.Parse(values))) { IsOld = isOld };
+
+        // An export has only the changed values of an update.
+        LostModification ToModification(string[] row)
+        {
+            var (before, after) = (ToRow(row, row[2]), row[3] is "" ? null : ToRow(row, row[3]));
+            var changed = ToTexts(JsonElement.Parse(row[4]));
+            foreach (var (place, _) in before.Table.Columns.Index().Where(one => !changed.Contains(one.Item.Name)))
+                after?.Values[place] = before.Values[place];
+            return new(before, after, row[5] is "" ? null : ToRow(row, row[5], isOld: row[6] is "t"));
+        }
+    }
+
+    Task<IReadOnlyList<string>> ListAsync(string sql) => session.ListAsync(sql, row => row[0]);
+
+    static string?[] ToTexts(JsonElement array) => [.. array.EnumerateArray().Select(one => one.GetString())];
+
+    static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,223 @@
+-- Reads the rows among which "primacy recover" searches for repeated work. Only its dry run loads this, after its
+-- steps. Each query is limited, so that neither its time nor the client's memory grows with the size of a table.
+
+-- The lost transactions that are compared: the latest ones, up to 4 MB, without bulk loads.
+CREATE TEMP TABLE merge_compared (id int8 PRIMARY KEY);
+-- The tables of which not all lost or newer rows are compared.
+CREATE TEMP TABLE merge_uncompared (root regclass);
+CREATE TEMP TABLE merge_sizes (staged text, root regclass, id int8, rows int8, bytes int8, has_inserts bool);
+
+CREATE PROCEDURE choose_compared() LANGUAGE plpgsql AS $$
+DECLARE
+    one merge_tables;
+BEGIN
+    FOR one IN SELECT (t).* FROM merge_writable LOOP
+        EXECUTE format('INSERT INTO merge_sizes SELECT $1, $2, "#transaction", count(*), '
+                       'sum(least(pg_column_size(b.*), 8000)), bool_or("#change" = ''i'') FROM %I AS b GROUP BY 3',
+                       original_of(one)) USING one.staged, one.root;
+    END LOOP;
+    ANALYZE merge_sizes;
+    WITH open AS (
+        SELECT id, committed, sum(rows) AS rows, sum(bytes) AS bytes
+          FROM merge_sizes JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
+         WHERE state IS DISTINCT FROM 'earlier' AND NOT changes_definitions AND committed IS NOT NULL
+           AND code IS DISTINCT FROM 'export'
+         GROUP BY 1, 2),
+    chosen AS (
+        INSERT INTO merge_compared
+        SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY committed DESC, id) FROM open WHERE rows <= 1000) AS o
+         WHERE sum <= 4e6 RETURNING id)
+    INSERT INTO merge_uncompared
+    SELECT DISTINCT root FROM merge_sizes JOIN (SELECT id FROM open EXCEPT TABLE chosen) AS others USING (id)
+     WHERE has_inserts;
+    ANALYZE merge_compared;
+END $$;
+
+CALL choose_compared();
+
+-- One staged table stands for all partitions.
+CREATE TEMP TABLE merge_compared_tables AS
+SELECT root, min(staged) AS staged, bool_or(has_inserts) AS has_inserts
+  FROM merge_sizes JOIN merge_compared USING (id) GROUP BY root;
+
+CREATE FUNCTION parent_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT name_of(root_of(parent), parent_columns[array_position(child_columns, c.name)]) FROM merge_foreign_keys
+     WHERE root_of(child) = c.root AND c.name = ANY (child_columns)
+    UNION ALL
+    SELECT name_of(parent, parent_col) FROM merge_decisions
+     WHERE (root, col, verb) = (c.root, c.name, 'reference') AND kind IS NULL AND c.form IN ('integer', 'whole')
+     LIMIT 1
+$$;
+
+-- Returns a name of ColumnRole.
+CREATE FUNCTION role_of(c merge_columns, is_unique bool) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN is_named_as_status(c.name) THEN 'Status'
+                WHEN has_foreign_key(c) THEN 'Reference'
+                WHEN (c.staged, c.name) IN (SELECT staged, col FROM merge_serials)
+                     OR c.name = 'id' AND (c.staged, c.name) IN (SELECT staged, col FROM merge_supposed_serials)
+                     OR c.name = 'id' AND c.type = 'uuid'::regtype THEN 'Key'
+                WHEN is_named_as_secret(c.name) AND NOT is_named_as_key(c.name) THEN 'Secret'
+                WHEN is_named_as_key(c.name) AND c.form IN ('integer', 'whole') AND NOT is_unique
+                     AND c.name !~* '^_|^uuid$|request|trace|correlation|event' THEN 'Reference'
+                ELSE 'Content' END
+$$;
+
+CREATE TEMP TABLE merge_compared_columns AS
+WITH keys AS MATERIALIZED (SELECT (c).staged, (c).name FROM merge_key_columns),
+tables AS MATERIALIZED (
+    SELECT staged, rel, naming_columns(t) AS naming FROM merge_tables AS t JOIN merge_compared_tables USING (staged))
+SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, role_of(c, is_unique) AS role,
+       parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
+       is_number(type) AND (is_named_as_sum(c.name) OR is_decided(c, 'add')) AS is_sum
+  FROM tables AS t JOIN merge_columns AS c USING (staged),
+       LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)
+ WHERE number > 0 AND NOT is_generated AND NOT is_version(c) AND type <> 'tsvector'::regtype;
+
+-- The unique keys. With the decision "repeated", an equal row with the same key needs no confirmation, unless the key
+-- has a counted number.
+CREATE TEMP VIEW merge_compared_keys AS
+SELECT t.root, json_agg(m.name) AS columns,
+       bool_or(is_decided(c, 'repeated') AND NOT is_decided(c, 'independent'))
+           AND bool_and(NOT is_number((c).type) OR role = 'Reference') AS confirms_pairs
+  FROM merge_compared_tables JOIN merge_tables AS t USING (root, staged) JOIN merge_indexes AS i USING (rel)
+  JOIN merge_compared_columns AS m ON m.root = t.root AND m.name = ANY (i.columns)
+ WHERE i.is_unique GROUP BY t.root, i.name
+HAVING count(*) = max(cardinality(ARRAY(SELECT DISTINCT unnest(i.columns))));
+
+-- Returns an expression for the values of a row, as an array of JSON. Of a long value, it has the beginning and a hash
+-- of the rest. A huge one is not read, and equals no other.
+CREATE FUNCTION compared_values(root regclass, alias text) RETURNS text LANGUAGE sql AS $$
+    SELECT format('to_json(ARRAY(SELECT CASE WHEN length(v) > 4000 THEN concat(left(v, 4000), '' x'', '
+                  'to_hex(hashtext(substr(v, 4001)))) ELSE v END FROM unnest(ARRAY[%s]::text[]) AS v))',
+                  string_agg(format('CASE WHEN pg_column_size(%s) > 100000 THEN %L ELSE %s END',
+                                    value, 'too large to compare, ' || alias, comparable(c, value)),
+                             ', ' ORDER BY number))
+      FROM merge_compared_columns, format('%s.%I', alias, name) AS value WHERE root = $1
+$$;
+
+-- Only a B-tree returns rows in their order.
+CREATE FUNCTION has_ordered_index(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (SELECT FROM pg_index WHERE indrelid = c.root AND indisvalid AND indpred IS NULL
+                      AND names(indrelid, ARRAY[indkey[0]]) = ARRAY[c.name]
+                      AND pg_index_column_has_property(indexrelid, 1, 'orderable'))
+$$;
+
+-- "changed" has the names of the columns that an update sets. "kept" is the row on this server.
+CREATE FUNCTION list_compared_changes(t merge_tables)
+RETURNS TABLE (id int8, r int, before json, after json, changed json, kept json, is_untouched bool)
+LANGUAGE plpgsql AS $$
+DECLARE
+    identity text := (SELECT format('ROW(%s)::text', string_agg(comparable(c, format('o.%I', name)), ', '))
+                        FROM columns_of(t) AS c WHERE name = ANY (t.matched));
+BEGIN
+    RETURN QUERY EXECUTE format($query$
+        WITH own AS MATERIALIZED (SELECT * FROM %1$I WHERE "#transaction" IN (TABLE merge_compared)),
+        kept AS MATERIALIZED (
+            SELECT DISTINCT ON (1) %4$s AS identity, %2$s AS content, NOT (%6$s) AS is_untouched FROM %5$I AS o
+             WHERE "#change" = 'k' AND %4$s IN (SELECT %4$s FROM own AS o))
+        SELECT b."#transaction", b."#row", CASE WHEN b."#change" <> 'i' THEN %2$s END,
+               CASE WHEN b."#change" IN ('i', 'u') THEN %3$s END, to_json(names_at($1, b."#columns")),
+               k.content, k.is_untouched
+          FROM own AS b LEFT JOIN own AS o ON o."#row" = b."#row" AND o."#change" IN ('o', 'd', 'm')
+          LEFT JOIN kept AS k ON k.identity = %4$s
+         WHERE b."#change" <> 'o'
+        $query$, original_of(t), compared_values(t.root, 'o'), compared_values(t.root, 'b'), identity, t.staged,
+        is_written_since_fork(t)) USING t.columns;
+END $$;
+
+-- Returns an aggregate of a column's values (as "v") in the lost inserts of all partitions.
+CREATE FUNCTION aggregate_inserts(c merge_columns, aggregate text) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    result text;
+BEGIN
+    EXECUTE (SELECT format('SELECT (%s)::text FROM (%s) AS i (v, id)', aggregate, string_agg(
+                        format('SELECT %I::%s, "#transaction" FROM %I WHERE "#change" = ''i''',
+                               c.name, format_type(c.type, -1), original_of(t)), ' UNION ALL '))
+               FROM merge_tables AS t WHERE root = c.root) INTO result;
+    RETURN result;
+END $$;
+
+-- Returns the column that grows with each new row: a key from a sequence, or the time of creation.
+CREATE FUNCTION growing_column(root regclass) RETURNS merge_columns LANGUAGE sql AS $$
+    SELECT (c).* FROM merge_compared_columns AS m, LATERAL (SELECT EXISTS (
+               SELECT FROM merge_serials AS s JOIN pg_sequence ON seqrelid = seq
+                WHERE (s.root, col) = (m.root, name) AND seqincrement > 0)) AS s (is_serial)
+     WHERE root = $1
+       AND (is_serial OR (c).type = ANY ('{timestamp,timestamptz}'::regtype[]) AND name ~* '^(date_?)?(creat|insert)')
+     ORDER BY NOT has_ordered_index(c), NOT is_serial, number LIMIT 1
+$$;
+
+-- Returns conditions that find rows by an index, with the lost values of a column such as an address or a customer.
+CREATE FUNCTION list_lookups(root regclass) RETURNS SETOF text LANGUAGE sql AS $$
+    SELECT format('%I = ANY (%L::%s[])', name,
+                  aggregate_inserts(c, 'array_agg(DISTINCT v) FILTER (WHERE id IN (TABLE merge_compared))'),
+                  format_type(i.type, -1))
+      FROM merge_compared_columns JOIN indexed_columns($1) AS i USING (name)
+     WHERE root = $1 AND role IN ('Content', 'Reference') AND i.type <> ALL ('{timestamp,timestamptz}'::regtype[])
+     ORDER BY NOT is_unique, place LIMIT 2
+$$;
+
+-- Returns a condition for the last 1000 pages of a table, which have most of its new rows. PostgreSQL 13 cannot read a
+-- range of places, and a page has at most 291 rows.
+CREATE FUNCTION last_pages(root regclass) RETURNS text LANGUAGE sql AS $$
+    SELECT format('ctid = ANY (ARRAY(SELECT format(''(%%s,%%s)'', page, line)::tid '
+                  'FROM generate_series(%s, %s) AS page, generate_series(1, 291) AS line))',
+                  greatest(0, pages - 1000), pages - 1)
+      FROM (SELECT pg_relation_size(root) / current_setting('block_size')::int) AS s (pages)
+$$;
+
+-- Returns rows of a query of a table (as "a"), as arrays of: place, order of the writer, whether it is new, values.
+-- "is_cut" means that there may be more.
+CREATE FUNCTION read_compared(root regclass, is_new text, source text, most int, OUT rows text[], OUT is_cut bool)
+LANGUAGE sql AS $$
+    SELECT array_agg(answer), count(*) >= most OR sum(length(answer)) >= 300 * most FROM ask_owner(root, format($query$
+        SELECT one FROM (
+            SELECT one, sum(length(one)) OVER (ROWS UNBOUNDED PRECEDING) - length(one) AS before FROM (
+                SELECT json_build_array("#place", "#writer", (%s) IS TRUE, %s)::text FROM %s LIMIT %s) AS r (one)) AS r
+         WHERE before < 300 * %4$s
+        $query$, is_new, compared_values(root, 'a'), source, most)) AS answer
+$$;
+
+-- Returns the rows that this server has inserted since the fork, and some older ones. A row can be listed twice.
+CREATE FUNCTION list_newer_rows(t merge_tables) RETURNS SETOF text LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+DECLARE
+    scanned_bytes_max CONSTANT int := 32 << 20;
+    scanned_rows_max CONSTANT int := 200000;
+    old_rows CONSTANT int := 500;
+    most int := (SELECT 50000 / count(*) FROM merge_compared_tables WHERE has_inserts);
+    growing merge_columns := growing_column(t.root);
+    first text := CASE WHEN growing.name IS NOT NULL THEN aggregate_inserts(growing, 'min(v)') END;
+    is_later text := quote_ident(growing.name) || ' >= ' || quote_literal(first);
+    is_new text := concat_ws(' AND ', is_written_since_fork(t), is_later);
+    all_rows text := format('(SELECT concat(tableoid, ctid) AS "#place", -age(xmin) AS "#writer", '
+                            'xmin::text::int8 AS "#transaction", * FROM %s', whole(t.root));
+    is_complete bool := true;
+    newer text := all_rows || ') AS a';
+    older text := newer;
+    part record;
+BEGIN
+    IF first IS NOT NULL AND has_ordered_index(growing) THEN
+        newer := format('%s WHERE %s ORDER BY %I LIMIT %s) AS a', all_rows, is_later, growing.name, scanned_rows_max);
+        is_complete := ask_owner(t.root, 'SELECT count(*) FROM ' || newer)::int < scanned_rows_max;
+        older := format('%s WHERE NOT %s ORDER BY %I DESC) AS a', all_rows, is_later, growing.name);
+    ELSIF scanned_bytes_max < coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(t.root)),
+                                       pg_relation_size(t.root)) THEN
+        newer := format('%s WHERE %s) AS a', all_rows, last_pages(t.root));
+        older := newer;
+        is_complete := false;
+    END IF;
+    part := read_compared(t.root, is_new, format('%s WHERE %s', newer, is_new), most);
+    RETURN QUERY SELECT unnest(part.rows);
+    IF part.is_cut OR NOT is_complete THEN
+        INSERT INTO merge_uncompared VALUES (t.root);
+        RETURN QUERY
+        SELECT unnest(r.rows) FROM list_lookups(t.root) AS condition, read_compared(t.root, is_new, format(
+            '%s WHERE %s LIMIT %s) AS a WHERE %s', all_rows, condition, scanned_rows_max, is_new), most / 4) AS r;
+    ELSIF part.rows IS NULL THEN
+        RETURN;
+    END IF;
+    part := read_compared(t.root, is_new, format('%s WHERE NOT (%s)', older, is_new), old_rows);
+    RETURN QUERY SELECT unnest(part.rows);
+EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
+    INSERT INTO merge_uncompared VALUES (t.root);
+END $$;

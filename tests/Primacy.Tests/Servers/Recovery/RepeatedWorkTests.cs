@@ -1,0 +1,259 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>Pairs, and the answers that leave work out. All tests share one split, and have a database each.</summary>
+public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
+    : IClassFixture<RepeatedWorkTests.Split>,
+        IDisposable
+{
+    const string Orders = "SELECT name, city, note FROM orders JOIN customer AS c ON c.id = customer";
+    const string Claim = "UPDATE job SET state = 'active'";
+    const string Move = "UPDATE customer SET city = 'Rome' WHERE name = 'ada'";
+
+    const string Invoices = """
+        CREATE TABLE invoice (name text PRIMARY KEY, status text); CREATE TABLE payment (payer text);
+        INSERT INTO invoice SELECT unnest('{a,b,c,d}'::text[]), 'open'
+        """;
+
+    static readonly Dictionary<string, (string Fork, string Lost, string Kept)> Cases = new()
+    {
+        ["serials"] = SignUps("serial", "int"),
+        ["uuids"] = SignUps("uuid DEFAULT gen_random_uuid()", "uuid"),
+        ["unanswered"] = SignUps("serial", "int"),
+        ["counted"] = (
+            """
+            CREATE TABLE ticket (id serial PRIMARY KEY, number int, title text,
+                                 a text, b text, c text, d text, e text, UNIQUE (a, number));
+            CREATE TABLE remark (a text, ticket int, FOREIGN KEY (a, ticket) REFERENCES ticket (a, number))
+            """,
+            $"{Ticket(41, "Printer")} | INSERT INTO remark VALUES ('a', 41)",
+            $"{Ticket(41, "Door")} | {Ticket(42, "Printer")}"
+        ),
+        ["edited"] = (
+            "CREATE TABLE page (id int PRIMARY KEY, body text); CREATE TABLE log (page int); INSERT INTO page VALUES (7)",
+            "UPDATE page SET body = 'lost'; INSERT INTO log VALUES (7)",
+            "UPDATE page SET body = 'kept'; INSERT INTO log VALUES (7)"
+        ),
+        ["steps"] = (
+            Invoices,
+            $"{Settle("a", "paid", "ann")} | {Settle("b", "paid", "bob")}",
+            Settle("%", "paid", "cy")
+        ),
+        ["conflicts"] = (
+            Invoices,
+            string.Join(" | ", "abcd".Select(name => Settle($"{name}", "paid", $"payer of {name}"))),
+            "UPDATE invoice SET status = 'cancelled'"
+        ),
+        ["jobs"] = (
+            """
+            CREATE TABLE job (name text PRIMARY KEY, state text); CREATE TABLE receipt (job text REFERENCES job);
+            INSERT INTO job VALUES ('old')
+            """,
+            $"INSERT INTO job VALUES ('new') | {Claim} | {Complete("old")} | {Complete("new")}",
+            $"{Claim} | {Complete("old")}"
+        ),
+        ["large"] = (
+            """
+            CREATE TABLE person (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
+              WITH (fillfactor = 10);
+            INSERT INTO person (email) SELECT generate_series(1, 3000)
+            """,
+            "INSERT INTO person (email) VALUES ('ada')",
+            "INSERT INTO person (email) VALUES ('ada') | INSERT INTO person (email) SELECT generate_series(3001, 4200)"
+        ),
+    };
+
+    readonly TemporaryDirectory _home = new();
+
+    MergeLab Lab => split.Lab;
+
+    public void Dispose() => _home.Dispose();
+
+    [Theory]
+    [InlineData("serials")]
+    [InlineData("uuids")]
+    public async Task Pairs_SomeConfirmed_StayOut_AndTheirDependantsFollow(string database)
+    {
+        var before = await Lab.DumpAsync(database);
+
+        var run = await RecoverAsync(database, [], "", "4", "show", "1-2", "y");
+
+        Expect(run, 0, "name=ada", "would use the newer rows", "again: public.orders", "2 transactions are left out");
+        Assert.Equal(
+            "(ada,Rome,cake) (ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)",
+            await Lab.ListAsync(Kept, database, Orders)
+        );
+        Expect(await RecoverAsync(database, []), 0, "An earlier merge has applied 3");
+        Expect(await RecoverAsync(database, ["--undo", "--yes"]), 0);
+        Assert.Equal(before, await Lab.DumpAsync(database));
+    }
+
+    [Fact]
+    public async Task Pairs_WithoutAnAnswer_AreListed_AndCanBeReviewedAsAFile()
+    {
+        const string Database = "unanswered";
+        var unasked = await RecoverAsync(Database, ["--yes", "--output", "json"]);
+        Expect(unasked, 3, "\"same\": \"same ");
+        Assert.Equal(0, JsonElement.Parse(unasked.Out).GetProperty("skipped").GetInt32());
+        var draft = await DraftAsync(Database);
+        var confirmed = draft.Replace("#same", "same", StringComparison.Ordinal);
+
+        Expect(
+            await DecideAsync(Database, confirmed.Replace("#distinct", "distinct", StringComparison.Ordinal)),
+            1,
+            "both as"
+        );
+        var outdated = confirmed.Replace("00000002", "00000001", StringComparison.Ordinal);
+        Expect(await DecideAsync(Database, outdated), 3, "cannot follow", "name=ada");
+        Expect(await DecideAsync(Database, confirmed), 0, "2 transactions are back");
+
+        Assert.Equal("(ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)", await Lab.ListAsync(Kept, Database, Orders));
+    }
+
+    [Fact]
+    public async Task Twin_WithAnotherCountedNumber_LeavesNoChildToAStranger()
+    {
+        Expect(await RecoverAsync("counted", [], "all", "y"), 3, "'41' lost, '42' now", "cannot follow");
+
+        Assert.Equal("", await Lab.ListAsync(Kept, "counted", "TABLE remark"));
+    }
+
+    [Fact]
+    public async Task Job_ThatBothServersRan_TakesOneQuestion_AndSparesItsBatch()
+    {
+        Expect(await RecoverAsync("jobs", [], "all", "y"), 0, "3 transactions are back");
+
+        var receipts = await Lab.ListAsync(Kept, "jobs", "SELECT name, state FROM job JOIN receipt ON job = name");
+        Assert.Equal("(new,done) (old,done)", receipts);
+    }
+
+    [Fact]
+    public async Task EqualInsert_BesideAnotherUpdate_IsAConflict()
+    {
+        Expect(await RecoverAsync("edited", [], "3", "y"), 0, "Both servers changed public.page.body");
+
+        Assert.Equal("(7,lost)", await Lab.ListAsync(Kept, "edited", "TABLE page"));
+    }
+
+    [Fact]
+    public async Task Draft_OneStepAnswered_LeavesTheOtherHeld()
+    {
+        Expect(await DecideAsync("steps", BeforeUnrelated().Replace(await DraftAsync("steps"), "", 1)), 3, "payer=bob");
+
+        Assert.Equal("(ann) (cy)", await Lab.ListAsync(Kept, "steps", "TABLE payment"));
+    }
+
+    [Fact]
+    public async Task Conflict_LeavesOutOnlyTheTransactionsThatItShows()
+    {
+        var run = await RecoverAsync("conflicts", [], "1", "5", "s", "y");
+
+        Expect(run, 3, "[2/3/5/s]", "payer=payer of c", "1 transaction is held back", "3 transactions are left out");
+        Assert.Equal("", await Lab.ListAsync(Kept, "conflicts", "TABLE payment"));
+    }
+
+    [Fact]
+    public async Task LargeTable_IsSearchedByItsIndex_AndReportedAsPartlyCompared() =>
+        Expect(
+            await RecoverAsync("large", ["--dry-run", "--output", "json"]),
+            3,
+            "email=ada",
+            "\"partlyCompared\": [ \"public.person\""
+        );
+
+    [Fact]
+    public async Task PreparedAnswers_WithAMistake_AreNotStored()
+    {
+        Expect(await DecideAsync("steps", "[steps]\nkept invoice.status", "--answers"), 0);
+
+        Expect(await DecideAsync("steps", "kep invoice.status", "--answers"), 1, "line 1: kep is not a decision");
+        Expect(await DecideAsync("steps", "[steps]\nkept invoice.statu", "--answers"), 1, "line 2: invoice.statu ");
+
+        Expect(await RecoverAsync("steps", ["--answers"]), 0, "kept invoice.status");
+    }
+
+    /// <summary>Ada signs up again, and repeats two of three orders. Bob has taken her former number.</summary>
+    static (string, string, string) SignUps(string key, string reference)
+    {
+        return (
+            $"""
+            CREATE TABLE customer (id {key} PRIMARY KEY, name text UNIQUE, city text, created_at timestamptz DEFAULT now());
+            CREATE TABLE orders (id {key} PRIMARY KEY, customer {reference} REFERENCES customer, note text)
+            """,
+            $"{SignUp("ada")} | {Order("tea")} | {Order("cake")} | {Order("jam")} | {Move}",
+            $"{SignUp("bob")} | {SignUp("ada")} | {Order("cake")} | {Order("tea")}"
+        );
+
+        static string SignUp(string name) => $"INSERT INTO customer (name, city) VALUES ('{name}', 'Oslo')";
+
+        static string Order(string note) =>
+            $"INSERT INTO orders (customer, note) SELECT id, '{note}' FROM customer WHERE name = 'ada'";
+    }
+
+    static string Complete(string job) =>
+        $"UPDATE job SET state = 'done' WHERE name = '{job}'; INSERT INTO receipt VALUES ('{job}')";
+
+    static string Ticket(int number, string title) =>
+        $"INSERT INTO ticket VALUES (DEFAULT, {number}, '{title}', 'a', 'b', 'c', 'd', 'e')";
+
+    static string Settle(string name, string status, string payer) =>
+        $"UPDATE invoice SET status = '{status}' WHERE name LIKE '{name}'; INSERT INTO payment VALUES ('{payer}')";
+
+    async Task<string> DraftAsync(string database)
+    {
+        await RecoverAsync(database, ["--output", "draft"]);
+        return Operator.Output;
+    }
+
+    Task<CliRun> DecideAsync(string database, string decisions, string mode = "--yes")
+    {
+        File.WriteAllText(_home["decisions.txt"], decisions);
+        return RecoverAsync(database, [mode, "--decisions", _home["decisions.txt"]]);
+    }
+
+    Terminal Operator =>
+        field ??= new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Lab.Servers.Lab.Password });
+
+    Task<CliRun> RecoverAsync(string database, string[] options, params string[] answers)
+    {
+        var primary = $"host=127.0.0.1 port={Lab.Servers.Lab.Instances[Kept - 1].RealPort}";
+        string[] target =
+        [
+            "--from",
+            Lab.FindFile("", ""),
+            "--side",
+            "node-1",
+            "--primary",
+            primary,
+            "--database",
+            database,
+        ];
+        return Operator.RecoverAsync([.. target, .. options], answers);
+    }
+
+    [GeneratedRegex("#(?=unrelated)")]
+    private static partial Regex BeforeUnrelated();
+
+    /// <summary>The servers after all cases were written and exported.</summary>
+    public sealed class Split : IAsyncLifetime
+    {
+        internal MergeLab Lab { get; private set; } = null!;
+
+        public async ValueTask InitializeAsync()
+        {
+            Lab = new(await WalEvidenceLab.StartAsync());
+            await Lab.SplitDatabasesAsync(Cases);
+            await Lab.ExportAsync();
+        }
+
+        public ValueTask DisposeAsync() => Lab.DisposeAsync();
+    }
+}
