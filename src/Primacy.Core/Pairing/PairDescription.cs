@@ -60,6 +60,14 @@ internal static class PairDescription
             .GroupBy(one => (one.Table, one.Column, one.Lost is null))
             .Select(same => Describe(same.First()) + (same.Count() > 1 ? $" (1 of {same.Count()} rows)" : ""));
 
+    /// <summary>Returns the last lost change of each kind that would go to the twins.</summary>
+    public static IEnumerable<string> ListLaterChanges(WorkPair pair) =>
+        pair
+            .LaterChanges.GroupBy(one =>
+                (one.Before.Table, string.Join(' ', one.Changed.Select(column => column.Name)))
+            )
+            .Select(kind => DescribeChange(kind.Last()));
+
     /// <summary>Returns each lost row, followed by its twin, with their keys and times.</summary>
     public static IEnumerable<string> ListRows(WorkPair pair)
     {
@@ -75,6 +83,14 @@ internal static class PairDescription
 
         static string DescribeFully(ComparedRow row) => DescribeRow(row, FilledColumns(row), int.MaxValue);
     }
+
+    static string DescribeChange(LostModification change) =>
+        change.After is { } after
+            ? $"update {DescribeRow(after, change.Changed, int.MaxValue)}"
+            : $"delete from {change.Before.Table.Name}";
+
+    static string DescribeValue(ComparedRow row, ComparedColumn column) =>
+        column.Role is ColumnRole.Secret ? column.Name : $"{column.Name}={Excerpt(row.ValueOf(column) ?? "NULL", 0)}";
 
     static string DescribeKeys(WorkPair pair, ComparedRow row) =>
         Array.Find(row.Table.Columns, column => column.Role is ColumnRole.Key) is { } key
@@ -101,8 +117,7 @@ internal static class PairDescription
             .Select(one => one.Column);
 
     static string DescribeRow(ComparedRow row, IEnumerable<ComparedColumn> columns, int count = ValuesShown) =>
-        $"{row.Table.Name}: "
-        + string.Join(", ", columns.Take(count).Select(one => $"{one.Name}={Excerpt(row.ValueOf(one)!, 0)}"));
+        $"{row.Table.Name}: " + string.Join(", ", columns.Take(count).Select(one => DescribeValue(row, one)));
 
     static string Excerpt(string value, int start)
     {

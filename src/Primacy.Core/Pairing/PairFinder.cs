@@ -26,8 +26,9 @@ internal sealed class PairFinder
         if (lost is [] || primary.All(row => row.IsOld))
             return [];
         var finder = new PairFinder(new(lost, primary));
+        var uses = new RowUses(finder._index, isWholeLoss);
         List<WorkPair> pairs = [];
-        foreach (var work in lost)
+        foreach (var work in lost.Where(one => !uses.IsTakenBack(one)))
         {
             if (finder._twins.Covers(work) || finder.FindPair(work) is not { } pair)
                 continue;
@@ -35,7 +36,7 @@ internal sealed class PairFinder
             foreach (var (row, twin) in pair.Twins.All)
                 finder._twins.Add(row, twin);
         }
-        return pairs is [] ? [] : pairs.ConvertAll(new RowUses(finder._index, isWholeLoss).AddTo);
+        return pairs.ConvertAll(uses.AddTo);
     }
 
     /// <summary>Content is common, and pairs nothing, if other rows of either server fit as well.</summary>

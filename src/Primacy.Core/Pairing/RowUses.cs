@@ -8,7 +8,7 @@ internal sealed class RowUses
     readonly ContentIndex _index;
     readonly bool _isWholeLoss;
     readonly ILookup<(string? Parent, string Value), long> _references;
-    readonly ILookup<(ComparedTable, string), long> _changes;
+    readonly ILookup<(ComparedTable, string), LostModification> _changes;
 
     public RowUses(ContentIndex index, bool isWholeLoss)
     {
@@ -20,10 +20,12 @@ internal sealed class RowUses
             from reference in ListReferences(cell.Column, cell.Value)
             select (Reference: reference, row.Transaction)
         ).ToLookup(one => one.Reference, one => one.Transaction);
-        _changes = index
-            .Work.Values.SelectMany(work => work.Modifications)
-            .ToLookup(one => IdentityOf(one.Before), one => one.Before.Transaction);
+        _changes = index.Work.Values.SelectMany(work => work.Modifications).ToLookup(one => IdentityOf(one.Before));
     }
+
+    /// <summary>Nobody misses rows that the loser has deleted again, so an equal row is new work.</summary>
+    public bool IsTakenBack(LostWork work) =>
+        work.Inserts.All(row => _changes[IdentityOf(row)].Any(one => one.After is null));
 
     public WorkPair AddTo(WorkPair pair)
     {
@@ -33,6 +35,7 @@ internal sealed class RowUses
         return pair with
         {
             Dependents = rows.SelectMany(FindDependents).Except(own).Count(),
+            LaterChanges = [.. rows.SelectMany(row => _changes[IdentityOf(row)]).Where(IsMoreThanATouch)],
             NeededRows =
             [
                 .. from row in rows
@@ -52,7 +55,13 @@ internal sealed class RowUses
                 .Select(parent => ((string?)parent, value));
 
     IEnumerable<long> FindDependents(ComparedRow row) =>
-        row.Cells.SelectMany(cell => _references[(cell.Column.FullName, cell.Value)]).Concat(_changes[IdentityOf(row)]);
+        row
+            .Cells.SelectMany(cell => _references[(cell.Column.FullName, cell.Value)])
+            .Concat(_changes[IdentityOf(row)].Select(one => one.Before.Transaction));
+
+    bool IsMoreThanATouch(LostModification change) =>
+        change.After is not { } after
+        || change.Changed.Any(one => !_index.PatternOf(one, after.ValueOf(one) ?? "").IsClockTime);
 
     IEnumerable<long> FindMentions(ComparedRow row) =>
         row
@@ -85,8 +94,12 @@ internal sealed class RowUses
     static bool IsPartOfKey(ComparedRow row, ComparedColumn column) =>
         column.Role is ColumnRole.Key || row.Table.Keys.Any(key => key.Columns.Contains(column));
 
-    static (ComparedTable, string) IdentityOf(ComparedRow row) =>
-        (row.Table, string.Join('\0', row.Cells.Where(cell => cell.Column.IsNaming).Select(cell => cell.Value)));
+    /// <summary>A row without a key is identified by all of its values.</summary>
+    static (ComparedTable, string) IdentityOf(ComparedRow row)
+    {
+        string?[] key = [.. row.Cells.Where(cell => cell.Column.IsNaming).Select(cell => cell.Value)];
+        return (row.Table, string.Join('\0', key is [] ? row.Values : key));
+    }
 }
 
 /// <summary>A lost row whose twin a merge has to know, by these columns.</summary>

@@ -10,6 +10,9 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
     /// <summary>The number of other lost transactions that change its rows, or are known to refer to them.</summary>
     public int Dependents { get; init; }
 
+    /// <summary>The lost updates and deletions that would go to its twins.</summary>
+    public IReadOnlyList<LostModification> LaterChanges { get; init; } = [];
+
     public int Cost => Findings.Sum(one => CostOf(one.Likeness));
 
     public bool IsOld => Twins.All.Values.First().IsOld;
@@ -34,7 +37,8 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
 
     /// <summary>True if the content is equal, with the same unique key that a decision "repeated" names.</summary>
     public bool IsDecided =>
-        Findings.All(one => one.Likeness <= Likeness.Irrelevant)
+        LaterChanges is []
+        && Findings.All(one => one.Likeness <= Likeness.Irrelevant)
         && ListSharedKeys().Any(shared => shared.Key.ConfirmsPairs);
 
     /// <summary>True if a twin has the same address or token, which no other row can have.</summary>

@@ -164,6 +164,9 @@ internal sealed record QuestionItem(
 
     public IReadOnlyList<string> Differences { get; init; } = [];
 
+    /// <summary>The later lost changes that would go to the newer rows.</summary>
+    public IReadOnlyList<string> LaterChanges { get; init; } = [];
+
     /// <summary>The lost rows, each followed by the newer one.</summary>
     public IReadOnlyList<string> Rows { get; init; } = [];
 }

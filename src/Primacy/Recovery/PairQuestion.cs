@@ -77,6 +77,7 @@ internal sealed class PairQuestion(
             Again = PairDescription.FindTimeOfRepetition(pair),
             Dependents = pair.Dependents,
             Differences = [.. PairDescription.ListDifferences(pair)],
+            LaterChanges = [.. PairDescription.ListLaterChanges(pair)],
             Rows = [.. PairDescription.ListRows(pair)],
         };
 

@@ -122,5 +122,7 @@ internal sealed class QuestionOutput(CommandCall call)
             yield return $"Differs: {string.Join("; ", item.Differences)}";
         if (item.Dependents > 0)
             yield return $"{HumanReadable.Count(item.Dependents, "other lost transaction")} would use the newer rows.";
+        if (item.LaterChanges is not [])
+            yield return $"That changes them: {string.Join("; ", item.LaterChanges)}";
     }
 }

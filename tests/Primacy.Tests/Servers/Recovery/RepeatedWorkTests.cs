@@ -60,6 +60,19 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
             $"INSERT INTO job VALUES ('new') | {Claim} | {Complete("old")} | {Complete("new")}",
             $"{Claim} | {Complete("old")}"
         ),
+        ["renewed"] = (
+            "CREATE TABLE subscription (id serial PRIMARY KEY, email text)",
+            "INSERT INTO subscription (email) VALUES ('ada') | DELETE FROM subscription",
+            "INSERT INTO subscription (email) VALUES ('ada')"
+        ),
+        ["stranger"] = (
+            """
+            CREATE TABLE person (id serial PRIMARY KEY, name text);
+            CREATE TABLE seat (person int REFERENCES person, place text UNIQUE)
+            """,
+            "INSERT INTO person (name) VALUES ('ada') | INSERT INTO seat VALUES (1, 'window')",
+            "INSERT INTO person (name) VALUES ('bob') | INSERT INTO seat VALUES (1, 'window')"
+        ),
         ["large"] = (
             """
             CREATE TABLE person (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
@@ -86,7 +99,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
         var run = await RecoverAsync(database, [], "", "4", "show", "1-2", "y");
 
-        Expect(run, 0, "name=ada", "would use the newer rows", "again: public.orders", "2 transactions are left out");
+        Expect(run, 0, "name=ada", "city=Rome", "again: public.orders", "2 transactions are left out");
         Assert.Equal(
             "(ada,Rome,cake) (ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)",
             await Lab.ListAsync(Kept, database, Orders)
@@ -116,6 +129,26 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         Expect(await DecideAsync(Database, confirmed), 0, "2 transactions are back");
 
         Assert.Equal("(ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)", await Lab.ListAsync(Kept, Database, Orders));
+        var lines = confirmed.Split('\n');
+        var corrected = $"{lines.First(line => line is ['s', ..])}\n{lines.Last(line => line is ['#', 'd', ..])[1..]}";
+        Expect(await DecideAsync(Database, corrected), 0, "1 transaction is back", "2 transactions are left out");
+        Assert.Equal("(cake) (cake) (jam) (tea)", await Lab.ListAsync(Kept, Database, "SELECT note FROM orders"));
+    }
+
+    [Fact]
+    public async Task Row_ThatTheLoserHasDeletedAgain_IsNotPaired()
+    {
+        Expect(await RecoverAsync("renewed", [], "y"), 0);
+
+        Assert.Equal("(1,ada)", await Lab.ListAsync(Kept, "renewed", "TABLE subscription"));
+    }
+
+    [Fact]
+    public async Task Child_OfARowWithANewKey_IsNotPairedWithThatOfItsFormerKey()
+    {
+        Expect(await DecideAsync("stranger", "repeated seat.place"), 3, "1 transaction is back");
+
+        Expect(await DecideAsync("stranger", "repeated seat.place"), 3, "1 transaction is held back");
     }
 
     [Fact]

@@ -4,6 +4,11 @@
 CREATE TEMP TABLE merge_choice (skipped int8[], replaces bool);
 -- The transactions that stay out for good. They do not count as held back.
 CREATE TEMP TABLE merge_skipped (id int8 PRIMARY KEY);
+-- The answers about single transactions (Twins.sql): a pair is the "same" or "distinct", and a step that both servers
+-- took was "redone" or is "unrelated". These are two questions: another person may have paid the same invoice.
+CREATE TEMP TABLE merge_pair_answers (id int8, verb text);
+CREATE TEMP VIEW merge_confirmed AS
+SELECT id, max(verb) AS verb FROM merge_pair_answers WHERE verb IN ('same', 'redone') GROUP BY id;
 -- One row if a restore has left the branch, with the place at which its recovery stopped.
 CREATE TEMP TABLE merge_restore (stopped text, needs_choice bool);
 
@@ -20,16 +25,17 @@ $$;
 
 CREATE TEMP VIEW merge_skip_line AS
 SELECT 'skip ' || string_agg(id::text, ' ' ORDER BY id) || ' at ' || exact_time(min(committed)) AS line
-  FROM merge_skipped JOIN merge_transactions USING (id);
+  FROM merge_skipped JOIN merge_transactions USING (id) WHERE id NOT IN (SELECT id FROM merge_confirmed);
 
 -- Each skipped transaction has a line in the schema's comment, where the service counts them. This is how it ends.
 CREATE FUNCTION skip_mark(id int8, committed timestamptz) RETURNS text LANGUAGE sql AS $$
     SELECT format('skipped=%s committed=%s', id, exact_time(committed))
 $$;
 
--- The lines of that comment, and the transaction of the export that each one skips.
+-- The lines of that comment, and the transaction of the export that each one skips. Repeated work begins with its
+-- "verb", so that a later run does not take it for a mistake.
 CREATE TEMP VIEW merge_comment_lines AS
-SELECT line, number, id
+SELECT line, number, id, substring(line FROM '^(same|redone) ') AS verb
   FROM unnest(string_to_array(obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'), E'\n'))
        WITH ORDINALITY AS n (line, number)
   LEFT JOIN merge_transactions ON skip_mark(id, committed) = substring(line FROM 'skipped=.*');
@@ -60,7 +66,8 @@ DECLARE
 BEGIN
     INSERT INTO merge_skipped
     SELECT id FROM merge_choice, unnest(skipped) AS s (id) JOIN merge_transactions USING (id)
-    UNION SELECT id FROM (SELECT id FROM merge_comment_lines UNION SELECT id FROM merge_kept_skips) AS earlier
+    UNION SELECT id FROM (SELECT id FROM merge_comment_lines WHERE verb IS NULL
+                          UNION SELECT id FROM merge_kept_skips) AS earlier
            WHERE id IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE;
     WITH earlier AS (
         DELETE FROM merge_skipped
@@ -83,19 +90,25 @@ BEGIN
       FROM merge_transactions, merge_restore WHERE needs_choice ON CONFLICT DO NOTHING;
 END $$;
 
+CREATE FUNCTION has_choice() RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped)
+        OR EXISTS (TABLE merge_pair_answers) AND NOT EXISTS (SELECT FROM merge_restore WHERE needs_choice)
+$$;
+
 -- True if this run adds a transaction to the stored choice, or removes one.
 CREATE FUNCTION changes_choice() RETURNS bool LANGUAGE sql AS $$
-    SELECT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped))
+    SELECT has_choice()
        AND ARRAY(SELECT id FROM merge_skipped ORDER BY 1)
            <> ARRAY(SELECT DISTINCT id FROM merge_comment_lines WHERE id IS NOT NULL ORDER BY 1)
 $$;
 
 CREATE PROCEDURE record_skipped() LANGUAGE plpgsql AS $$
 BEGIN
-    IF EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) THEN
+    IF has_choice() THEN
         EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
-            (SELECT string_agg(concat_ws(' ', (SELECT describe_branch()), skip_mark(id, committed)), E'\n' ORDER BY id)
-               FROM merge_skipped JOIN merge_transactions USING (id)),
+            (SELECT string_agg(concat_ws(' ', verb, (SELECT describe_branch()), skip_mark(id, committed)),
+                               E'\n' ORDER BY id)
+               FROM merge_skipped JOIN merge_transactions USING (id) LEFT JOIN merge_confirmed USING (id)),
             (SELECT string_agg(line, E'\n' ORDER BY number) FROM merge_comment_lines WHERE id IS NULL)));
     END IF;
 END $$;

@@ -33,7 +33,23 @@ BEGIN
     ANALYZE merge_compared;
 END $$;
 
+-- If a parent is not compared, its key may be that of a stranger here. So its children are not compared either.
+CREATE PROCEDURE drop_unclear_children() LANGUAGE sql AS $$
+    WITH RECURSIVE unclear_links AS MATERIALIZED (
+        SELECT DISTINCT parent_group, child_group FROM merge_links
+         WHERE parent_group <> child_group AND (parent IN (TABLE merge_renumbered)
+                OR parent_group IN (SELECT g FROM merge_held WHERE state <> 'earlier'))),
+    children (g) AS (
+        SELECT child_group FROM unclear_links
+         WHERE parent_group NOT IN (SELECT g FROM merge_transactions JOIN merge_compared USING (id))
+        UNION SELECT child_group FROM unclear_links JOIN children ON g = parent_group),
+    dropped AS (
+        DELETE FROM merge_compared WHERE id IN (SELECT id FROM merge_transactions JOIN children USING (g)) RETURNING id)
+    INSERT INTO merge_uncompared SELECT DISTINCT root FROM merge_sizes JOIN dropped USING (id) WHERE has_inserts
+$$;
+
 CALL choose_compared();
+CALL drop_unclear_children();
 
 -- One staged table stands for all partitions.
 CREATE TEMP TABLE merge_compared_tables AS

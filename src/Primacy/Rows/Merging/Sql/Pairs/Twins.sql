@@ -3,9 +3,6 @@
 --
 --   same 740 at TIME '{"timeline":"00000002","twins":[["public.orders",{"id":"17"},{"id":"10001"}]]}'
 
--- The transactions that are decided: a pair is the "same" or "distinct". A step that both servers took (Repeats.sql)
--- was "redone" or is "unrelated". These are two questions: another person may have paid the same invoice.
-CREATE TEMP TABLE merge_pair_answers (id int8, verb text);
 -- "lost" has the values that identify an inserted row, and "again" those of its twin.
 CREATE TEMP TABLE merge_named_twins (name text, lost jsonb, again jsonb);
 -- The keys of the rows that repeated transactions have inserted. "new" is null for a row without a twin.
@@ -139,13 +136,18 @@ END $$;
 -- In an export without versions, a group can have further transactions. These are held back, as after a skip.
 CREATE PROCEDURE leave_out_repeated() LANGUAGE plpgsql AS $$
 BEGIN
+    -- What an earlier run has recorded holds until the opposite answer is given.
+    INSERT INTO merge_pair_answers
+    SELECT id, verb FROM merge_comment_lines
+     WHERE id IS NOT NULL AND verb IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE
+       AND (id, CASE verb WHEN 'same' THEN 'distinct' ELSE 'unrelated' END) NOT IN (TABLE merge_pair_answers);
     -- A stored skip would count as the choice that a restore needs from a person.
     IF NOT EXISTS (TABLE merge_pair_answers) OR EXISTS (SELECT FROM merge_restore WHERE needs_choice) THEN
         RETURN;
     END IF;
     WITH repeated AS (
-        SELECT DISTINCT id FROM merge_pair_answers JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
-         WHERE verb IN ('same', 'redone') AND state IS DISTINCT FROM 'earlier'),
+        SELECT id FROM merge_confirmed JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
+         WHERE state IS DISTINCT FROM 'earlier'),
     skipped AS (INSERT INTO merge_skipped TABLE repeated ON CONFLICT DO NOTHING)
     INSERT INTO merge_held AS h
     SELECT g, format('changed the same rows as transaction %s, which was done again', min(r.id)),
