@@ -27,6 +27,9 @@ internal sealed class RewrittenRows(TableHistory table, long bytesMax)
     /// <summary>The identifying columns with large values that only the copies of the present rewrite show.</summary>
     int[] _lacking = [];
 
+    /// <summary>Their values in the first copy of each changed row.</summary>
+    readonly Dictionary<string, string?[]> _supplied = [];
+
     /// <summary>True if rows could not be told apart, or did not fit. The changes must not be applied then.</summary>
     public bool HasFailed { get; private set; }
 
@@ -80,7 +83,9 @@ internal sealed class RewrittenRows(TableHistory table, long bytesMax)
         if (!_earlier.TryGetValue(KeyOf(copy), out var same))
             return;
         // Rows that are equal in the compared columns may differ in the converted ones.
-        HasFailed |= same.Count != 1 && _converted.Length + _lacking.Length > 0;
+        HasFailed |= same.Count != 1 && _converted is not [];
+        if (!HasFailed && _lacking is not [] && !AgreesWithEarlierCopies(copy))
+            HasFailed = true;
         if (HasFailed || !same.TryPop(out var change))
             return;
         foreach (var column in _lacking.Where(i => change.Old?[i] is Undecoded && change.New![i] is Undecoded))
@@ -92,6 +97,7 @@ internal sealed class RewrittenRows(TableHistory table, long bytesMax)
 
     public void EndCopies()
     {
+        _supplied.Clear();
         HasFailed |= _earlier.Values.Any(same => same.Count > 0);
         IndexBy(Identity);
     }
@@ -115,6 +121,16 @@ internal sealed class RewrittenRows(TableHistory table, long bytesMax)
         decimal.TryParse(one, CultureInfo.InvariantCulture, out var first)
         && decimal.TryParse(other, CultureInfo.InvariantCulture, out var second)
         && first == second;
+
+    bool AgreesWithEarlierCopies(string?[] copy)
+    {
+        var values = Array.ConvertAll(_lacking, i => copy[i]);
+        if (!_supplied.TryAdd(KeyOf(copy), values))
+            return _supplied[KeyOf(copy)].SequenceEqual(values);
+        Bytes += Measure(values);
+        HasFailed |= Bytes > bytesMax;
+        return true;
+    }
 
     void Convert(CombinedChange change, int column, string? value)
     {

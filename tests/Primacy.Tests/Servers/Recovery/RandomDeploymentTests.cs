@@ -38,7 +38,7 @@ public sealed class RandomDeploymentTests : IDisposable
     {
         get
         {
-            var range = ReadNumbers("PRIMACY_DEPLOYMENT_SEEDS") ?? [1, 6];
+            var range = ReadNumbers("PRIMACY_DEPLOYMENT_SEEDS") ?? [16, 21];
             TheoryData<int, int, int> failovers = [];
             foreach (var major in ReadNumbers("PRIMACY_DEPLOYMENT_VERSIONS") ?? [PostgresSource.DownloadedMajor])
             foreach (var seeds in Enumerable.Range(range[0], range[^1] - range[0] + 1).Chunk(SeedsPerFailover))
