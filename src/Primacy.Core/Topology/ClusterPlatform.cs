@@ -13,6 +13,7 @@ internal enum ClusterPlatform
     PatroniPods,
 }
 
+/// <summary>The groups of platforms.</summary>
 internal static class ClusterPlatforms
 {
     public static bool IsPods(this ClusterPlatform platform) =>
