@@ -73,6 +73,15 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
             "INSERT INTO person (name) VALUES ('ada') | INSERT INTO seat VALUES (1, 'window')",
             "INSERT INTO person (name) VALUES ('bob') | INSERT INTO seat VALUES (1, 'window')"
         ),
+        ["inferred"] = (
+            """
+            CREATE TABLE post (id serial PRIMARY KEY, title text); CREATE TABLE detail (post_id int PRIMARY KEY);
+            CREATE TABLE note (about int);
+            INSERT INTO post SELECT FROM generate_series(1, 40); INSERT INTO detail SELECT id FROM post
+            """,
+            $"{Post("Hello")} | INSERT INTO note VALUES (41)",
+            $"{Post("Other")} | {Post("Hello")}"
+        ),
         ["large"] = (
             """
             CREATE TABLE person (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
@@ -169,6 +178,17 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     }
 
     [Fact]
+    public async Task UniqueReference_OfATwin_IsNotOfferedAsAParent()
+    {
+        Expect(await RecoverAsync("inferred", [], "all", "1", "y"), 0, "[1/6/s]");
+
+        Assert.Equal(
+            "(Hello)",
+            await Lab.ListAsync(Kept, "inferred", "SELECT title FROM note JOIN post ON id = about")
+        );
+    }
+
+    [Fact]
     public async Task EqualInsert_BesideAnotherUpdate_IsAConflict()
     {
         Expect(await RecoverAsync("edited", [], "3", "y"), 0, "Both servers changed public.page.body");
@@ -233,6 +253,9 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
     static string Complete(string job) =>
         $"UPDATE job SET state = 'done' WHERE name = '{job}'; INSERT INTO receipt VALUES ('{job}')";
+
+    static string Post(string title) =>
+        $"INSERT INTO post (title) VALUES ('{title}'); INSERT INTO detail VALUES (lastval())";
 
     static string Ticket(int number, string title) =>
         $"INSERT INTO ticket VALUES (DEFAULT, {number}, '{title}', 'a', 'b', 'c', 'd', 'e')";

@@ -65,8 +65,12 @@ CREATE PROCEDURE infer_references() LANGUAGE sql AS $$
     SELECT line, format('%s and %s existing values agree',
                         CASE WHEN score > 0 THEN 'its name' ELSE 'the lost transactions' END, rows) FROM confirmed;
     SELECT link_reference(c, d) FROM merge_references WHERE (d).place = 'the data';
+    -- A unique column that turns out to be a reference has no keys of its own, not even those of twins.
+    DELETE FROM merge_keys
+     WHERE g IN (TABLE merge_done) AND (root, col) NOT IN (SELECT (c).root, (c).name FROM merge_key_columns);
     DELETE FROM merge_new_keys
-     WHERE state = 'new' AND (root, col) NOT IN (SELECT (c).root, (c).name FROM merge_key_columns);
+     WHERE (state = 'new' OR (root, col) IN (SELECT root, col FROM merge_twin_keys))
+       AND (root, col) NOT IN (SELECT (c).root, (c).name FROM merge_key_columns);
     DELETE FROM merge_candidates WHERE score = 0 AND (parent, parent_col) NOT IN (SELECT root, col FROM merge_new_keys);
 $$;
 
