@@ -42,24 +42,30 @@ internal static class BackgroundLoops
     /// </summary>
     public static void EndWithHost<T>(this IServiceCollection services)
         where T : IAsyncDisposable =>
-        services.AddSingleton<IHostedService>(provider => new Ending(provider.GetRequiredService<T>()));
+        services.AddSingleton<IHostedService>(provider => new Ending(
+            provider.GetRequiredService<T>(),
+            provider.GetRequiredService<IHostApplicationLifetime>(),
+            provider.GetRequiredService<ILogger<T>>()
+        ));
 
-    sealed class Ending(IAsyncDisposable owner) : IHostedLifecycleService
+    sealed class Ending(IAsyncDisposable owner, IHostApplicationLifetime lifetime, ILogger logger)
+        : DeferredService(lifetime),
+            IHostedLifecycleService
     {
         /// <summary>A host may be stopped twice at once, and both calls have to wait.</summary>
         readonly Lazy<Task> _end = new(() => owner.DisposeAsync().AsTask());
 
-        public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+        protected override ILogger Logger => logger;
 
-        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+        public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
         public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
         public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
         public Task StoppedAsync(CancellationToken cancellationToken) => _end.Value;
+
+        protected override Task RunAsync(CancellationToken stoppingToken) => Task.CompletedTask;
     }
 
     sealed class Loop<T>(Func<CancellationToken, Task> run, IHostApplicationLifetime lifetime, ILogger logger)

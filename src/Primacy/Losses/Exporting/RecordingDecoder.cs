@@ -98,8 +98,9 @@ internal sealed class RecordingDecoder
             : default;
         if (primary is not { Error: null, Info: { } info })
             throw new IOException(primary.Error);
+        // A comparison also ends at damage, as where a standby has stopped overwriting its segment.
         if ((compared.At ?? (compared.IsAhead ? info.FlushedLsn : null)) is not { } common)
-            return new(null, compared.IsContained);
+            return new(null, compared.IsContained && _manifest.IntactFrom is null);
         // A common commit after the bound shows that the standby has overwritten lost WAL with that of the primary.
         return HasCommit(wal, bound, common) ? new(null) : new($"{compared.At ?? bound}");
     }
