@@ -149,7 +149,9 @@ BEGIN
          WHERE change = 'u' AND col <> ALL ($3) AND (g, col, new -> col) NOT IN (
                    SELECT a.g, a.col::text, l.new -> a.col::text FROM merge_agreements AS a JOIN lost AS l USING (r))
         $query$, t.staged, original_of(t))
-      USING t.staged, t.columns, ARRAY(SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c));
+      USING t.staged, t.columns, ARRAY(
+          SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c)
+          UNION SELECT col FROM merge_conflicts WHERE staged = t.staged AND is_time AND g < carried_group());
 END $$;
 
 CREATE FUNCTION equal_change(columns name[]) RETURNS text LANGUAGE sql AS $$

@@ -127,14 +127,19 @@ CREATE FUNCTION mentions_in(u merge_undecided, wanted text) RETURNS text LANGUAG
         u.needs_prefix)
 $$;
 
+-- Inserts are the same under the locks, so their columns without a mention are searched only before them.
 CREATE PROCEDURE find_mentions() LANGUAGE plpgsql AS $$
 DECLARE
+    searched merge_undecided[] := ARRAY(
+        SELECT one FROM merge_undecided AS one
+         WHERE format('mentions %s %s', (c).staged, (c).name) NOT IN (SELECT query FROM merge_remembered));
+    began timestamptz;
+    count int8;
     key record;
     u merge_undecided;
     longest int;
 BEGIN
-    FOR key IN SELECT (c).*, as_text(c) AS value, sets(c) FROM merge_key_columns
-                WHERE EXISTS (SELECT FROM merge_undecided) LOOP
+    FOR key IN SELECT (c).*, as_text(c) AS value, sets(c) FROM merge_key_columns WHERE cardinality(searched) > 0 LOOP
         EXECUTE format('INSERT INTO merge_new_keys SELECT $1, $2, %1$s, ''new'', "#group", "#transaction" '
                        'FROM %2$I AS b WHERE %3$s AND '
                        || CASE key.form WHEN 'integer' THEN 'b.%4$I IS NOT NULL'
@@ -143,10 +148,16 @@ BEGIN
     END LOOP;
     ANALYZE merge_new_keys;
     longest := max(octet_length(value)) FROM merge_new_keys;
-    FOR u IN SELECT * FROM merge_undecided WHERE longest > 0 LOOP
+    FOR u IN SELECT * FROM unnest(searched) WHERE longest > 0 LOOP
+        began := clock_timestamp();
         EXECUTE 'INSERT INTO merge_mentions ' || mentions_in(u, format(
             'octet_length(value) <= %s AND value IN (SELECT value FROM merge_new_keys '
             'WHERE (root::oid, col) <> (%L, %L))', longest, (u.c).root::oid, (u.c).name));
+        GET DIAGNOSTICS count = ROW_COUNT;
+        INSERT INTO merge_remembered
+        SELECT format('mentions %s %s', staged, (u.c).name), '{}', clock_timestamp() - began
+          FROM merge_tables, merge_log
+         WHERE staged = (u.c).staged AND modifications = '{}' AND is_complete AND count = 0;
     END LOOP;
     ANALYZE merge_mentions;
 END $$;

@@ -41,13 +41,17 @@ CREATE PROCEDURE fold_steps() LANGUAGE sql AS $$
 $$;
 
 -- Returns an expression for a column of a row (as "a") after a fold (as "f"). A sum that equals the value of its last
--- step is written as that step wrote it.
+-- step is written as that step wrote it. Of two times of change, the later one stays.
 CREATE FUNCTION folded_value(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT format('CASE WHEN f.sources ->> %1$L IS NULL THEN a.%1$I ELSE (SELECT %3$s FROM %2$I AS s '
                   'WHERE s."#row" = (f.sources ->> %1$L)::int AND s."#net" IS NOT NULL AND s."#change" = ''u'') END',
                   c.name, c.staged,
                   CASE WHEN rule_of(c) = 'add' THEN format('CASE WHEN %1$s <> %2$s THEN (%1$s)::%3$s ELSE %4$s END',
                                                            total, exact_number(c, last), c.staged_type, last)
+                       WHEN is_named_as_stamp(c.name) AND EXISTS (
+                                SELECT FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND is_time)
+                       THEN format('greatest(%s, CASE WHEN f.net IN (SELECT r FROM merge_conflicts WHERE col = %2$L) '
+                                   'THEN a.%2$I END)', last, c.name)
                        ELSE last END)
       FROM format('s.%I', c.name) AS last,
            format('coalesce(a.%1$I::text::numeric, 0) + (f.sums ->> %1$L)::numeric', c.name) AS total

@@ -6,12 +6,15 @@ CREATE PROCEDURE date_net_conflicts() LANGUAGE sql AS $$
      WHERE x.g < carried_group() AND f.net = x.r AND s.r = (f.sources ->> x.col::text)::int
 $$;
 
--- The conflict of a sum stays with the row, since any of its steps can be added. If both sides have deleted the row,
--- each of its real changes may have been made on both.
+-- The conflict of a sum or of a time such as updated_at stays with the row, since any of its steps can be applied. If
+-- both sides have deleted the row, each of its real changes may have been made on both.
 CREATE PROCEDURE split_net_conflicts() LANGUAGE sql AS $$
     WITH split AS (
         DELETE FROM merge_conflicts AS x USING merge_folds AS f
-         WHERE f.net = x.r AND (f.sums ->> x.col::text IS NULL OR num_nulls(fork, loser, kept) > 0) RETURNING x.*)
+         WHERE f.net = x.r AND (f.sums ->> x.col::text IS NULL OR num_nulls(fork, loser, kept) > 0)
+           AND NOT (is_time AND (x.staged, x.col) IN (SELECT (c).staged, (c).name FROM merge_contested
+                                                       WHERE is_named_as_stamp((c).name) AND rule_of(c) IS NULL))
+        RETURNING x.*)
     INSERT INTO merge_conflicts (staged, col, r, g, transaction, is_known, fork, loser, kept, is_time, net)
     SELECT x.staged, x.col, s.r, s.g, s.transaction, is_known, fork, loser, kept, is_time, s.net
       FROM split AS x JOIN merge_applied_cells AS c ON (c.net, c.col) = (x.r, x.col) JOIN merge_steps AS s ON s.r = c.r;

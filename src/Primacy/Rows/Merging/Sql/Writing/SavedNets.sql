@@ -39,7 +39,8 @@ BEGIN
             SELECT last.net, last.col, to_jsonb(l.*) ->> last.col AS value
               FROM last JOIN %2$I AS l ON l."#row" = last.r AND l."#change" = 'u'
             UNION ALL
-            SELECT f.net, col, (fork::numeric + coalesce((sums ->> col::text)::numeric, 0))::text
+            SELECT f.net, col, CASE WHEN sums ->> col::text IS NULL THEN fork
+                                    ELSE (fork::numeric + (sums ->> col::text)::numeric)::text END
               FROM merge_conflicts AS x JOIN merge_folds AS f ON f.net = x.r WHERE x.staged = $1)
         INSERT INTO %2$I ("#row", "#group", "#change" %3$s)
         SELECT b."#row", b."#group", b."#change" %4$s
