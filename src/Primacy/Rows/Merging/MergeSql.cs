@@ -35,6 +35,7 @@ internal static class MergeSql
         "Counters",
         "Conflicts",
         "StepConflicts",
+        "Disputes",
         "Serials",
         "Keys",
         "OldKeys",

@@ -51,6 +51,11 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         var undo = await RecoverAsync(database, "--undo");
         Assert.Equal(0, undo.GetProperty("held").GetInt32());
         Assert.Equal(before, await lab.DumpAsync(database));
+        if (MergeStepCases.All.ContainsKey(database) && merge.GetProperty("held").GetInt32() > 0)
+        {
+            var again = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
+            Assert.Equal(merge.GetProperty("held").GetInt32(), again.GetProperty("held").GetInt32());
+        }
     }
 
     static string TextOf(JsonElement merge) =>

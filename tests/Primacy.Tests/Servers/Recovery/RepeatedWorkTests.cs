@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Primacy.Rows.Merging;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;
@@ -17,6 +18,12 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     const string Orders = "SELECT name, city, note FROM orders JOIN customer AS c ON c.id = customer";
     const string Claim = "UPDATE job SET state = 'active'";
     const string Move = "UPDATE customer SET city = 'Rome' WHERE name = 'ada'";
+    const string Grant = "UPDATE invoice SET status = 'waived' WHERE name = 'a'";
+    const string Remove = "DELETE FROM invoice WHERE name = 'a'; INSERT INTO payment VALUES ('again')";
+
+    const string Revoke = """
+        UPDATE invoice SET status = 'open' WHERE name = 'a'; INSERT INTO payment VALUES ('again')
+        """;
 
     const string Invoices = """
         CREATE TABLE invoice (name text PRIMARY KEY, status text); CREATE TABLE payment (payer text);
@@ -82,6 +89,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
             $"{Post("Hello")} | INSERT INTO note VALUES (41)",
             $"{Post("Other")} | {Post("Hello")}"
         ),
+        ["revoked"] = (Invoices, $"{Grant} | {Revoke}", $"{Grant} | {Revoke}"),
+        ["cleaned"] = (Invoices, $"{Settle("a", "paid", "ann")} | {Remove}", $"{Settle("a", "paid", "cy")} | {Remove}"),
         ["large"] = (
             """
             CREATE TABLE person (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
@@ -158,6 +167,23 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         Expect(await DecideAsync("stranger", "repeated seat.place"), 3, "1 transaction is back");
 
         Expect(await DecideAsync("stranger", "repeated seat.place"), 3, "1 transaction is held back");
+    }
+
+    [Theory]
+    [InlineData("revoked")]
+    [InlineData("cleaned")]
+    public async Task Repetition_OfALaterStep_DoesNotReleaseAnEarlierOne(string database)
+    {
+        const string Commits = "SELECT id || ' at ' || exact_time(committed) FROM merge_transactions ORDER BY id";
+        var before = await Lab.DumpAsync(database);
+        var dryRun = new MergeOptions { IsDryRun = true };
+        var merge = MergeStatements.ForMerge(Lab.FindFile(database, "merge.node-1.sql"), dryRun);
+        var commits = await Lab.SendAsync(database, merge.Append(new(Commits)), dryRun);
+
+        var run = await DecideAsync(database, $"redone {commits.Split('\n')[1]}");
+
+        Assert.Contains("1 transaction is left out", run.Out, StringComparison.Ordinal);
+        Assert.Equal(before, await Lab.DumpAsync(database));
     }
 
     [Fact]

@@ -242,7 +242,7 @@ BEGIN
     END IF;
     CALL create_journal('undo_' || replace(gen_random_uuid()::text, '-', ''), $query$
         SELECT * FROM merge_journal AS j
-         WHERE entry IN ('run', 'transaction') AND NOT EXISTS (SELECT FROM merge_held WHERE g = j.g)
+         WHERE entry IN ('run', 'transaction', 'dispute') AND NOT EXISTS (SELECT FROM merge_held WHERE g = j.g)
         $query$, 'The transactions that an undo has taken back.');
     CALL protect_history();
     CALL publish_undo(summary.carried);

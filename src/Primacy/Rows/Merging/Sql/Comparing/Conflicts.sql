@@ -119,7 +119,9 @@ DECLARE
 BEGIN
     PERFORM set_current_table(c.root);
     UPDATE merge_conflicts AS x SET rule = CASE
-               WHEN is_known AND fork IS NOT DISTINCT FROM loser THEN 'kept'
+               WHEN is_known AND fork IS NOT DISTINCT FROM loser AND ((net, col) IN (
+                        SELECT net, col FROM merge_cells JOIN merge_passed_cells USING (r, col))) IS NOT TRUE
+               THEN 'kept'
                -- Repeated work has moved the status on, as when it has completed a job that this step claims.
                WHEN is_named_as_status(c.name)
                     AND (r, col, hashtextextended(kept COLLATE "C", 0)) IN (TABLE merge_passed_cells) THEN 'kept'

@@ -145,7 +145,8 @@ CREATE PROCEDURE locate_rows() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM locate(t) FROM merge_modified;
     INSERT INTO merge_disputed
-    SELECT DISTINCT net, false, false FROM merge_reopened WHERE net NOT IN (SELECT r FROM merge_disputed);
+    SELECT DISTINCT net, false, false FROM merge_reopened WHERE net NOT IN (SELECT r FROM merge_disputed)
+    UNION ALL SELECT r, true, false FROM merge_orphaned_steps;
     UPDATE merge_disputed SET is_written = true WHERE r IN (SELECT net FROM merge_reopened WHERE col IS NULL);
     CREATE INDEX ON merge_places (place);
     ANALYZE merge_places, merge_held, merge_disputed;

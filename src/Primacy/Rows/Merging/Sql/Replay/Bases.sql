@@ -14,6 +14,8 @@ CREATE TEMP TABLE merge_reopened (net int, col name);
 CREATE TEMP TABLE merge_rebased (net int);
 -- The cells that a repeated step has replaced, with the hash of its value.
 CREATE TEMP TABLE merge_passed_cells (r int, col name, hash int8);
+-- The missing steps of rows that repeated work has deleted. They may have been repeated, too.
+CREATE TEMP TABLE merge_orphaned_steps (r int);
 
 CREATE FUNCTION find_resumed_rows(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -167,6 +169,22 @@ CREATE PROCEDURE drop_overtaken_cells() LANGUAGE sql AS $$
       FROM overtaken WHERE was_added AND kind <> 'sum' ON CONFLICT DO NOTHING
 $$;
 
+-- A missing step must not undo a later, repeated one unasked: that may have revoked the right which it grants.
+CREATE PROCEDURE dispute_passed_steps() LANGUAGE sql AS $$
+    INSERT INTO merge_reopened
+    SELECT DISTINCT net, col FROM merge_cell_states JOIN merge_passed_cells USING (r, col)
+     WHERE state IS NULL AND kind <> 'sum' AND NOT is_touch;
+    WITH steps AS MATERIALIZED (SELECT s.*, state FROM merge_steps AS s LEFT JOIN merge_held USING (g)),
+    passed AS (
+        SELECT DISTINCT c.r, c.g, change FROM merge_cell_states AS c JOIN steps AS removal USING (net)
+         WHERE c.state IS NULL AND NOT is_touch AND removal.state = 'done' AND change IN ('d', 'm')
+           AND net NOT IN (SELECT net FROM steps WHERE change = 'i' AND coalesce(state, 'held') = 'held')),
+    orphaned AS (INSERT INTO merge_orphaned_steps SELECT r FROM passed WHERE change = 'd')
+    INSERT INTO merge_held
+    SELECT g, 'updated a row that repeated work has moved to another partition', 'row-moved' FROM passed
+     WHERE change = 'm' ON CONFLICT DO NOTHING;
+$$;
+
 -- Leaves only the missing steps, of rows that have not been removed for good.
 CREATE PROCEDURE pass_present_steps() LANGUAGE sql AS $$
     CALL drop_overtaken_cells();
@@ -176,6 +194,7 @@ CREATE PROCEDURE pass_present_steps() LANGUAGE sql AS $$
     SELECT c.r, c.col, done.new FROM merge_cells AS c JOIN (
            SELECT DISTINCT ON (net, number) * FROM merge_cell_states WHERE state = 'done' ORDER BY net, number, r DESC
            ) AS done USING (net, number) WHERE c.r < done.r;
+    CALL dispute_passed_steps();
     INSERT INTO merge_rebased SELECT net FROM merge_steps JOIN merge_held USING (g) WHERE state = 'done';
     DELETE FROM merge_steps WHERE net IN (
         SELECT net FROM merge_steps JOIN merge_held USING (g) WHERE change IN ('d', 'm') AND state <> 'held');
@@ -190,6 +209,7 @@ BEGIN
     IF EXISTS (SELECT FROM merge_held WHERE state <> 'held') THEN
         CALL pass_present_steps();
     END IF;
+    CALL reopen_undone_disputes();
     INSERT INTO merge_nets SELECT staged, net, min(r) FILTER (WHERE change = 'i') FROM merge_steps GROUP BY 1, 2;
     FOR one IN SELECT (t).* FROM merge_replayed LOOP
         PERFORM hold(format('SELECT net_group(net) FROM merge_nets WHERE staged = %1$L AND first IS NULL '

@@ -100,7 +100,12 @@ BEGIN
         CALL classify_cells();
         CALL find_bases();
         INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id)
-         WHERE NOT EXISTS (SELECT FROM merge_decisions WHERE verb = 'repeated');
+         WHERE id IN (SELECT unnest(skipped) FROM merge_choice UNION SELECT unnest(skipped) FROM merge_options)
+            OR g NOT IN (
+                   SELECT g FROM (SELECT staged, g, col FROM merge_cells
+                                  UNION ALL SELECT staged, g, NULL FROM merge_steps WHERE change = 'd') AS s
+                     JOIN merge_tables USING (staged) JOIN merge_decisions AS d USING (root)
+                    WHERE verb = 'repeated' AND d.col IS NOT DISTINCT FROM s.col);
         INSERT INTO merge_folded TABLE merge_nets;
         ANALYZE merge_nets, merge_folded, merge_withdrawn;
         CALL fold_steps();

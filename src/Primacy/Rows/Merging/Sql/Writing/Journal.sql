@@ -16,7 +16,7 @@
 --                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
 --                the value. "rel" is the partition that has received the row.
 --   sum          "before" is an array of transactions, and "after" that of their differences (SavedNets.sql)
---   dispute      the column "col" of the row "r" is still disputed (SavedNets.sql)
+--   dispute      the column "col" of the row "r" is still disputed by the step "name" (Disputes.sql)
 --   key          the old key "before" and the new one "after", in the table "rel"
 --   link         "numbers" are the groups that the group refers to, or shares a row with
 CREATE TEMP TABLE merge_journal (
@@ -124,6 +124,7 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     UNION ALL
     SELECT 'decision', NULL, jsonb_build_object('verb', rule, 'root', root::oid, 'col', name)
       FROM merge_columns AS c, rule_of(c) AS rule WHERE rule IN ('add', 'greatest');
+    INSERT INTO merge_journal (entry, r, col, name) SELECT 'dispute', net, col, name FROM merge_open_disputes;
     UPDATE merge_journal SET transaction = without_epoch(txid_current()) WHERE entry = 'run';
 $$;
 
@@ -140,7 +141,6 @@ DECLARE
         entries('original', 'merge_inherited' || carried, 'g', 'g', 'transaction', 'id', 'committed', 'committed'),
         entries('base', 'merge_bases', 'transaction', 'id', 'before', 'committed'),
         entries('sum', 'merge_shares', 'col', 'col', 'r', 'r', 'before', 'transactions', 'after', 'differences'),
-        entries('dispute', 'merge_open_disputes', 'col', 'col', 'r', 'r'),
         entries('key', 'merge_keys' || carried, 'g', 'g', 'rel', 'root', 'col', 'col',
                 'before', 'old', 'after', 'new'),
         entries('link', 'merge_needed_groups' || carried, 'g', 'g', 'numbers', 'parents')];

@@ -8,13 +8,6 @@ SELECT c.net AS r, col, array_agg(transaction) AS transactions,
        array_agg(difference) FILTER (WHERE difference IS NOT NULL AND NOT is_dropped) AS differences
   FROM merge_applied_cells AS c JOIN merge_steps USING (r) WHERE c.net IN (TABLE merge_divisible) GROUP BY 1, 2;
 
--- The columns of written rows in which a held step has a conflict; null for a deletion. This run hides the evidence.
-CREATE TEMP VIEW merge_open_disputes AS
-SELECT net AS r, col FROM merge_conflicts JOIN merge_withdrawn USING (g) WHERE net IS NOT NULL
-UNION
-SELECT net, NULL FROM merge_steps JOIN merge_withdrawn USING (g)
- WHERE change IN ('d', 'm') AND net IN (SELECT r FROM merge_disputed WHERE is_written);
-
 -- The groups that an undo has to leave if it leaves "g".
 CREATE TEMP VIEW merge_needed_groups AS
 SELECT g, array_agg(needed) AS parents
