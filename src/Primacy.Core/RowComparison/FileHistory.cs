@@ -45,7 +45,7 @@ internal sealed class FileHistory
 
     public RowHistory? Find(RowPosition at) => _present.TryGetValue(at, out var row) ? row : null;
 
-    /// <summary>Returns the intermediate versions of a row, oldest first; none unless they show all its changes.</summary>
+    /// <summary>Returns the intermediate versions of a row, oldest first; none if a change is missing.</summary>
     public List<ReplacedVersion> ListVersions(RowHistory row)
     {
         List<ReplacedVersion> versions = [];

@@ -123,22 +123,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     )
     {
         var (unapplied, merges, _) = catalogs;
-        var known = database.Relations.Select(relation => relation.File).ToHashSet();
-        foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
-        {
-            if (!merges.IsHistory(file))
-                Hold(file, "changed a table that was created, dropped, truncated or rewritten");
-        }
-        foreach (var (file, removedBy) in Migrations.Catalog.Discarded)
-        {
-            if (from.Log.Files.ContainsKey(file) && !merges.IsHistory(file))
-                Migrations.Discard(file, removedBy);
-        }
-        foreach (var (number, transaction) in from.Log.Transactions.Index())
-        {
-            if (transaction.HasUnknownStart && transaction.Database == database.Oid)
-                _held[number] = $"transaction {transaction.Id} may have changed further rows before the oldest WAL";
-        }
+        HoldIncomplete(database, merges);
         // Every script lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
         var mayHold = _held.Count > 0 || Migrations.HasWaiting;
@@ -203,6 +188,27 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         using var file = _file;
         if (_isStarted && !_isFinished)
             file.WriteLine(Failure);
+    }
+
+    /// <summary>Notes the transactions of which the script lacks rows.</summary>
+    void HoldIncomplete(CatalogDatabase database, LostMerges merges)
+    {
+        var known = database.Relations.Select(relation => relation.File).ToHashSet();
+        foreach (var file in from.Log.Files.Keys.Where(file => file.Database == database.Oid && !known.Contains(file)))
+        {
+            if (!merges.IsHistory(file))
+                Hold(file, "changed a table that was created, dropped, truncated or rewritten");
+        }
+        foreach (var (file, removedBy) in Migrations.Catalog.Discarded)
+        {
+            if (from.Log.Files.ContainsKey(file) && !merges.IsHistory(file))
+                Migrations.Discard(file, removedBy);
+        }
+        foreach (var (number, transaction) in from.Log.Transactions.Index())
+        {
+            if (transaction.HasUnknownStart && transaction.Database == database.Oid)
+                _held[number] = $"transaction {transaction.Id} may have changed further rows before the oldest WAL";
+        }
     }
 
     void Start()

@@ -114,7 +114,7 @@ internal sealed class MergeTable : IDisposable
     int[] Widen(int[] changed, string?[] row, int lengthMax) =>
         [.. _matched, .. changed, .. _columns.Where(i => row[i]?.Length <= lengthMax)];
 
-    /// <summary>Writes each transaction's own change of a row that has several. False if a version is unknown.</summary>
+    /// <summary>Writes each transaction's own change of a row. Returns false if a version is unknown.</summary>
     bool TryWriteSteps(RowHistory history, ForkRow? old, string?[]? row)
     {
         if (history.Previous == 0 || _versions is null || old is { Unknown: not null })

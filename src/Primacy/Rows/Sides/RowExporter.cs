@@ -118,7 +118,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             await decoder.WriteAsync(side, script, decoded, cancellation);
     }
 
-    /// <summary>If the versions do not fit into memory together, the decoder takes the tables that it can read.</summary>
+    /// <summary>If the versions do not fit into memory, the decoder takes the tables that it can read.</summary>
     async Task<RowVersions?> ReadVersionsAsync(
         TableDecoder decoder,
         IEnumerable<ExportedTable> queried,
