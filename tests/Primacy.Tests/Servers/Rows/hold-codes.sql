@@ -19,6 +19,8 @@ UPDATE session_cache SET content = 'kept';
 -- lost conflict
 UPDATE person SET role = 'admin', visits = 3 WHERE name = 'ann'
 -- lost conflict
+UPDATE person SET visits = 4 WHERE name = 'ann'
+-- lost conflict
 UPDATE session_cache SET content = 'lost'
 -- lost row-changed
 DELETE FROM person WHERE name = 'bob'
