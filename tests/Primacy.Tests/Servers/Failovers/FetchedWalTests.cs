@@ -517,6 +517,12 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
     async Task AssertRecoversAtOnceAsync()
     {
+        // After a restart, a stored loss is listed before the cluster has been checked.
+        var feed = Service.Services.GetRequiredService<SnapshotFeed>();
+        await Eventually.Holds(
+            () => feed.Newest.GetValueOrDefault("orders") is { IsComplete: true },
+            "the first check"
+        );
         var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Equal("1|paid\n2|open\n3|lost\n", await _server.ShellAsync(_server.Psql(2, "TABLE orders ORDER BY id")));
