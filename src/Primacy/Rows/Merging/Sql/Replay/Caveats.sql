@@ -23,7 +23,8 @@ CREATE TEMP VIEW merge_caveat_report AS
 SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transactions,
        printable(format(CASE code
            WHEN 'tainted' THEN 'wrote rows of %s after a transaction that stays out, and may have read its values'
-           ELSE 'not applied, so rows of %s come back in an earlier state; a job may run again' END, root)) AS caveat
+           ELSE 'not applied, so rows of %s come back in an earlier state; if they are jobs, they may run again'
+           END, root)) AS caveat
   FROM merge_caveats JOIN merge_steps USING (r) JOIN merge_tables USING (staged)
  WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root
 UNION ALL
