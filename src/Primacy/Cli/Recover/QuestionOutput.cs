@@ -62,12 +62,9 @@ internal sealed class QuestionOutput(CommandCall call)
 
     /// <summary>States what becomes of the items of a question that stays open.</summary>
     public static string DescribeDefault(MergeQuestion question) =>
-        question.Items.Count(item => !item.Held) switch
-        {
-            0 => "they are held back",
-            var applied when applied == question.Items.Count => "they are applied, and may then exist twice",
-            _ => "those that are not held back are applied, and may then exist twice",
-        };
+        question.IsAboutPairs
+            ? "they are applied unless something else holds them back, and may then exist twice"
+            : "they are held back";
 
     /// <summary>The draft begins with the present decisions, so that it can replace them.</summary>
     public void WriteDraft(DecisionText present, IEnumerable<MergeResult> databases)

@@ -78,7 +78,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     {
         string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
         WriteSentence(
-            "Work that was done again with other or very common content is not found, and will exist twice."
+            "Repeated work is not found, and will exist twice, if its content differs or fits several transactions."
                 + (tables is [] ? "" : $" Only a part of the rows was compared in {string.Join(", ", tables)}.")
         );
     }
