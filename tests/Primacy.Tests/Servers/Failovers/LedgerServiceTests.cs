@@ -120,7 +120,7 @@ public sealed class LedgerServiceTests
         await servers.Lab.PromoteAsync(2, Cancellation);
         await service.RestartAsync();
 
-        await service.NotifiedAsync($"Its WAL is saved in {directory}");
+        await service.NotifiedAsync($"A part of its WAL is saved in {directory}");
         await service.PageShowsAsync(Losses, "was not read completely");
         Assert.True(File.Exists(segment));
 
