@@ -16,12 +16,11 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
     public async Task An_incident_keeps_its_key_when_the_watcher_is_killed()
     {
         await using var receiver = await RecordingReceiver.Start();
-        using var state = new TemporaryDirectory();
         var chance = new Random(20_261_122);
         for (var round = 0; round < Rounds; round++)
         {
-            // Notifications of earlier rounds may be repeated if the watcher was killed before it recorded their
-            // delivery.
+            // A round may rewind its loser before any WAL is recorded. The warning of that would reach a later one.
+            using var state = new TemporaryDirectory();
             var earlier = Keys(receiver, 0);
             var killAfter = TimeSpan.FromMilliseconds(chance.Next(700));
             using (var watcher = Watch(state, receiver))
