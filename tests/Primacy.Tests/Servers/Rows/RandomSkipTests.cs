@@ -52,7 +52,11 @@ public sealed class RandomSkipTests
             new() { [Merged] = (Schema, string.Join(" | ", work.Select(one => one.Sql)), KeptWork) },
             "autovacuum = off"
         );
-        var ids = await lab.RunAsync(Lost, Merged, "SELECT string_agg(transaction::text, ',' ORDER BY number) FROM done");
+        var ids = await lab.RunAsync(
+            Lost,
+            Merged,
+            "SELECT string_agg(transaction::text, ',' ORDER BY number) FROM done"
+        );
         await lab.ExportAsync("queried");
         await lab.ExportRecordingAsync(export: "decoded");
         var states = new Stack<string>();
