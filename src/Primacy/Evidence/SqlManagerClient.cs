@@ -17,6 +17,12 @@ internal abstract class SqlManagerClient(
 
     bool _hasAnswered;
 
+    public QueryDefects? Defects
+    {
+        get => Connection.Defects;
+        init => Connection.Defects = value;
+    }
+
     protected ReconnectingConnection Connection { get; } = new(settings, timeout, time);
 
     protected ConnectionSettings Settings => settings;
@@ -40,6 +46,7 @@ internal abstract class SqlManagerClient(
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested)
         {
+            Defects?.Log(e);
             return empty with
             {
                 Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}",

@@ -15,11 +15,12 @@ internal sealed class ClusterObserver(
     ClusterOptions cluster,
     AdmissionControl admission,
     TimeProvider time,
-    ProbeHandover? handover = null
+    ProbeHandover? handover = null,
+    QueryDefects? defects = null
 ) : IAsyncDisposable
 {
-    readonly ClusterProbes _probes = new(cluster, admission, time, handover);
-    readonly ManagerPoller _managers = new(cluster, time);
+    readonly ClusterProbes _probes = new(cluster, admission, time, handover, defects);
+    readonly ManagerPoller _managers = new(cluster, time, defects);
     readonly EvidenceCollector _evidenceCollector = new(
         new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time)
         {

@@ -9,7 +9,8 @@ internal sealed class ClusterProbes(
     ClusterOptions cluster,
     AdmissionControl admission,
     TimeProvider time,
-    ProbeHandover? handover = null
+    ProbeHandover? handover = null,
+    QueryDefects? defects = null
 ) : IAsyncDisposable
 {
     /// <summary>
@@ -27,6 +28,7 @@ internal sealed class ClusterProbes(
             ?? new InstanceProbe(i.Instance, i.Connection, cluster.Timeout, admission, time)
             {
                 EntersFullServer = cluster.EntersFullServers,
+                Defects = defects,
             }
         ),
     ];

@@ -39,7 +39,7 @@ internal sealed partial class ClusterWatcher(
 
     async Task WatchAsync(ProbeHandover handover, CancellationToken cancellation)
     {
-        await using var observer = new ClusterObserver(cluster, admission, time, handover)
+        await using var observer = new ClusterObserver(cluster, admission, time, handover, new(logger, cluster.Name))
         {
             FindSites = system => sites?.Find(cluster.Name, system, journal.Branches),
         };

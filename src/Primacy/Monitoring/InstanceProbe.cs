@@ -163,6 +163,7 @@ internal sealed class InstanceProbe(
     {
         var waited = Connection is null && settings.ConnectTimeout is { } limit && limit < timeout ? limit : timeout;
         var failed = ProbeFailureClassifier.Classify(error, TimedOut(waited).Detail);
+        Defects?.Log(error);
         _backoff.RecordFailure(failed.Failure, error, took);
         // After the server has cancelled a statement, the connection is ready for the next.
         if (!ProbeFailureClassifier.IsTimeout(error))

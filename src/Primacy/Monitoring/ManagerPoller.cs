@@ -1,10 +1,12 @@
 using Primacy.Evidence;
+using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.Monitoring;
 
 /// <summary>Polls the HA managers of a cluster in the background, independently of one another.</summary>
-internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) : IAsyncDisposable
+internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time, QueryDefects? defects = null)
+    : IAsyncDisposable
 {
     /// <summary>
     /// Patroni runs a query for each request, and the state of managers changes within seconds, not faster.
@@ -20,7 +22,10 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
     const int RestFactor = 20;
 
     readonly CancellationTokenSource _stop = new();
-    readonly PolledManager[] _managers = [.. CreateClients(cluster, time).Select(client => new PolledManager(client))];
+    readonly PolledManager[] _managers =
+    [
+        .. CreateClients(cluster, time, defects).Select(client => new PolledManager(client)),
+    ];
     readonly Lock _gate = new();
     Task[] _polling = [];
     TaskCompletionSource _urgentReport = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -119,7 +124,7 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
     /// </summary>
     static TimeSpan RestAfter(TimeSpan query) => query * RestFactor < RestMax ? query * RestFactor : RestMax;
 
-    static IEnumerable<IManagerClient> CreateClients(ClusterOptions cluster, TimeProvider time)
+    static IEnumerable<IManagerClient> CreateClients(ClusterOptions cluster, TimeProvider time, QueryDefects? defects)
     {
         var (managers, timeout) = (cluster.Managers, cluster.Timeout);
         if (managers.Patroni is { } patroni)
@@ -130,7 +135,7 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
             {
                 var settings = connection with { Database = repmgr.Database };
                 yield return new HostAliasResolver(
-                    new RepmgrClient(instance.Id, settings, timeout, time),
+                    new RepmgrClient(instance.Id, settings, timeout, time) { Defects = defects },
                     managers.HostAliases
                 );
             }
@@ -142,11 +147,12 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time) :
                 {
                     CanBeMoved = managers.Pcp is not null,
                     IsInPod = managers.IsDiscovered,
+                    Defects = defects,
                 },
                 managers.HostAliases
             );
         if (managers.PgAutoFailover is { } monitor)
-            yield return new PgAutoFailoverClient(monitor, timeout, time);
+            yield return new PgAutoFailoverClient(monitor, timeout, time) { Defects = defects };
     }
 
     sealed class PolledManager(IManagerClient client)

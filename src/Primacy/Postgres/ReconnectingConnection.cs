@@ -11,6 +11,8 @@ internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAs
 {
     volatile TConnection? _connection;
 
+    public QueryDefects? Defects { get; set; }
+
     protected TConnection? Connection
     {
         get => _connection;
@@ -36,6 +38,7 @@ internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAs
             }
             catch (Exception e) when (MayBeStale(e, request))
             {
+                Defects?.Log(e);
                 await DisconnectAsync();
             }
         }

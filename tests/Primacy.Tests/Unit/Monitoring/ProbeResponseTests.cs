@@ -1,4 +1,5 @@
 using Primacy.Monitoring;
+using Primacy.Postgres;
 using Primacy.Tests.Postgres;
 using Primacy.Topology;
 using Xunit;
@@ -57,6 +58,28 @@ public sealed class ProbeResponseTests
         });
 
         Assert.Equal(ProbeFailure.Permission, failure.Failure);
+    }
+
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(-1, 1)]
+    public async Task Probe_Fails_LogsOnlyADefectWithItsStackTraceAndOnlyOnce(int port, int traces)
+    {
+        // Nothing listens on port 1. A negative port is a defect, since the configuration lets none through.
+        var settings = ProbeExtensions.Settings(port);
+        var instance = new Instance(new InstanceId("db1"), settings.Host, port);
+        using var log = new LogLines();
+        var time = TimeProvider.System;
+        await using var probe = new InstanceProbe(instance, settings, ProbeExtensions.GenerousTimeout, new(time), time)
+        {
+            Defects = new QueryDefects(log, "north"),
+        };
+
+        await probe.ObserveFailureAsync();
+        await probe.ObserveFailureAsync();
+
+        Assert.Equal(traces, log.All.Count);
+        Assert.All(log.All, line => Assert.Contains("   at Primacy.", line, StringComparison.Ordinal));
     }
 
     static async Task<ProbeOutcome.Failed> ProbeAsync(Func<FakePostgresSession, Task> respond)
