@@ -16,12 +16,13 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
     public async Task An_incident_keeps_its_key_when_the_watcher_is_killed()
     {
         await using var receiver = await RecordingReceiver.Start();
+        using var state = new TemporaryDirectory();
         var chance = new Random(20_261_122);
         for (var round = 0; round < Rounds; round++)
         {
-            // A round may rewind its loser before any WAL is recorded. The warning of that would reach a later one.
-            using var state = new TemporaryDirectory();
-            var earlier = Keys(receiver, 0);
+            // Notifications of earlier rounds may be repeated if the watcher was killed before it recorded their
+            // delivery.
+            var earlier = SplitKeys(receiver);
             var killAfter = TimeSpan.FromMilliseconds(chance.Next(700));
             using (var watcher = Watch(state, receiver))
             {
@@ -33,10 +34,10 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
             }
             using (var watcher = Watch(state, receiver))
             {
-                await Eventually.Holds(() => Keys(receiver, 0).Length > earlier.Length, "the split is notified");
+                await Eventually.Holds(() => SplitKeys(receiver).Length > earlier.Length, "the split is notified");
                 watcher.Kill();
             }
-            var key = Assert.Single(Keys(receiver, 0).Except(earlier));
+            var key = Assert.Single(SplitKeys(receiver).Except(earlier));
             // The state at the time of the notification must be in the journal. A later entry may come from the first
             // probe of the next watcher, before it has reached all servers.
             var found = JournalReader.Read(JournalOf(state), journal => IncidentRows.Find(journal, key));
@@ -53,7 +54,7 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
                 );
             }
             Assert.Contains($"{key} firing", receiver.Received);
-            Assert.Equal(earlier.Length + 1, Keys(receiver, 0).Length);
+            Assert.Equal(earlier.Length + 1, SplitKeys(receiver).Length);
         }
     }
 
@@ -140,6 +141,10 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
 
     static string[] Keys(RecordingReceiver receiver, int since) =>
         [.. receiver.Received.Skip(since).Select(words => words.Split(' ')[0]).Distinct()];
+
+    /// <summary>A round may rewind its loser before any WAL is recorded, and a later one gets that warning.</summary>
+    static string[] SplitKeys(RecordingReceiver receiver) =>
+        [.. Keys(receiver, 0).Where(key => !key.Contains("/lost-commits/", StringComparison.Ordinal))];
 
     static string[] Statuses(RecordingReceiver receiver, int since) =>
         [.. receiver.Received.Skip(since).Select(words => words.Split(' ')[1])];
