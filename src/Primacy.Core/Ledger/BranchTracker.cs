@@ -89,6 +89,7 @@ internal sealed record BranchTracker
             WaitingSince = null,
         };
         next = view.Primaries.Aggregate(next, (tracker, primary) => tracker.WithPrimary(view, primary));
+        next = view.Standbys.Aggregate(next, (tracker, standby) => tracker.WithStranded(view, standby));
         var branches = next.Branches.Select(branch => WithSplit(branch, newest)).ToList();
         List<Loss> abandoned = [];
         foreach (var branch in branches.FindAll(one => !view.Primaries.Any(primary => Writes(primary, one))))
@@ -178,6 +179,26 @@ internal sealed record BranchTracker
             Branches = [.. others, .. unobserved, own],
             Histories = [.. Histories.Where(one => one.Switches.Except(lineage.Switches).Any()), lineage],
         };
+    }
+
+    /// <summary>Adds the branch of a <see cref="StrandedStandby"/>, unless it is accounted for.</summary>
+    BranchTracker WithStranded(ClusterView view, Member standby)
+    {
+        if (
+            StrandedStandby.FindFork(view, standby) is null
+            || Lineage.Of(view, standby) is not { Switches: [.., var start] } lineage
+            || Histories.Any(one => one.Switches.Contains(start))
+            || Branches.Any(one => one.Timeline == lineage.Timeline)
+        )
+            return this;
+        var state = standby.State!;
+        LiveBranch branch = new(standby.Id, state.System, lineage.Timeline)
+        {
+            Lineage = lineage,
+            Reached = state.Lsn,
+            SeenAt = view.At,
+        };
+        return this with { Branches = [.. Branches, branch], Histories = [.. Histories, lineage] };
     }
 
     /// <summary>

@@ -58,6 +58,11 @@ internal static class DivergedMemberTracker
             return member.LastKnown is { Role: ServerRole.Primary }
                 ? OnLeftTimeline(view, primary, member, member.Id)
                 : null;
+        if (StrandedStandby.FindFork(view, member) is { } fork)
+            return Of(view, primary, member, KnownPrimary(view, primary, member) ?? member.Id, fork) with
+            {
+                Timeline = view.HistoryOf(member)!.Timeline,
+            };
         var head = state.Role is ServerRole.Primary ? member : view.Replication.RootOf(member);
         if (head?.State?.Role is not ServerRole.Primary)
             return OnLeftTimeline(view, primary, member, member.LastKnown?.FollowedPrimary);
