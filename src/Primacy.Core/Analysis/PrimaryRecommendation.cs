@@ -38,7 +38,11 @@ internal abstract record PrimaryRecommendation
         string Reason,
         InstanceId? TentativeChoice = null,
         RecommendationBasis Basis = default
-    ) : PrimaryRecommendation(Reason, Basis);
+    ) : PrimaryRecommendation(Reason, Basis)
+    {
+        /// <summary>The primary that gets the clients meanwhile, because the others are blocked.</summary>
+        public InstanceId? InUse { get; init; }
+    }
 }
 
 /// <summary>The evidence for a recommendation, weakest first.</summary>

@@ -57,17 +57,14 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
 
     static ClientRouting Choose(ClusterView view, Verdict? split, PrimarySuccession succession)
     {
-        var advice = split?.Recommendation as PrimaryRecommendation.Keep;
-        var keep = advice is { Basis: RecommendationBasis.IdleIncumbent } ? null : advice;
-        if (split is { } && FindLastWritable(view, isDecided: keep is { }) is { } left)
+        var chosen = FindChosen(view, split?.Recommendation);
+        var isDecided = chosen is not null && split?.Recommendation is PrimaryRecommendation.Keep;
+        if (split is { } && FindLastWritable(view, isDecided) is { } left)
             return new(left, IsKnown: true);
-        if (split is { } && keep is null && FindUsedBesideBlocked(view, split) is { } used)
+        if (split is { } && chosen is null && FindUsedBesideBlocked(view, split) is { } used)
             return new(used, IsKnown: true);
         var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, Contenders.PairsOf(view, split));
-        if (
-            (keep?.Instance ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id
-            || view[id] is not { } member
-        )
+        if ((chosen ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id || view[id] is not { } member)
             return new(null, IsKnown: false);
         if (IsReplaced(view, member))
             return new(null, IsKnown: true);
@@ -75,10 +72,27 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
         if (split is null && view.Primaries.Contains(member) && UnmanagedPrimary.AwaitsFailover(view, member))
             return new(member, IsKnown: false) { Doubt = $"Patroni has stopped on {id}, and will promote a standby." };
         if (view.Primaries.Contains(member))
-            return new(member, IsKnown: keep is { } || StaysInService(view, member, split));
+            return new(member, IsKnown: chosen is { } || StaysInService(view, member, split));
         return view.UnreachablePrimaries.Contains(member)
             ? new(member, IsKnown: false)
             : new(null, IsKnown: true) { Former = member };
+    }
+
+    /// <summary>
+    /// Returns the member to which a recommendation sends clients. If that has become a standby, the primary that a
+    /// quorum has elected since takes its place, because the incident outlasts the split.
+    /// </summary>
+    static InstanceId? FindChosen(ClusterView view, PrimaryRecommendation? recommendation)
+    {
+        var chosen = recommendation switch
+        {
+            PrimaryRecommendation.Keep { Basis: not RecommendationBasis.IdleIncumbent } keep => keep.Instance,
+            PrimaryRecommendation.Undecidable open => open.InUse,
+            _ => null,
+        };
+        return chosen is { } id && view[id] is { LastKnown.Role: ServerRole.Standby } demoted
+            ? ListElectedInstead(view, demoted).FirstOrDefault(view.Primaries.Contains)?.Id ?? id
+            : chosen;
     }
 
     /// <summary>Returns the primary that is left because the others are fenced or, without a decision, down.</summary>
@@ -110,19 +124,16 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     }
 
     /// <summary>
-    /// Returns the only primary that can acknowledge commits, if the others serve no client or it has the most work. A
-    /// cancelled wait on a blocked one ends the recommendation, but must not send clients back there.
+    /// Returns the only primary that can acknowledge commits, if it has the most work. A cancelled wait on a blocked
+    /// one ends the recommendation, but must not send clients back there.
     /// </summary>
     static Member? FindUsedBesideBlocked(ClusterView view, Verdict split) =>
-        split.Recommendation switch
-        {
-            _ when view is not { Primaries.Count: > 1, PossiblyWritablePrimaries.Count: 0 } => null,
-            { Basis: RecommendationBasis.Blocked } => BlockedPrimary.FindOnlyUnblocked(view, view.Primaries),
-            { IsPending: false }
-                when BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries) is { } able
-                    && HasMostCommits(split, able.Id) => able,
-            _ => null,
-        };
+        view is { Primaries.Count: > 1, PossiblyWritablePrimaries.Count: 0 }
+        && split.Recommendation is { IsPending: false }
+        && BlockedPrimary.FindOnlyAcknowledging(view, view.Primaries) is { } able
+        && HasMostCommits(split, able.Id)
+            ? able
+            : null;
 
     static bool HasMostCommits(Verdict split, InstanceId primary) =>
         split.Split?.Sides.FirstOrDefault(side => side.Instance == primary)?.ClientCommits is { } own
@@ -148,6 +159,10 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
 
     /// <summary>Checks whether a quorum has since elected a member that is unreachable, or not promoted yet.</summary>
     static bool IsReplaced(ClusterView view, Member member) =>
+        ListElectedInstead(view, member).Any(other => view.IsUnreachable(other) || view.Standbys.Contains(other));
+
+    /// <summary>Returns the others that a quorum has named as the primary since a member took its role.</summary>
+    static IEnumerable<Member> ListElectedInstead(ClusterView view, Member member) =>
         view
             .Evidence.ManagerReports.Where(report =>
                 report is { HasQuorum: true, IsPaused: false }
@@ -155,9 +170,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
                 && report.At > member.LastKnown?.RoleSince
             )
             .SelectMany(report => report.Members.Where(reported => reported.Role is ServerRole.Primary))
-            .Any(leader =>
-                view.FindMember(leader) is { } other
-                && other.Id != member.Id
-                && (view.IsUnreachable(other) || view.Standbys.Contains(other))
-            );
+            .Select(leader => view.FindMember(leader))
+            .OfType<Member>()
+            .Where(other => other.Id != member.Id);
 }

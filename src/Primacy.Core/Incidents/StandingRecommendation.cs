@@ -62,11 +62,19 @@ internal static class StandingRecommendation
     }
 
     static PrimaryRecommendation? HoldWhileBlocked(PrimaryRecommendation standing, Verdict split, ClusterView view) =>
-        standing.Basis switch
+        standing switch
         {
-            RecommendationBasis.Acknowledging => BlockedPrimary.KeepClientsAway(view, split),
-            RecommendationBasis.Blocked when split.Recommendation is { IsPending: false } now =>
-                BlockedPrimary.KeepClientsAway(view, split) ?? now,
+            { Basis: RecommendationBasis.Acknowledging } => BlockedPrimary.KeepClientsAway(
+                view,
+                split,
+                standing.Favourite
+            ),
+            PrimaryRecommendation.Undecidable { Basis: RecommendationBasis.Blocked, InUse: var used }
+                when split.Recommendation is { IsPending: false } now => BlockedPrimary.KeepClientsAway(
+                view,
+                split,
+                used
+            ) ?? now,
             _ => null,
         };
 

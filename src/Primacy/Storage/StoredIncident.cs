@@ -97,7 +97,8 @@ internal sealed record StoredPrimaryRecommendation(
     string Reason,
     string? Leaning = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] RecommendationBasis Basis = RecommendationBasis.Unknown,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool Held = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool Held = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] string? InUse = null
 )
 {
     /// <summary>Version 0.1 stored no flag. These words are its format, whatever later versions write.</summary>

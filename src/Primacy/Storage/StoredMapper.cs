@@ -94,13 +94,20 @@ internal static partial class StoredMapper
             : new PrimaryRecommendation.Undecidable(stored.Reason, stored.Leaning is { } name ? new(name) : null)
             {
                 Basis = stored.Basis,
+                InUse = stored.InUse is { } used ? new(used) : null,
             };
 
     static StoredPrimaryRecommendation ToStored(PrimaryRecommendation recommendation) =>
         recommendation switch
         {
             PrimaryRecommendation.Keep keep => new(keep.Instance.Name, keep.Reason, null, keep.Basis, keep.IsHeld),
-            PrimaryRecommendation.Undecidable open => new(null, open.Reason, open.TentativeChoice?.Name, open.Basis),
+            PrimaryRecommendation.Undecidable open => new(
+                null,
+                open.Reason,
+                open.TentativeChoice?.Name,
+                open.Basis,
+                InUse: open.InUse?.Name
+            ),
             _ => throw new UnreachableException(),
         };
 

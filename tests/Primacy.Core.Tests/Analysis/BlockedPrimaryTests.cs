@@ -145,6 +145,30 @@ public sealed class BlockedPrimaryTests
 
         Assert.Null(KeptBy(step));
         Assert.Equal("b", RouteOf(step));
+        Assert.Equal("b", RouteOf(_cluster.Look($"{Former} waiting=0", Used)));
+    }
+
+    [Fact]
+    public void Route_WhileTheBlockedPrimaryDoesNotAnswer_StaysWithThePrimaryInUse()
+    {
+        After(waiting: 2, "1@1s,2@1s");
+        Assert.Equal((null, "b"), After(waiting: 0, "1@9s,2@9s"));
+
+        Assert.Equal("b", RouteOf(_cluster.Look("a timed-out")));
+    }
+
+    [Fact]
+    public void WaitingHeartbeat_DoesNotRecommendAPromotionWithoutFollowers()
+    {
+        var step = _cluster.Look(
+            $"{Former} waiting=1 waited=9s",
+            "b primary tl=2 lsn=0/5100 recovered=0/5000 streamed",
+            "c refused",
+            "compare a b forked=0/5000 a=0/0 b=0/0"
+        );
+
+        Assert.NotEqual("b", KeptBy(step));
+        Assert.NotEqual("b", RouteOf(step));
     }
 
     (string? Kept, string? Route) After(int waiting, string commits)

@@ -85,6 +85,28 @@ public sealed class PrimarySuccessionTests
         );
     }
 
+    [Theory]
+    [InlineData("quorum a=primary b=standby", "a []")]
+    [InlineData("quorum a=standby b=primary", " []")]
+    [InlineData("a=primary b=standby", " []")]
+    public void Split_KeptSideBecomesAStandby_RoutesToTheOtherOnlyIfAQuorumElectsIt(string report, string routing)
+    {
+        Assert.Equal("b []", Poll(Promoted, "a primary tl=3 lsn=0/5300", "c refused", Elected));
+        Poll("b standby tl=4 lsn=0/5100 started=1s");
+
+        Assert.Equal(routing, Poll($"claim Patroni {report}"));
+    }
+
+    [Fact]
+    public void Split_KeptSideIsSwitchedOverWhileTheLoserIsSilent_RoutesToItsSuccessor()
+    {
+        Poll(Promoted, "a primary tl=3 lsn=0/5300", "c standby of=b", Elected);
+        Poll("a timed-out");
+        Poll("c primary tl=5 lsn=0/5200 recovered=0/5100 streamed", "b standby of=c started=1s");
+
+        Assert.Equal("c [b]", Poll("claim Patroni quorum b=standby c=primary"));
+    }
+
     [Fact]
     public void Split_NoMajorityAfterTheComparison_KeepsClientsOnTheEstablishedPrimary()
     {

@@ -39,7 +39,7 @@ internal static class BlockedPrimary
         if (choice.Favourite == able.Id && choice.Basis > RecommendationBasis.Acknowledging)
             return choice;
         Member[] blocked = [.. candidates.Where(one => one.Id != able.Id)];
-        var hasWaiting = blocked.Any(one => one.State!.Usage!.WaitingForStandbys > 0);
+        var hasHangingClient = blocked.Any(one => pairs.Any(pair => BranchWaits.HasHangingClient(one, pair)));
         var names = HumanReadable.List(blocked.Select(one => one.Id));
         var reason = DescribeWait(blocked);
         var commits = blocked.Max(one => BranchWaits.Of(view, one, able.Id, pairs));
@@ -51,13 +51,13 @@ internal static class BlockedPrimary
             )
                 return choice;
             if (commits is BranchCommits.MayBePassing)
-                return IsRecent(view, candidates) ? Pending(names) : LeaveToOperator(blocked, RecommendationBasis.Open);
-            if (blocked.Any(one => pairs.Any(pair => BranchWaits.HasHangingClient(one, pair))))
-                return LeaveToOperator(blocked, RecommendationBasis.Blocked);
-            return choice.IsPending ? choice : LeaveToOperator(blocked, RecommendationBasis.Open);
+                return IsRecent(view, candidates) ? Pending(names) : LeaveToOperator(blocked);
+            if (hasHangingClient)
+                return SendClientsTo(able, blocked);
+            return choice.IsPending ? choice : LeaveToOperator(blocked);
         }
         // A promotion that no standby follows may be a drill, and the clients' roles may never wait.
-        if (!hasWaiting && !view.FollowersOf(able).Any())
+        if (!hasHangingClient && !view.FollowersOf(able).Any())
             return choice;
         return commits switch
         {
@@ -77,8 +77,15 @@ internal static class BlockedPrimary
         };
     }
 
-    static PrimaryRecommendation.Undecidable LeaveToOperator(Member[] blocked, RecommendationBasis basis) =>
-        new($"{DescribeWait(blocked)}, but earlier ones may have been acknowledged", Basis: basis);
+    static PrimaryRecommendation.Undecidable LeaveToOperator(Member[] blocked) =>
+        new($"{DescribeWait(blocked)}, but earlier ones may have been acknowledged", Basis: RecommendationBasis.Open);
+
+    static PrimaryRecommendation.Undecidable SendClientsTo(Member used, Member[] blocked) =>
+        LeaveToOperator(blocked) with
+        {
+            Basis = RecommendationBasis.Blocked,
+            InUse = used.Id,
+        };
 
     static string DescribeWait(Member[] blocked) =>
         $"commits on {HumanReadable.List(blocked.Select(one => one.Id))} wait for synchronous standbys that do not confirm them";
@@ -87,29 +94,31 @@ internal static class BlockedPrimary
     /// Keeps clients away from the blocked primaries that they have left, also when the waits there have ended or the
     /// other primary lacks its standby for a moment. Returns null if that does not apply.
     /// </summary>
-    public static PrimaryRecommendation? KeepClientsAway(ClusterView view, Verdict split)
+    public static PrimaryRecommendation? KeepClientsAway(ClusterView view, Verdict split, InstanceId? inUse)
     {
         if (
             split.Recommendation is not { IsPending: false, Basis: < RecommendationBasis.OnlyManaged } now
             || view.Primaries.Any(one => one.State!.IsFenced)
-            || FindOnlyUnblocked(view, view.Primaries) is not { } used
+            || view.Primaries.FirstOrDefault(one => one.Id == inUse) is not { } used
             || now.Favourite == used.Id
         )
             return null;
         Member[] blocked = [.. view.Primaries.Where(one => one.Id != used.Id)];
+        if (!blocked.All(one => IsBlocked(view, one) || LacksStandbys(view, one)))
+            return null;
         var commits = blocked.Max(one => (BranchCommits?)BranchWaits.Of(view, one, used.Id, split.Divergences));
         return commits is BranchCommits.PassedEarlier or BranchCommits.MayBePassing
-            ? LeaveToOperator(blocked, RecommendationBasis.Blocked)
+            ? SendClientsTo(used, blocked)
             : null;
     }
 
-    public static Member? FindOnlyUnblocked(ClusterView view, IReadOnlyList<Member> primaries) =>
+    static Member? FindOnlyUnblocked(ClusterView view, IReadOnlyList<Member> primaries) =>
         primaries.Where(one => !IsBlocked(view, one)).ToArray() is [var only] ? only : null;
 
     /// <summary>Returns the primary that can acknowledge commits if all others are blocked; otherwise null.</summary>
     public static Member? FindOnlyAcknowledging(ClusterView view, IReadOnlyList<Member> primaries) =>
         FindOnlyUnblocked(view, primaries) is { State: { Usage: not null, IsFenced: false, IsReadOnly: false } } only
-        && CountResponding(view, only) >= CountRequired(only.State)
+        && !LacksStandbys(view, only)
             ? only
             : null;
 
@@ -134,10 +143,13 @@ internal static class BlockedPrimary
             return false;
         var required = CountRequired(state);
         var hasLostStandbys =
-            CountResponding(view, primary) < required
+            LacksStandbys(view, primary)
             && view.Members.Count(one => one.Id != primary.Id && !HasLeft(view, one, primary)) < required;
         return hasLostStandbys || usage.LongestWaitSeconds >= WaitingCommits.WaitSecondsMax;
     }
+
+    static bool LacksStandbys(ClusterView view, Member primary) =>
+        CountResponding(view, primary) < CountRequired(primary.State!);
 
     static int CountRequired(ServerState state) =>
         state.CommitsWaitForStandbys || state.Usage?.WaitingForStandbys > 0
