@@ -18,8 +18,8 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed class RandomDeploymentTests : IDisposable
 {
-    /// <summary>Each seed is a database. This many share their servers.</summary>
-    const int SeedsPerFailover = 20;
+    /// <summary>Each seed is a database. This many share their servers, and each reads the WAL of all.</summary>
+    const int SeedsPerFailover = 10;
 
     /// <summary>The least share of the transactions of a failover that must come back.</summary>
     const double ShareMin = 0.995;
@@ -34,15 +34,17 @@ public sealed class RandomDeploymentTests : IDisposable
         BetweenMerges,
     }
 
-    public static TheoryData<int, int, int> Failovers
+    public static TheoryData<int, int[]> Failovers
     {
         get
         {
             var range = ReadNumbers("PRIMACY_DEPLOYMENT_SEEDS") ?? [16, 21];
-            TheoryData<int, int, int> failovers = [];
+            // In this order, most failovers are decoded only once.
+            var all = Enumerable.Range(range[0], range[^1] - range[0] + 1).OrderBy(IsDecodedLate).ToList();
+            TheoryData<int, int[]> failovers = [];
             foreach (var major in ReadNumbers("PRIMACY_DEPLOYMENT_VERSIONS") ?? [PostgresSource.DownloadedMajor])
-            foreach (var seeds in Enumerable.Range(range[0], range[^1] - range[0] + 1).Chunk(SeedsPerFailover))
-                failovers.Add(major, seeds[0], seeds.Length);
+            foreach (var seeds in all.Chunk(SeedsPerFailover))
+                failovers.Add(major, seeds);
             return failovers;
         }
     }
@@ -53,26 +55,27 @@ public sealed class RandomDeploymentTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Failovers))]
-    public async Task Recover_AfterALostDeployment_RestoresEachTableOrNamesIt(int major, int firstSeed, int count)
+    public async Task Recover_AfterALostDeployment_RestoresEachTableOrNamesIt(int major, int[] seeds)
     {
-        var deployments = Enumerable.Range(firstSeed, count).Select(seed => new RandomDeployment(seed)).ToList();
-        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        var deployments = seeds.Select(seed => new RandomDeployment(seed)).ToList();
+        // The decoder reads whole segments, several times for each database.
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));
         var expected = await FailOverAsync(lab, deployments);
 
-        var early = await DecodeAsync(lab, "early");
+        var early = seeds.All(IsDecodedLate) ? "" : await DecodeAsync(lab, "early");
         foreach (var one in deployments)
         {
-            if (RepetitionOf(one) is Repetition.BetweenMerges)
+            if (RepetitionOf(one.Seed) is Repetition.BetweenMerges)
                 await ApplyAsync(lab, one, early, new());
             await lab.RunAsync(Kept, one.Database, one.LostMigrations);
         }
-        var late = await DecodeAsync(lab, "late");
+        var late = seeds.Any(IsDecodedLate) ? await DecodeAsync(lab, "late") : "";
 
         List<string> faults = [];
         List<MergeResult> results = [];
         foreach (var one in deployments)
         {
-            var export = RepetitionOf(one) is Repetition.BeforeDecoding ? late : early;
+            var export = IsDecodedLate(one.Seed) ? late : early;
             var result = await ApplyAsync(lab, one, export, new() { AreDefinitionsApplied = true });
             results.Add(result);
             var actual = await DumpAsync(lab, Kept, one);
@@ -95,7 +98,9 @@ public sealed class RandomDeploymentTests : IDisposable
         Assert.True(all - held >= ShareMin * all, $"{held} of {all} are held back.\n{string.Join('\n', reasons)}");
     }
 
-    static Repetition RepetitionOf(RandomDeployment deployment) => (Repetition)(deployment.Seed % 3);
+    static Repetition RepetitionOf(int seed) => (Repetition)(seed % 3);
+
+    static bool IsDecodedLate(int seed) => RepetitionOf(seed) is Repetition.BeforeDecoding;
 
     static int[]? ReadNumbers(string variable) =>
         Environment
@@ -107,8 +112,6 @@ public sealed class RandomDeploymentTests : IDisposable
     /// <summary>Returns the last rows of all tables on the old primary.</summary>
     static async Task<Dictionary<string, string>> FailOverAsync(MergeLab lab, List<RandomDeployment> deployments)
     {
-        // The directory pg_wal takes the place of a recording, so a checkpoint must not empty it.
-        await lab.Servers.Lab.KeepWalAsync();
         var strategy = lab.Servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";
         foreach (var one in deployments)
         {
@@ -129,21 +132,26 @@ public sealed class RandomDeploymentTests : IDisposable
     /// <summary>Returns the sorted rows of each table, by the stem of its names.</summary>
     static async Task<Dictionary<string, string>> DumpAsync(MergeLab lab, int server, RandomDeployment deployment)
     {
-        Dictionary<string, string> tables = [];
-        foreach (var (name, stem) in deployment.Tables)
-            tables[stem] = await lab.RunAsync(
-                server,
-                deployment.Database,
-                $"SELECT string_agg(r, E'\\n' ORDER BY r) FROM {name} AS t, CAST(to_json(t) AS text) AS r"
-            );
-        return tables;
+        var tables = deployment.Tables.Select(table =>
+            $"'{table.Stem}', (SELECT string_agg(r, E'\\n' ORDER BY r) "
+            + $"FROM {table.Name} AS t, CAST(to_json(t) AS text) AS r)"
+        );
+        var dump = await lab.RunAsync(
+            server,
+            deployment.Database,
+            $"SELECT json_build_object({string.Join(", ", tables)})"
+        );
+        return JsonElement
+            .Parse(dump)
+            .EnumerateObject()
+            .ToDictionary(table => table.Name, table => table.Value.GetString() ?? "");
     }
 
     static string Describe(RandomDeployment deployment, string table, string[] expected, string[] actual)
     {
         string[] lines =
         [
-            $"Seed {deployment.Seed} ({RepetitionOf(deployment)}): {table} differs, and is not named.",
+            $"Seed {deployment.Seed} ({RepetitionOf(deployment.Seed)}): {table} differs, and is not named.",
             $"It has {actual.Length} rows of {expected.Length}.",
             .. expected.Except(actual).Take(2).Select(row => $"missing: {row}"),
             .. actual.Except(expected).Take(2).Select(row => $"wrong: {row}"),
