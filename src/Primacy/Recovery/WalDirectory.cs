@@ -146,7 +146,7 @@ internal sealed partial record WalDirectory(string Path)
             fork = found.Value;
             // An earlier attempt at the restore may have left the same timeline at the same target, or at a later one.
             isLeftByRestore =
-                switches is [.., { IsAtTarget: true } restore]
+                switches.LastOrDefault(one => one.IsAtTarget) is { } restore
                 && restore.At == fork
                 && !(ReadSwitches(timeline) ?? []).Any(one => one.IsAtTarget && one.At >= restore.At);
             server = server with { Start = server.Wal.FindDecodingStart(fork, cancellation) };
@@ -318,6 +318,6 @@ internal sealed record DecodedWal(TimelineId Timeline, IReadOnlyList<string> Gap
     /// <summary>True if it is proven that the primary has all commits in these files.</summary>
     public bool IsEmpty { get; init; }
 
-    /// <summary>True if the primary's timeline began with a restore, which has left this branch.</summary>
+    /// <summary>True if the last restore in the primary's history has left this branch.</summary>
     public bool IsLeftByRestore { get; init; }
 }

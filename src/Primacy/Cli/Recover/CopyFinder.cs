@@ -19,6 +19,9 @@ internal sealed class CopyFinder(
     /// <summary>The newest timeline among those that the primary's restore has left; null if there is none.</summary>
     ExportedCopy? _restored;
 
+    /// <summary>True if a timeline that the primary has left gives no script.</summary>
+    bool _hasUndecodedBranch;
+
     /// <inheritdoc cref="RecoveryReport.RestoreTargets"/>
     public List<RestoreTarget>? RestoreTargets { get; private set; }
 
@@ -50,7 +53,7 @@ internal sealed class CopyFinder(
         if (copies.Exists(copy => copy.Staleness is null))
             copies.RemoveAll(copy => copy.Staleness is not null);
         if (copies.Count > 1)
-            copies = PreferRestored(copies);
+            copies = await PreferRestoredAsync(copies);
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
@@ -65,15 +68,23 @@ internal sealed class CopyFinder(
     static bool IsOf(ExportedCopy copy, string side, List<ExportedCopy> all) =>
         copy.Side == side || copy.Branch == side || all.Exists(other => other.Side == side && copy.Covers(other));
 
-    /// <summary>WAL from before a restore can also have the branches of earlier failovers and attempts.</summary>
-    List<ExportedCopy> PreferRestored(List<ExportedCopy> copies)
+    /// <summary>The WAL around a restore can also have the branches of failovers and of earlier attempts.</summary>
+    async Task<List<ExportedCopy>> PreferRestoredAsync(List<ExportedCopy> copies)
     {
         if (_restored is null || copies.Find(one => one.Covers(_restored)) is not { } chosen)
+            return copies;
+        // Once that branch is merged, the operator may just as well mean that of a later failover.
+        if (copies.Exists(one => one.Saved.From > chosen.Saved.From) && await HasMergeAsync(chosen))
             return copies;
         foreach (var other in copies.Where(one => one != chosen))
             dialog.Warn($"a branch that the restore has not left is not used. To merge it too, use {Describe(other)}");
         return [chosen];
     }
+
+    async Task<bool> HasMergeAsync(ExportedCopy copy) =>
+        (await runner.ListMergesAsync(call.GetValue(RecoverOptions.Database))).Any(merges =>
+            merges[0].Branch.Fork == $"{copy.Saved.From}"
+        );
 
     /// <summary>Lists the transactions that a restore may be meant to remove, if the primary has this WAL.</summary>
     async Task ListTargetsAsync(WalDirectory directory)
@@ -142,7 +153,7 @@ internal sealed class CopyFinder(
             if (call.GetValue(RecoverOptions.DryRun) && call.GetValue(RecoverOptions.From) is not null)
                 await ListTargetsAsync(recording);
         }
-        var isBeforeRestore = RestoreTargets is [_, ..];
+        var isBeforeRestore = RestoreTargets is [_, ..] && !_hasUndecodedBranch;
         if (copies is [] && !isBeforeRestore)
         {
             var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
@@ -191,6 +202,7 @@ internal sealed class CopyFinder(
                             + $"but may have lost rows. {string.Join(' ', decoded.Gaps)}"
                     );
             }
+            _hasUndecodedBranch |= timelines.Count(one => one is { IsEmpty: false, Path: not null }) > copies.Count;
             if (timelines.TrueForAll(one => one.IsEmpty))
                 proofs.Add($"No lost rows are in {recording.Path}: {primary.Name} has all commits in these files.");
         }

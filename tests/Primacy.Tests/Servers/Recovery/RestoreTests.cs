@@ -64,7 +64,7 @@ public sealed class RestoreTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Restore_ToAListedTarget_AfterAnEarlierFailover_LosesOnlyTheMistakes()
+    public async Task Restore_ToAListedTarget_BetweenTwoPromotions_LosesOnlyTheMistakes()
     {
         await RunAsync(Lost, Shop, Order);
         await _lab.Servers.CatchUpAsync(Lost, Backup);
@@ -101,6 +101,10 @@ public sealed class RestoreTests : IAsyncLifetime
         Archive(Lost);
         var text = await _terminal.RecoverAsync([.. Options(Kept), "--dry-run"]);
         await RestoreAsync(text.Out, ids[0]);
+        await Servers.StopAsync(Backup, Cancellation);
+        await File.WriteAllTextAsync($"{WalOf(Backup)}/../standby.signal", "", Cancellation);
+        await Servers.StartAsync(Backup, Cancellation);
+        await Servers.PromoteAsync(Backup, Cancellation);
         Assert.Equal("50 98 20 kept 2", await RunAsync(Backup, Content));
 
         var wrong = await _terminal.RecoverAsync(Options(Backup), string.Join(',', ids.Skip(1)), "y");
@@ -135,6 +139,7 @@ public sealed class RestoreTests : IAsyncLifetime
         await File.AppendAllLinesAsync($"{WalOf(Backup)}/../postgresql.auto.conf", settings, Cancellation);
         await Servers.StartAsync(Backup, Cancellation);
         await LabPolling.UntilAsync(async () => await RunAsync(Backup, "SELECT pg_is_in_recovery()") is "f");
+        await RunAsync(Backup, settings.Select(one => $"ALTER SYSTEM RESET {one.Split(' ')[0]}").ToArray());
     }
 
     string WalOf(int server) => Path.Combine(Servers.Instances[server - 1].DataDirectory, "pg_wal");
