@@ -37,6 +37,14 @@ UPDATE person SET seen_at = now(), lock_version = 2 WHERE name = 'flo'
 -- lost skipped
 INSERT INTO log VALUES ('a mistake')
 
+-- A serial column that was dropped by mistake.
+-- fork
+CREATE TABLE parcel (label text PRIMARY KEY, number serial)
+-- lost skipped
+ALTER TABLE parcel DROP number
+-- lost applied
+INSERT INTO parcel VALUES ('after the mistake')
+
 -- A second sign-up, in a table that is too large to be read.
 -- fork
 CREATE TABLE client (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')

@@ -53,6 +53,19 @@ internal static class UncertainMigrationCases
                 "(1,1,5) (2,2,) (3,7,3) (4,4,5)",
                 "5 carried, 1 held back"
             ),
+            ["skipped_drop_of_serials"] = new(
+                "CREATE SEQUENCE codes; CREATE DOMAIN size AS int DEFAULT 7; "
+                    + "CREATE TABLE t (id int PRIMARY KEY, a serial UNIQUE, b int GENERATED ALWAYS AS IDENTITY, "
+                    + "c text DEFAULT 'x' || nextval('codes'), d size)",
+                "INSERT INTO t VALUES (1) | -ALTER TABLE t DROP a, DROP b, DROP c, DROP d | "
+                    + "INSERT INTO t VALUES (2), (3) | UPDATE t SET id = 4 WHERE id = 3",
+                Nothing,
+                "(1,1,1,x1,7,t) (2,2,2,x2,7,t) (4,3,3,x3,7,t)",
+                "3 carried, 1 held back"
+            )
+            {
+                Query = "SELECT *, nextval('t_b_seq') > 3 FROM t",
+            },
             ["swapped_in_steps"] = new(Filled, $"{Insert} | {Swap}", Swap, "(1,1)", "1 carried, 3 held back"),
             ["swapped_at_once"] = new(
                 Filled,
@@ -71,6 +84,12 @@ internal static class UncertainMigrationCases
             ["seed_is_rewritten"] = RepeatedInFull(
                 Filled,
                 $"{Index} | INSERT INTO t (n) VALUES (5) | {Widen}",
+                "(1) (5)",
+                "1 held back"
+            ),
+            ["seed_comes_first"] = RepeatedInFull(
+                Filled,
+                $"INSERT INTO t (n) VALUES (5) | {Widen}",
                 "(1) (5)",
                 "1 held back"
             ),

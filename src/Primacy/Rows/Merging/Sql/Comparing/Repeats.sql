@@ -99,23 +99,31 @@ BEGIN
 END $$;
 
 -- A migration may insert its rows in transactions of their own, which only a person can tell from other work.
+-- It may begin with them, shortly before its first definition.
 CREATE PROCEDURE find_repeated_seeds() LANGUAGE plpgsql AS $$
 DECLARE
+    defined timestamptz := (SELECT min(committed) FROM merge_transactions WHERE changes_definitions);
     later int8[] := ARRAY(
         SELECT id FROM merge_transactions
          WHERE NOT changes_definitions AND g NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
-           AND committed > (SELECT min(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
+           AND committed > defined - interval '1 minute' ORDER BY id);
     -- Later definitions may have rewritten the rows of these.
     enclosed int8[] := ARRAY(
         SELECT id FROM merge_transactions JOIN unnest(later) AS l (id) USING (id)
          WHERE committed < (SELECT max(committed) FROM merge_transactions WHERE changes_definitions) ORDER BY id);
+    -- Without a serial key, a rewritten row may be of any age. That sign is too weak for work before the migration.
+    inside int8[] := ARRAY(
+        SELECT id FROM merge_transactions JOIN unnest(enclosed) AS l (id) USING (id) WHERE committed > defined
+         ORDER BY id);
     m record;
 BEGIN
     IF later = '{}' THEN
         RETURN;
     END IF;
     FOR m IN
-        SELECT t, ARRAY(SELECT name FROM keyless_content_of(t) ORDER BY 1) AS columns FROM merge_writable, merge_options
+        SELECT t, ARRAY(SELECT name FROM keyless_content_of(t) ORDER BY 1) AS columns,
+               CASE WHEN (t).staged IN (SELECT staged FROM merge_serials) THEN enclosed ELSE inside END AS rewritable
+          FROM merge_writable, merge_options
          WHERE definitions_applied OR (t).staged IN (TABLE merge_new_tables)
     LOOP
         CONTINUE WHEN m.columns = '{}';
@@ -124,8 +132,8 @@ BEGIN
                        'AND "#group" NOT IN (SELECT g FROM merge_held)', describe_row('b', m.columns), (m.t).staged)
           USING (m.t).staged, (m.t).root, m.columns, ARRAY(
               SELECT find_equal_rows(m.t, later)
-              UNION SELECT find_equal_rows(m.t, enclosed, rewritten) FROM merge_recent
-                     WHERE staged = (m.t).staged AND enclosed <> '{}');
+              UNION SELECT find_equal_rows(m.t, m.rewritable, rewritten) FROM merge_recent
+                     WHERE staged = (m.t).staged AND m.rewritable <> '{}');
     END LOOP;
     INSERT INTO merge_effective SELECT DISTINCT g FROM merge_repeats WHERE code = 'migration';
 END $$;

@@ -108,12 +108,71 @@ CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
      WHERE change = 'added' AND (r.staged, r.name) NOT IN (SELECT c.staged, c.name FROM merge_columns AS c);
 $$;
 
+-- Returns numbers for a column that follow those of both servers; null if there are no such numbers. A dry run
+-- only computes them. Unlike setval, nextval cannot move the sequence back while clients use it.
+CREATE FUNCTION draw_numbers(c merge_columns, s pg_sequence, amount int) RETURNS int8[] LANGUAGE plpgsql AS $$
+DECLARE
+    passed_max CONSTANT int := 1000000;
+    last numeric := coalesce(pg_sequence_last_value(s.seqrelid), s.seqstart::numeric - s.seqincrement);
+    lost int8[] := ARRAY(SELECT value FROM merge_sequences WHERE seq = s.seqrelid);
+    passed numeric;
+BEGIN
+    -- The loser has dropped the sequence with its column, so only the rows may show how far it had come.
+    IF c.form = 'integer' THEN
+        EXECUTE format('SELECT $1 || ARRAY[min("#1"), max("#1")]::int8[] FROM %s AS i',
+                       changes(c.root, ARRAY[c.name], '{i}')) INTO lost USING lost;
+    ELSIF lost = '{}' AND has_rows(format('SELECT FROM %I WHERE "#change" = ''i'' AND %I IS NOT NULL',
+                                          c.staged, c.name)) THEN
+        RETURN NULL;
+    END IF;
+    passed := (SELECT greatest(0, max(ceil((value - last) / s.seqincrement))) FROM unnest(lost) AS value);
+    IF passed > passed_max OR last + (passed + amount) * s.seqincrement NOT BETWEEN s.seqmin AND s.seqmax THEN
+        RETURN NULL;
+    END IF;
+    RETURN ARRAY(SELECT CASE WHEN dry_run THEN (last + i * s.seqincrement)::int8 ELSE nextval(s.seqrelid) END
+                   FROM merge_options, generate_series(1, passed + amount) AS i OFFSET passed);
+END $$;
+
+-- Gives some inserts the default of a column.
+CREATE PROCEDURE set_defaults(t merge_tables, c merge_columns, condition text) LANGUAGE plpgsql AS $$
+DECLARE
+    inserts text := format('FROM %I WHERE "#change" = ''i'' AND %s', t.staged, condition);
+    draw CONSTANT text := 'nextval(%L::regclass)';
+    expression text := (
+        SELECT CASE WHEN attidentity = '' THEN coalesce(pg_get_expr(adbin, adrelid), pg_get_expr(typdefaultbin, 0))
+                    ELSE format(draw, pg_get_serial_sequence(t.root::text, c.name)::regclass) END
+          FROM pg_attribute JOIN pg_type AS y ON y.oid = atttypid
+          LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = t.rel AND attname = c.name);
+    source pg_sequence;
+    rows int[];
+    numbers int8[];
+BEGIN
+    EXECUTE 'SELECT array_agg("#row" ORDER BY "#row") ' || inserts INTO rows;
+    -- A default can name any sequence, also one that the table's owner may not use.
+    SELECT s.* INTO source FROM pg_sequence AS s JOIN pg_class ON oid = t.root
+     WHERE strpos(expression, format(draw, seqrelid::regclass)) > 0
+       AND has_sequence_privilege(relowner, seqrelid, 'USAGE, UPDATE');
+    IF FOUND AND rows IS NOT NULL THEN
+        numbers := draw_numbers(c, source, cardinality(rows));
+    END IF;
+    IF numbers IS NOT NULL THEN
+        expression := replace(expression, format(draw, source.seqrelid::regclass), 'drawn.number');
+    END IF;
+    IF expression !~ 'nextval' THEN
+        PERFORM run_as_owner(t.rel, format(
+            'UPDATE %I SET %I = %s FROM unnest(%L::int[], %L::int8[]) AS drawn (r, number) WHERE "#row" = drawn.r',
+            t.staged, c.name, untyped(c, format('(%s)::%s', expression, c.declared_type)), rows, numbers));
+    ELSE
+        PERFORM hold('SELECT "#group" ' || inserts, format('the column %s.%I needs a value', t.name, c.name),
+                     'no-value', t.root);
+    END IF;
+END $$;
+
 -- After a skipped DROP COLUMN, inserts get the column's default, and updates leave it alone. An update has also erased
 -- the value that an earlier transaction of its group may have written.
 CREATE PROCEDURE follow_skipped_column_drops() LANGUAGE plpgsql AS $$
 DECLARE
     m record;
-    expression text;
 BEGIN
     FOR m IN
         SELECT t, c, changed_by, committed,
@@ -130,21 +189,8 @@ BEGIN
                             'by hand', (m.t).name, (m.c).name, m.changed_by), 'definitions', (m.t).root);
         EXECUTE format('UPDATE %1$I SET "#columns" = array_remove("#columns", %2$s) WHERE %3$s; '
                        'DELETE FROM %1$I WHERE "#columns" = ''{}''', (m.t).staged, (m.c).number, m.is_later);
-        CONTINUE WHEN NOT (m.c).has_default;
-        SELECT pg_get_expr(adbin, adrelid) INTO expression
-          FROM pg_attrdef WHERE adrelid = (m.t).rel AND names(adrelid, ARRAY[adnum]) = ARRAY[(m.c).name];
-        IF NOT FOUND THEN
-            SELECT pg_get_expr(typdefaultbin, 0) INTO expression FROM pg_attribute JOIN pg_type ON oid = atttypid
-             WHERE attrelid = (m.t).rel AND attname = (m.c).name;
-        END IF;
-        -- A dry run must not draw numbers.
-        IF expression !~ 'nextval' THEN
-            PERFORM run_as_owner((m.t).rel, format(
-                'UPDATE %I SET %I = %s WHERE "#change" = ''i'' AND %s', (m.t).staged, (m.c).name,
-                untyped(m.c, format('(%s)::%s', expression, (m.c).declared_type)), m.is_later));
-        ELSE
-            PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''i'' AND %s', (m.t).staged, m.is_later),
-                         format('the column %s.%I needs a value', (m.t).name, (m.c).name), 'no-value', (m.t).root);
+        IF (m.c).has_default THEN
+            CALL set_defaults(m.t, m.c, m.is_later);
         END IF;
     END LOOP;
 END $$;
@@ -363,7 +409,8 @@ CREATE PROCEDURE find_doubled_seeds() LANGUAGE sql AS $$
                 WHERE "#change" = 'i' AND "#group" IN (SELECT unnest(%7$L::int[])) GROUP BY 1),
            present (content, copies) AS (
                SELECT ROW(%2$s)::text COLLATE "C", count(*) FROM ONLY %4$s
-                WHERE EXISTS (TABLE merged) AND (xmin::text::int8 - %5$L::int8) & 4294967295 < %6$L::int8 GROUP BY 1)
+                WHERE EXISTS (TABLE merged) AND (xmin::text::int8 - %5$L::int8) & 4294967295 < %6$L::int8
+                  AND ROW(%2$s)::text COLLATE "C" IN (SELECT m.content FROM merged AS m) GROUP BY 1)
            SELECT unnest(ids) FROM merged JOIN present USING (content) WHERE copies > cardinality(ids)
            $query$, lost, kept, (t).staged, (t).rel, first_after_fork(), count_ids_from(first_after_fork()),
            ARRAY(SELECT g FROM merge_held WHERE state = 'earlier'))) AS id
