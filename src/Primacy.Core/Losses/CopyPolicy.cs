@@ -200,8 +200,7 @@ internal static class CopyPolicy
 
     /// <summary>If no transaction is missing, the script of a further database has still to move sequences.</summary>
     static bool HasUnmergedWork(LossExport export, Loss loss) =>
-        loss.Missing > loss.Count.Commits - export.Commits
-        || loss is { HasOnlyDraws: true } or { Missing: 0, Merges.Count: > 0 };
+        loss.Missing > loss.Count.Commits - export.Commits || loss is { Missing: 0, Merges.Count: > 0 };
 
     static bool IsSameBranch(SavedCopy one, SavedCopy other) =>
         one.Instance == other.Instance

@@ -84,8 +84,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if the end of an alert has named this unknown rest, and nothing shows that there is one.</summary>
     public bool IsReminder => (HasOnlyUnknownRest || (Branch.IsRest && !IsCertain)) && !IsCutOff;
 
-    /// <summary>The counted transactions that no merge has applied, and no person has left out.</summary>
-    public long Missing => Math.Max(0, (Transactions ?? 0) - Merges.Sum(merge => merge.Carried + merge.Skipped));
+    /// <summary>The counted transactions that no merge has applied or listed, and no person has left out.</summary>
+    public long Missing =>
+        Math.Max(0, (Transactions ?? 0) - Merges.Sum(merge => merge.Carried + merge.Skipped) - Listed);
+
+    /// <summary>The scripts of all databases list the same transactions.</summary>
+    long Listed => Merges.Max(merge => (long?)merge.Listed) ?? 0;
 
     /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
     public bool IsCertain =>
@@ -133,9 +137,6 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         && Merges.All(merge => merge.Held == 0)
         && !Count.Databases.Except(Merges.Select(merge => merge.Database)).Any()
         && (Missing == 0 || (Count.Databases.Count > 0 && Count.Databases.All(IsMergedDatabase)));
-
-    /// <summary>True if an export has shown that the counted transactions have no rows, but moved sequences.</summary>
-    public bool HasOnlyDraws => Count is { Estimate.Confirmed: 0, Databases.Count: > 0 };
 
     /// <summary>
     /// True if the merges cover all known WAL. Scripts before version 0.4 do not state how far they reach.
@@ -218,10 +219,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         };
 
     bool IsMergedDatabase(string database) =>
-        Merges.Any(merge => merge.Database == database && (merge.Exported >= Count.Commits || CoversDraws(merge)));
-
-    bool CoversDraws(LossMerge merge) =>
-        HasOnlyDraws && merge.End is { } end && Lsn.Parse(end) >= Count.Estimate?.LastCommit;
+        Merges.Any(merge => merge.Database == database && merge.Exported >= Count.Commits);
 }
 
 /// <summary>The reason why a loss is closed.</summary>
@@ -258,6 +256,9 @@ internal sealed record LossMerge(
     long Skipped = 0
 )
 {
+    /// <summary>The exported transactions that only changed options or sent messages. Not part of the API.</summary>
+    internal long Listed { get; init; }
+
     /// <summary>The history of the primary that had it; null if unknown. Not part of the API.</summary>
     internal Lineage? Lineage { get; init; }
 

@@ -31,8 +31,8 @@ internal sealed record LossCount
 }
 
 /// <summary>
-/// The count of a split errs upwards: it has each transaction that may be a client's, such as one that only drew from
-/// a sequence. A complete export that covers its WAL replaces it.
+/// The count of a split errs upwards: it has each transaction that may be a client's, such as one that began before
+/// the WAL that was read. A complete export that covers its WAL replaces it.
 /// </summary>
 /// <param name="LastCommit">The end of the last commit in that count.</param>
 /// <param name="Confirmed">The highest count from another source, which no export lowers.</param>

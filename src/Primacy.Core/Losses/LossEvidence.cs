@@ -112,6 +112,8 @@ internal static class LossEvidence
         var known = loss.Count.Commits ?? 0;
         if (loss is { Count: { Estimate: null, Databases.Count: > 0, Commits: > 0 } } && loss.Count.To >= lastCommit)
             commits = Math.Min(commits, known);
+        if (LacksCommit(loss, loss.Count.To, lastCommit) && !(loss.Count.Estimate?.LastCommit >= lastCommit))
+            commits = Math.Max(commits, known + 1);
         var estimate = commits > known ? new(lastCommit, loss.Count.Estimate?.Confirmed ?? known) : loss.Count.Estimate;
         var raised = Raise(loss, commits, isExact, to);
         return raised with { Count = raised.Count with { Estimate = estimate } };
@@ -131,8 +133,11 @@ internal static class LossEvidence
     {
         if (loss.Count.Estimate is { } estimate && commits >= estimate.Confirmed)
         {
-            if (databases.Count > 0 && to >= estimate.LastCommit && commits < loss.Count.Commits)
-                loss = loss with { Count = ReplaceEstimate(loss.Count, commits, databases) };
+            if (LacksCommit(loss, to, estimate.LastCommit) && commits >= loss.Count.Commits)
+                loss = loss with { Count = loss.Count with { Commits = commits + 1 } };
+            // An export of version 0.5 that has only bookkeeping does not show that no sequence has moved.
+            if (databases.Count > 0 && to >= estimate.LastCommit && commits > 0 && commits < loss.Count.Commits)
+                loss = loss with { Count = loss.Count with { Commits = commits } };
             loss = loss with
             {
                 Count = loss.Count with
@@ -144,17 +149,11 @@ internal static class LossEvidence
         return Raise(loss, commits, isExact, to, tables, databases);
     }
 
-    /// <summary>A count of 0 would close the loss before a merge has advanced the sequences.</summary>
-    static LossCount ReplaceEstimate(LossCount count, long commits, EquatableArray<string> databases) =>
-        commits > 0
-            ? count with
-            {
-                Commits = commits,
-            }
-            : count with
-            {
-                Databases = [.. count.Databases.Union(databases)],
-            };
+    /// <summary>
+    /// Checks for a count that ends before the last commit of a split. Its number does not show that: an export also
+    /// counts options and bookkeeping, which the count of the split leaves out.
+    /// </summary>
+    static bool LacksCommit(Loss loss, Lsn? to, Lsn lastCommit) => loss.Branch.Split is not null && to < lastCommit;
 
     static Loss Raise(
         Loss loss,
@@ -243,9 +242,10 @@ internal static class LossEvidence
     public static Loss WithCountOf(this Loss loss, SavedCopy copy)
     {
         // Only the count of a split recognises the roles and definitions that an operator writes on a new primary.
+        // But only an export can tell the options of a client from those of a fence.
         if (
             loss is { Branch.Split: not null, Count.Commits: 0 }
-            && copy is { Tables: [], Commits: > 0 }
+            && copy is { Tables: [], Commits: > 0, MayHaveOptions: false }
             && !loss.HasUncountedCommit
         )
             return loss;

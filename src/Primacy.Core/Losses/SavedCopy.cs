@@ -48,6 +48,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <inheritdoc cref="LossCount.Bookkeeping"/>
     public long Bookkeeping { get; init; }
 
+    /// <summary>True if it has a client's transaction without rows, which may have changed an option.</summary>
+    public bool MayHaveOptions { get; init; }
+
     /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
     public long Commits { get; init; }
 

@@ -59,8 +59,14 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     /// <summary>The first commit with changes that a snapshot lacks; null if there is none.</summary>
     public Lsn? FirstHidden { get; private set; }
 
-    /// <summary>Number of committed transactions that changed rows or definitions.</summary>
+    /// <summary>Number of committed transactions that changed rows, definitions, sequences or options.</summary>
     public long Commits => _commits + Uncounted.Commits;
+
+    /// <summary>The databases in which a committed transaction has moved a sequence.</summary>
+    public HashSet<uint> DrawingDatabases { get; } = [];
+
+    /// <summary>True if such a transaction has changed no row. Its client may have used the number elsewhere.</summary>
+    public bool HasBareDraws { get; private set; }
 
     /// <summary>Committed transactions that may have changed rows before the start of reading.</summary>
     public long CommitsWithUnknownStart { get; private set; }
@@ -253,8 +259,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             return;
         var (first, low, high, count) = file.Logged ?? (value, value, value, 0);
         file.Logged = (first, Math.Min(low, value), Math.Max(high, value), count + 1);
-        if (Log is not null && id != 0)
-            Uncounted.AddDraw(id, file.Id.Database);
+        if (id != 0)
+            _open.GetOrAdd(id).DrewIn = file.Id.Database;
     }
 
     void AddStorage(in WalRecord record)
@@ -309,7 +315,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         Uncounted.AddEnd(
             end,
             isLost: end.IsCommit && record.Lsn >= Fork,
-            hasRows: transaction is not null || _commits > 0
+            isCounted: transaction is not null,
+            followsRows: _commits > 0
         );
         if (!end.IsCommit)
             return;
@@ -357,6 +364,11 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
             RemoveFiles(end, transaction, at);
         if (transaction is null)
             return;
+        if (transaction.DrewIn is { } database)
+        {
+            DrawingDatabases.Add(database);
+            HasBareDraws |= transaction.Rows.IsEmpty;
+        }
         _committed.Add(transaction, at);
         Log?.Add(transaction, end, Fork, hasUnknownStart);
     }

@@ -84,9 +84,12 @@ internal sealed record UnappliedChange(InstanceId Instance, string? Database, st
 /// <summary>One side of a split.</summary>
 /// <param name="Fork">The last common position with another side.</param>
 /// <param name="To">The position up to which its WAL was read.</param>
-/// <param name="Commits">Number of transactions since the fork that changed rows or definitions.</param>
+/// <param name="Commits">Number of transactions since the fork that changed rows, definitions or sequences.</param>
 internal sealed record DivergedSide(InstanceId Instance, Lsn Fork, Lsn To, long Commits)
 {
+    /// <summary>True if a transaction has only moved a sequence, changed an option or sent a message.</summary>
+    public bool HasWorkWithoutRows { get; init; }
+
     public static DivergedSide Longest(IEnumerable<DivergedSide> same) => same.MinBy(side => side.Fork.Value)!;
 }
 

@@ -72,6 +72,9 @@ internal sealed class OpenTransaction
     /// <summary>The files that it created; null if there are none.</summary>
     public List<BranchFile>? Created { get; private set; }
 
+    /// <summary>The database in which it has moved a sequence; null if it has not.</summary>
+    public uint? DrewIn { get; set; }
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Add(RowChange change)
     {
@@ -87,6 +90,7 @@ internal sealed class OpenTransaction
         foreach (var change in subtransaction.Rows)
             Add(change);
         subtransaction.Created?.ForEach(AddCreated);
+        DrewIn ??= subtransaction.DrewIn;
     }
 
     /// <summary>Apart from shared catalogs, a transaction changes one database only. Null if it changed none.</summary>
@@ -97,7 +101,7 @@ internal sealed class OpenTransaction
             if (change.File.Id.Database != 0)
                 return change.File.Id.Database;
         }
-        return Created?[0].Id.Database;
+        return Created?[0].Id.Database ?? DrewIn;
     }
 
     /// <summary>Checks for a VACUUM that has only cut empty blocks off a file.</summary>
@@ -108,10 +112,10 @@ internal sealed class OpenTransaction
             if (change.To != RowChange.Truncated || change.From == RowChange.Omitted)
                 return false;
         }
-        return Created is null;
+        return Created is null && DrewIn is null;
     }
 
-    public void Clear() => (_count, Created) = (0, null);
+    public void Clear() => (_count, Created, DrewIn) = (0, null, null);
 }
 
 /// <summary>A change of one row.</summary>

@@ -4,8 +4,8 @@ using Primacy.Wal;
 namespace Primacy.RowComparison;
 
 /// <summary>
-/// Changes without rows: logical messages, numbers from sequences, and the options of databases and roles. A fence
-/// changes those options, too, so their transactions count as lost only once the decoded rows tell the two apart.
+/// Changes that a merge only lists: logical messages, and the options of databases and roles. A fence changes those
+/// options, too, so their transactions count as lost only once the decoded rows tell the two apart.
 /// </summary>
 internal sealed class UncountedChanges
 {
@@ -16,24 +16,18 @@ internal sealed class UncountedChanges
     readonly HashSet<uint> _openSenders = [];
     readonly HashSet<uint> _openSetters = [];
 
-    /// <summary>The database of each open transaction that has logged a sequence.</summary>
-    readonly Dictionary<uint, uint> _openDraws = [];
-
     /// <summary>The lost transactions that have changed options and no rows, by the IDs in their records.</summary>
     readonly Dictionary<uint, uint> _setters = [];
     readonly HashSet<uint> _counted = [];
 
     /// <summary>
-    /// The transactions in which clients have only sent messages or changed options, up to the first one with rows.
-    /// They open a loss. Later ones would only keep it open, because no merge applies them.
+    /// The transactions in which clients have only changed options or sent messages. Messages count only until another
+    /// transaction shows the loss, because many are heartbeats.
     /// </summary>
     public int Commits => _counted.Count;
 
     /// <summary>True if there may be such a transaction.</summary>
     public bool MayHaveCommits => _counted.Count + _setters.Count > 0;
-
-    /// <summary>The databases in which a lost transaction has moved a sequence.</summary>
-    public HashSet<uint> DrawingDatabases { get; } = [];
 
     /// <summary>True if a transaction has sent a message to logical consumers, as an outbox does.</summary>
     public bool HasMessages { get; private set; }
@@ -54,8 +48,6 @@ internal sealed class UncountedChanges
             _counted.Add(transaction);
     }
 
-    public void AddDraw(uint id, uint database) => _openDraws[id] = database;
-
     /// <summary>Only a transactional message is a part of its transaction. See replication/message.h.</summary>
     public void AddMessage(in WalRecord record)
     {
@@ -65,21 +57,20 @@ internal sealed class UncountedChanges
             _openSenders.Add(record.TransactionId);
     }
 
-    /// <param name="hasRows">True if this or an earlier lost transaction has changed rows.</param>
-    public void AddEnd(in TransactionEnd end, bool isLost, bool hasRows)
+    /// <param name="isCounted">True if it counts for other changes.</param>
+    /// <param name="followsRows">True if an earlier transaction does.</param>
+    public void AddEnd(in TransactionEnd end, bool isLost, bool isCounted, bool followsRows)
     {
-        if (_openSenders.Count + _openSetters.Count + _openDraws.Count == 0)
+        if (_openSenders.Count + _openSetters.Count == 0)
             return;
         for (var i = 0; i <= end.SubtransactionCount; i++)
         {
             var id = i == 0 ? end.TransactionId : end.Subtransaction(i - 1);
-            if (_openDraws.Remove(id, out var database) && isLost)
-                DrawingDatabases.Add(database);
-            if (_openSetters.Remove(id) && isLost && !hasRows)
+            if (_openSetters.Remove(id) && isLost && !isCounted)
                 _setters[id] = end.TransactionId;
             var hasSent = _openSenders.Remove(id) && isLost;
             HasMessages |= hasSent;
-            if (hasSent && !hasRows)
+            if (hasSent && !isCounted && !followsRows)
                 _counted.Add(end.TransactionId);
         }
     }

@@ -62,7 +62,10 @@ internal sealed class DivergenceBuilder(
     }
 
     public static DivergedSide Describe(BranchReader side) =>
-        new(side.Instance, side.Changes.Fork, side.CoveredTo, side.Changes.Commits);
+        new(side.Instance, side.Changes.Fork, side.CoveredTo, side.Changes.Commits)
+        {
+            HasWorkWithoutRows = side.Changes.HasBareDraws || side.Changes.Uncounted.Commits > 0,
+        };
 
     public static DivergedTableSide Describe(BranchReader side, TableChanges changes) =>
         new(side.Instance, changes.Kind, changes.Inserted, changes.Updated, changes.Deleted);

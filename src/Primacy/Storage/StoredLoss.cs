@@ -91,7 +91,8 @@ internal sealed record StoredLossMerge(
     string? End = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Lineage = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? CommittedBefore = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] long Skipped = 0
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long Skipped = 0,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long Listed = 0
 );
 
 internal sealed record StoredBranchTracker(

@@ -118,18 +118,46 @@ public sealed class LossEvidenceTests
     }
 
     [Theory]
-    [InlineData(0)]
-    [InlineData(5)]
-    public void Loss_WithADatabaseThatOnlyDrewNumbers_ClosesWithItsMerge(long commits)
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Split_WithoutClientCommits_IsALossOnlyIfItsExportHasAnOptionOfAClient(bool hasOption)
     {
-        var loss = Observed
-            .WithEstimate(11, lastCommit: new(0x5100), isExact: true, to: new(0x5200))
-            .WithCount(commits, isExact: false, databases: ["shop", "tickets"], to: new(0x5200))
-            .WithCount(commits, isExact: false, databases: ["shop"], to: new(0x5200));
-        LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, commits, Held: 0, commits) { End = "0/5200" };
+        var split = (Observed with { Branch = Observed.Branch with { Split = "split" } }).WithCount(0, isExact: true);
 
-        Assert.Null(loss.WithMerges([shop]).FindOutcome());
-        Assert.NotNull(loss.WithMerges([shop, shop with { Database = "tickets", Carried = 0 }]).FindOutcome());
+        var loss = split.WithCountOf(Export("a", 1) with { Commits = 1, Tables = [], MayHaveOptions = hasOption });
+
+        Assert.Equal(hasOption, loss.FindOutcome() is null);
+    }
+
+    [Fact]
+    public void Split_WithACommitAfterItsExport_StaysOpenAlthoughTheirCountsAreEqual()
+    {
+        var split = Observed with { Branch = Observed.Branch with { Split = "split" } };
+        var counted = split.WithEstimate(11, lastCommit: new(0x5180), isExact: true, to: new(0x5200));
+        var exported = split.WithCount(11, isExact: false, [Orders], ["shop"], new(0x5100));
+        LossMerge early = new("shop", DateTimeOffset.UnixEpoch, Carried: 10, Held: 0, Exported: 11, "0/5100")
+        {
+            Listed = 1,
+        };
+        var late = early with { Carried = 11, Exported = 12, End = "0/5200" };
+
+        foreach (var loss in (Loss[])[counted.With(exported), exported.With(counted).With(counted)])
+        {
+            Assert.False(loss.WithMerges([early]).IsMerged);
+            Assert.NotNull(loss.WithMerges([early]).WithMerges([late]).FindOutcome());
+        }
+    }
+
+    [Fact]
+    public void Loss_WithListedTransactions_CountsThemOnceForAllDatabases()
+    {
+        var loss = Observed.WithCount(7, isExact: true, to: new(0x5200));
+        LossMerge shop = new("shop", DateTimeOffset.UnixEpoch, Carried: 2, Held: 0, Exported: 7) { Listed = 2 };
+
+        var partly = loss.WithMerges([shop, shop with { Database = "billing" }]);
+
+        Assert.Null(partly.FindOutcome());
+        Assert.NotNull(partly.WithMerges([shop with { Database = "tickets", Carried = 1 }]).FindOutcome());
     }
 
     [Fact]

@@ -63,6 +63,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null }) ? Lsn.Parse(to) : null,
             Commits = side.Commits,
             Applicable = side.Applicable,
+            MayHaveOptions = side is { WorkWithoutRows: true, OnlyRows: false },
             Bookkeeping = side.Commits > 0 ? side.Bookkeeping : 0,
             Tables = [.. side.Tables],
             Databases = [.. side.Databases ?? []],
@@ -147,8 +148,12 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     /// <summary>True if the server was a standby.</summary>
     public bool Standby { get; init; }
 
-    /// <summary>True if it has changed nothing but the rows of <see cref="Tables"/>.</summary>
+    /// <summary>True if it has changed nothing but sequences and the rows of <see cref="Tables"/>.</summary>
     public bool OnlyRows { get; init; }
+
+    /// <inheritdoc cref="DivergedSide.HasWorkWithoutRows"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool WorkWithoutRows { get; init; }
 
     /// <inheritdoc cref="LossCount.Bookkeeping"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
@@ -201,6 +206,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
         {
             Databases = report.Complete ? [.. databases] : null,
             To = side.To,
+            WorkWithoutRows = side.HasWorkWithoutRows,
             OnlyRows =
                 report.Complete
                 && changes.All(table => table.Change is null)
@@ -216,7 +222,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
         {
             Tables = tables,
             HasOmittedTables = tables.Length < Tables.Length,
-            Commits = OnlyRows && Tables.Length > 0 && tables is [] ? 0 : Commits,
+            Commits = OnlyRows && !WorkWithoutRows && Tables.Length > 0 && tables is [] ? 0 : Commits,
         };
     }
 

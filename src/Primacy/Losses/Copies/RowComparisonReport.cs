@@ -100,11 +100,17 @@ internal sealed record RowComparisonReport
 /// <summary>A diverged server.</summary>
 /// <param name="Fork">The last position that it has in common with another side.</param>
 /// <param name="To">The position up to which its WAL was read.</param>
-/// <param name="Commits">Number of transactions since the fork that changed rows or definitions.</param>
+/// <param name="Commits">Number of transactions since the fork that changed rows, definitions or sequences.</param>
 internal sealed record DivergedSideReport(string Instance, string Fork, string To, long Commits)
 {
+    /// <inheritdoc cref="DivergedSide.HasWorkWithoutRows"/>
+    internal bool HasWorkWithoutRows { get; init; }
+
     public static DivergedSideReport From(DivergedSide side) =>
-        new(side.Instance.Name, side.Fork.ToString(), side.To.ToString(), side.Commits);
+        new(side.Instance.Name, side.Fork.ToString(), side.To.ToString(), side.Commits)
+        {
+            HasWorkWithoutRows = side.HasWorkWithoutRows,
+        };
 }
 
 /// <summary>The changes of a table since the fork.</summary>

@@ -251,7 +251,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     )
     {
         var changed = tables.Select(table => (Oid: table.Key.Database, Name: table.Value.Database)).Distinct().ToList();
-        var drawing = branch.Changes.Uncounted.DrawingDatabases.Except(changed.Select(one => one.Oid)).ToList();
+        var drawing = branch.Changes.DrawingDatabases.Except(changed.Select(one => one.Oid)).ToList();
         var hasOnlyShared = changed is [] && drawing is [] && branch.Changes.Databases.Contains(0u);
         if (drawing is [] && !hasOnlyShared)
             return changed;

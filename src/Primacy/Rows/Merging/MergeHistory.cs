@@ -47,6 +47,7 @@ internal static class MergeHistory
                     new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4], Parse(row[6]))
                     {
                         CommittedBefore = Lsn.Parse(row[5] ?? ""),
+                        Listed = Parse(row[7]),
                     }
                 );
             }
@@ -68,11 +69,13 @@ internal static class MergeHistory
     {
         var branch = $"fork={fork} timeline={(timeline is { } known ? $"(?:{known.Value:X8})?" : "[0-9A-F]*")}";
         const string Result =
-            "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end=([0-9A-F]{1,8}/[0-9A-F]{1,8}))?";
+            "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end=([0-9A-F]{1,8}/[0-9A-F]{1,8}))?"
+            + "(?: listed=([0-9]{1,10}))?";
         return $"""
             SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8, field[5], pg_current_wal_insert_lsn(),
                    (SELECT count(*) FROM regexp_matches(obj_description(n.oid, 'pg_namespace'),
-                                                        'database=' || d.oid || ' {branch} skipped=', 'g'))
+                                                        'database=' || d.oid || ' {branch} skipped=', 'g')),
+                   coalesce(field[6], '0')
               FROM pg_namespace AS n, pg_database AS d,
                    regexp_matches(obj_description(n.oid, 'pg_namespace'), 'database=' || d.oid || ' {branch} {Result}', 'g')
                    WITH ORDINALITY AS run (field, number)

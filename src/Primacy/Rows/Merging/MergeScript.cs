@@ -127,8 +127,12 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         // Every script lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
         var mayHold = _held.Count > 0 || Migrations.HasWaiting;
-        var hasUnapplied = unapplied.Any(change => change.Database is not null || hasOnlyShared);
-        var hasDrawn = from.Wal.Changes.Uncounted.DrawingDatabases.Contains(database.Oid);
+        // The other transactions may be bookkeeping, which would leave a counted option without any script.
+        var listed = from.Wal.Changes.Uncounted.Commits;
+        var listsShared =
+            hasOnlyShared || (listed > 0 && from.Log.Transactions.Any(one => one.Database == database.Oid));
+        var hasUnapplied = unapplied.Any(change => change.Database is not null || listsShared);
+        var hasDrawn = from.Wal.Changes.DrawingDatabases.Contains(database.Oid);
         if (!_isStarted && !mayHold && !hasUnapplied && !hasDrawn)
             return;
         var defining = database
@@ -159,6 +163,8 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
         Copy("merge_draws", ListDraws(database, sequences));
         Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
+        if (listed > 0)
+            Copy("merge_listed_commits", [Line(listed)]);
         Copy(
             "merge_incomplete (name, key_column, low, high)",
             _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))

@@ -2,6 +2,7 @@ using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Repair.Branches;
 using Xunit;
@@ -12,6 +13,8 @@ namespace Primacy.Tests.Failovers;
 public sealed class LedgerServiceTests
 {
     const string Losses = "/api/v1/losses";
+    const string Events = "CREATE SCHEMA repmgr; CREATE TABLE repmgr.events (event text)";
+    const string Event = "INSERT INTO repmgr.events VALUES ('child_node_disconnect')";
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -135,13 +138,50 @@ public sealed class LedgerServiceTests
     public async Task Crash_RecordingHasOnlyAnEventOfRepmgr_IsNotCounted()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
-        await servers.RunAsync(1, "CREATE SCHEMA repmgr", "CREATE TABLE repmgr.events (event text)", "CHECKPOINT");
+        await servers.RunAsync(1, Events, "CHECKPOINT");
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
 
-        await LoseAsync(servers, service, "INSERT INTO repmgr.events VALUES ('child_node_disconnect')");
+        await LoseAsync(servers, service, Event);
         await servers.Lab.PromoteAsync(2, Cancellation);
 
         await service.PageShowsAsync(Losses, "\"commits\":0");
+    }
+
+    [Fact]
+    public async Task Crash_ClientHasOnlyDrawnANumber_IsALossUntilTheSequenceHasPassedIt()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(1, Events, "CREATE SEQUENCE tickets", "CHECKPOINT");
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+
+        await LoseAsync(servers, service, Event, "SELECT nextval('tickets')");
+        await servers.Lab.PromoteAsync(2, Cancellation);
+
+        await RecoverAsync(servers, service, "back on node-2");
+        Assert.Equal("true", await servers.QueryAsync(2, "SELECT (nextval('tickets') > 1)::text"));
+    }
+
+    [Fact]
+    public async Task Split_ClientHasOnlyChangedASetting_IsALossThatNamesIt()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(1, Events, "CHECKPOINT");
+        await using var service = await ConfiguredRepairService.StartAsync(
+            servers.Lab.Instances.Select(one => one.Port),
+            servers.Lab.Password,
+            "mode: propose, bookkeeping: [repmgr.events]",
+            "\nsplits: { exportRows: true }"
+        );
+        await servers.CatchUpAsync(1, 2);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await servers.RunAsync(1, Event, "ALTER ROLE postgres SET work_mem = '5MB'");
+        var segment = await servers.QueryAsync(1, "SELECT pg_walfile_name(pg_switch_wal())");
+        await service.NotifiedAsync("MultiplePrimaries");
+        await Eventually.Holds(() => service.HasRecorded(segment), "the WAL is recorded");
+
+        await servers.Lab.RejoinAsync(1, 2, cancellationToken: Cancellation);
+
+        await RecoverAsync(servers, service, "altered the setting work_mem of role postgres");
     }
 
     [Fact]
@@ -183,6 +223,17 @@ public sealed class LedgerServiceTests
         await service.RestartAsync();
 
         await service.PageShowsAsync(Losses, "missing on node-2");
+    }
+
+    /// <summary>Waits for a loss with a script, whose merge must end the alert.</summary>
+    static async Task RecoverAsync(WalEvidenceLab servers, ConfiguredRepairService service, string output)
+    {
+        await service.PageShowsAsync(Losses, "merge.node-1.sql");
+        await service.NotifiedAsync("primacy recover orders");
+        string[] orders = ["orders", "--url", $"{service.Address}", "--token-file", $"{StateOf(service)}/../token"];
+        var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });
+        var run = await terminal.RecoverAsync([.. orders, "--yes", "--definitions-applied"]);
+        Terminal.Expect(run, 0, output, "The alert is resolved");
     }
 
     static string StateOf(ConfiguredRepairService service) => $"{Path.GetDirectoryName(service.ConfigFile)}/state";

@@ -105,7 +105,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
                 MergeCases.All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
             );
             foreach (var database in MergeCases.All.Keys)
-                await Lab.RunAsync(Lost, database, LogSequences);
+                await Lab.RunAsync(Lost, database, $"BEGIN; {LogSequences}; ROLLBACK");
+            // A commit would be a lost transaction, but a rollback does not flush the WAL.
+            await Lab.Servers.RunAsync(Lost, "CHECKPOINT");
             // As "recover --from" does. Each case would otherwise decode the WAL of all.
             var wal = new WalDirectory(Path.Combine(Lab.Servers.Lab.Instances[Lost - 1].DataDirectory, "pg_wal"));
             var primary = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };

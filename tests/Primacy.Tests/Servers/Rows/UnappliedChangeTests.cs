@@ -1,3 +1,5 @@
+using Primacy.Losses;
+using Primacy.Rows.Merging;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Xunit;
@@ -111,12 +113,28 @@ public sealed class UnappliedChangeTests
 
         await lab.RunAsync(Lost, "template1", "SELECT setval('tickets', 500)");
         await lab.RunAsync(Lost, Database, "INSERT INTO t VALUES (1)");
-        var summary = Primacy.Losses.Copies.ExportSummary.Of(await lab.ExportAsync("queried"));
         await lab.ExportRecordingAsync(export: "decoded");
-        Assert.Contains("template1", summary.WithApplicable(lab.FindFile("", "", "queried")).Sides[0].Databases!);
+        // As after an export with a gap, the ledger has a count, but does not know all databases.
+        var side = (await lab.ExportAsync("queried")).Sides[0];
+        var loss = new Loss(side.Instance, new("kept"), null, side.Fork).WithCount(side.Commits, isExact: true);
 
-        await lab.MergeAsync("template1", export: "decoded");
+        Assert.False(await ClosesAsync(Database));
+        Assert.True(await ClosesAsync("template1"));
         Assert.Equal("501", await lab.RunAsync(Kept, "template1", "SELECT nextval('tickets')"));
+
+        async Task<bool> ClosesAsync(string database)
+        {
+            await lab.MergeAsync(database, export: "decoded");
+            var primary = WalEvidenceLab.Settings(lab.Servers.Lab, Kept);
+            var (merges, _) = await MergeHistory.ReadAsync(
+                primary,
+                [Database, "template1"],
+                side.Fork,
+                null,
+                TestContext.Current.CancellationToken
+            );
+            return loss.WithMerges([.. merges]).FindOutcome() is not null;
+        }
     }
 
     [Fact]

@@ -121,8 +121,9 @@ CREATE FUNCTION publish_result(carried int8, held int8, exported int8, lsn text)
 BEGIN
     EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
         obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'),
-        format('%s time=%s carried=%s held=%s exported=%s%s', describe_branch(),
-               floor(date_part('epoch', clock_timestamp()))::int8, carried, held, exported, ' end=' || lsn)));
+        format('%s time=%s carried=%s held=%s exported=%s%s%s', describe_branch(),
+               floor(date_part('epoch', clock_timestamp()))::int8, carried, held, exported, ' end=' || lsn,
+               ' listed=' || (TABLE merge_listed_commits)::text)));
 END $$;
 
 CREATE FUNCTION describe_branch() RETURNS text LANGUAGE sql AS $$

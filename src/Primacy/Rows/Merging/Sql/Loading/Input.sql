@@ -6,6 +6,8 @@ CREATE TEMP TABLE merge_source (
     database text, side text, system text, started timestamptz, timeline text, first_transaction xid, added text[]);
 -- The start of its branch, and the number of exported commits in all databases.
 CREATE TEMP TABLE merge_branch (fork text, commits int8);
+-- The number of those that only changed options or sent messages, which all scripts list. Empty if there are none.
+CREATE TEMP TABLE merge_listed_commits (commits int8);
 -- How far the export has read the branch. Scripts before 0.4 leave it empty.
 CREATE TEMP TABLE merge_branch_end (lsn text);
 -- The highest transaction that was committed before the fork, if the export has seen one. Empty up to release 0.4.
