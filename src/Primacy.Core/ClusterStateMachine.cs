@@ -55,6 +55,9 @@ internal static class ClusterStateMachine
         if (RoutineChanges.IsCreatedAgain(state.LastKnown, observations.Newest, now, policy.Incidents))
             state = state with { LastKnown = LastKnownCluster.Empty, DeletedSystem = state.LastKnown.System };
         var previous = state.LastKnown.ClampTo(now);
+        // A single server cannot outvote the former system, but a person has replaced all members by it.
+        if (!policy.InPods && declared is [var only] && previous.IsReplacedBy(only.Id))
+            previous = previous with { System = null };
         var lastKnown = previous.Update(declared, observations.Newest);
         var view = lastKnown.ToView(cluster, now, declared, observations, policy.InPods);
         // A restarted server no longer counts as the upstream that a standby followed, so this uses the current poll.

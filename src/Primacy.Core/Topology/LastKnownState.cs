@@ -171,6 +171,10 @@ internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray
     /// <summary>Members that were on a separate branch, until each one is proven to be rewound or rebuilt.</summary>
     public EquatableArray<DivergedMember> DivergedMembers { get; init; }
 
+    /// <summary>Checks that it has known members, and that an instance is none of them.</summary>
+    public bool IsReplacedBy(InstanceId instance) =>
+        Instances.Count > 0 && Instances.All(one => one.Instance != instance);
+
     /// <summary>Notes that members which were unreachable may have returned while Primacy was down.</summary>
     public LastKnownCluster AfterOutage()
     {

@@ -1,6 +1,7 @@
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Muting;
+using Primacy.Scenarios;
 using Primacy.Topology;
 using Xunit;
 
@@ -109,6 +110,21 @@ public sealed class RestoreTests
 
         Assert.Equal(isOver, abandoned is []);
         Assert.Equal(isOver, earlier.Observe(step.View, BranchTracker.None).Losses[0].Outcome is not null);
+    }
+
+    [Theory]
+    [InlineData("green", 1)]
+    [InlineData("blue", 0)]
+    public void Cutover_ToASingleServer_AdoptsItsSystemIfItIsAnotherMember(string name, int primaries)
+    {
+        var blue = ShortScenario.At("blue", "blue primary tl=1 lsn=0/5400", "blue refused");
+        var member = ShortScenario.At(name, $"{name} primary tl=1 lsn=0/5000 system=7").View.Members[0];
+        var seen = new ClusterObservations([member.Newest!], SupplementaryEvidence.None);
+        var policy = ScenarioSettings.Parse($"cluster instances={name}").Policy;
+
+        var step = ClusterStateMachine.Confirm("orders", [member.Instance], blue.State, seen, blue.View.At, policy);
+
+        Assert.Equal(primaries, step.View.Primaries.Count);
     }
 
     static Loss LossOf(string holder) =>
