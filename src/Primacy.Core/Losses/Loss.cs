@@ -21,7 +21,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The newest merge in each database.</summary>
     public EquatableArray<LossMerge> Merges { get; init; }
 
-    /// <summary>True if the notification of a change waits for the end of that reading.</summary>
+    /// <summary>True if the notification of a change waits for the end of a reading.</summary>
     public bool HasUnsentNews { get; init; }
 
     /// <summary>True if its incident has fired as a warning, and has become critical since.</summary>
@@ -82,7 +82,10 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool IsCutOff => !Count.ReachesEnd && Branch.CutOffAt >= (Count.To ?? Fork);
 
     /// <summary>True if the end of an alert has named this unknown rest, and nothing shows that there is one.</summary>
-    public bool IsReminder => (HasOnlyUnknownRest || (Branch.IsRest && !IsCertain)) && !IsCutOff;
+    public bool IsReminder => (HasOnlyUnknownRest || IsUnknownRestOfAnother) && !IsCutOff;
+
+    /// <summary>True if another entry has all of its known commits, so that it has nothing to merge.</summary>
+    public bool IsUnknownRestOfAnother => Branch.IsRest && !IsCertain;
 
     /// <summary>The counted transactions that no merge has applied or listed, and no person has left out.</summary>
     public long Missing =>

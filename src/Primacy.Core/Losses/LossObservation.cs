@@ -5,6 +5,11 @@ namespace Primacy.Losses;
 /// <summary>Adds to a loss what the members show: which still have its branch, and whether the primary has.</summary>
 internal static class LossObservation
 {
+    /// <summary>The header of a segment and a checkpoint record.</summary>
+    const ulong CheckpointBytesMax = 176;
+
+    const ulong UsualSegmentBytes = 16 << 20;
+
     /// <summary>Longer than a WAL receiver takes to show the timeline that it has switched to.</summary>
     static readonly TimeSpan SwitchTime = TimeSpan.FromSeconds(1);
 
@@ -31,7 +36,7 @@ internal static class LossObservation
             {
                 // With a position, a report would no longer be recognised as the branch that the tracker finds later.
                 Reached = diverged
-                    .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one))
+                    .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one) && !IsOfShutdown(loss, one))
                     .Select(one => (Lsn?)one.ReachedLsn)
                     .Append(loss.Branch.Reached)
                     .Max(),
@@ -87,6 +92,17 @@ internal static class LossObservation
     static bool IsPositionCertain(ClusterView view, DivergedMember diverged) =>
         view[diverged.Instance] is not { State.Role: ServerRole.Standby, LastKnown: { } known }
         || (known.Timeline == diverged.Timeline && !(view.At - known.LsnAdvancedAt < SwitchTime));
+
+    /// <summary>
+    /// Checks for the position of a former primary that was watched until it stopped, and has since only begun the next
+    /// segment with a checkpoint. With an archive, the recovery before a rewind does that, so it proves no commit.
+    /// </summary>
+    static bool IsOfShutdown(Loss loss, DivergedMember diverged) =>
+        diverged.Instance == loss.Instance
+        && loss.Branch is { Reached: { } seen } and ({ WasSeenToStop: true } or { IsRest: true })
+        && diverged.ReachedLsn.BytesSince(new(seen.SegmentStart(UsualSegmentBytes).Value + UsualSegmentBytes))
+            is > 0
+                and <= CheckpointBytesMax;
 
     static bool HasOtherHistory(Loss loss, ClusterView view, Member member) =>
         loss.Branch.Lineage is not null && member.State is not null && Lineage.Of(view, member) != loss.Branch.Lineage;

@@ -49,7 +49,7 @@ internal static class SiteBranches
         var joint = step with { View = view, State = step.State with { Incidents = [.. WithSplit(step, view)] } };
         var (next, abandoned) = WithoutSeparate(tracker, sites.Sites.Separate)
             .After(before with { Instances = [.. before.Instances, .. remote] }, joint, undisputed);
-        return (next, [.. abandoned.Where(loss => !view.IsRemote(loss.Kept))]);
+        return (next, [.. abandoned.Where(loss => !view.IsRemote(loss.Kept) && !IsInOtherLedger(loss, tracker, view))]);
     }
 
     /// <summary>Returns the record of this site's promotion, if that has left the branch behind.</summary>
@@ -60,6 +60,19 @@ internal static class SiteBranches
         && kept.KnownTimeline > loss.Timeline
             ? new(IncidentEventKind.Resolved, view.At, FailoverRecord.OfSite(view, kept, loss))
             : null;
+
+    /// <summary>
+    /// Checks for a timeline that was abandoned when another site took over. The history of a member that is promoted
+    /// after the return of this site shows it once more.
+    /// </summary>
+    static bool IsInOtherLedger(Loss loss, BranchTracker before, ClusterView view) =>
+        loss.Branch is { Reached: null, Lineage: { } abandoned }
+        && before.Branches.All(one => one.Lineage != abandoned)
+        && before.Branches.Any(one =>
+            view.IsRemote(one.Instance)
+            && one.Lineage is { } lineage
+            && lineage.Switches.Any(left => left.At <= loss.Fork && lineage.Before(left) == abandoned)
+        );
 
     static Incident? FindConflict(ClusterStep step) =>
         step.State.Incidents.FirstOrDefault(one => UnexpectedPrimary.IsBetweenSites(one.Verdict));

@@ -32,4 +32,31 @@ public sealed class LossObservationTests
 
         Assert.Equal(bytes, loss.Bytes);
     }
+
+    [Theory]
+    [InlineData("0/80000A0", true, false)]
+    [InlineData("0/80000A0", false, true)]
+    [InlineData("0/8000200", true, true)]
+    [InlineData("0/90000A0", true, true)]
+    public void FormerPrimary_OnlyACheckpointAfterItsCrash_ProvesNoLoss(string end, bool wasSeenToStop, bool isCertain)
+    {
+        var fork = Lsn.Parse("0/78A66F0");
+        DivergedMember seen = new()
+        {
+            Instance = new("a"),
+            BranchPrimary = new("a"),
+            OtherPrimary = new("b"),
+            Timeline = new(3),
+            ReachedLsn = Lsn.Parse(end),
+            At = SplitCluster.Noon,
+        };
+        var view = new SplitCluster().With(SplitCluster.Silent("a")).View.With([seen]);
+
+        var loss = new Loss(new("a"), new("b"), new(3), fork)
+        {
+            Branch = new() { Reached = fork, WasSeenToStop = wasSeenToStop },
+        };
+
+        Assert.Equal(isCertain, loss.WithView(view).IsCertain);
+    }
 }

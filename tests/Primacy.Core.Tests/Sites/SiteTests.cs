@@ -83,6 +83,18 @@ public sealed class SiteTests
     }
 
     [Fact]
+    public void Source_ReturnsAndPromotesItsStandby_TheAbandonedTimelineIsNoSecondLoss()
+    {
+        FailOver();
+        _sites.Run(2, "b standby tl=1 lsn=0/6000 started=10m");
+        _sites.Run(1, "b primary tl=2 lsn=0/6100 recovered=0/6000 started=10m");
+        _sites.Run(4, "lineage b from=1@0/6000");
+
+        Assert.Empty(East.Abandoned);
+        Assert.Single(West.Abandoned);
+    }
+
+    [Fact]
     public void Conflict_EndsWithTheReturnedSite_ItsLaterCommitsAreALossToo()
     {
         FailOver();

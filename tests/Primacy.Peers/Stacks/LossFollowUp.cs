@@ -27,7 +27,8 @@ internal sealed partial class LossFollowUp(StackRun run, PrimacyService primacy)
         var stated = await primacy.StatedLossAsync();
         for (; command is not null; command = await WaitForAdviceAsync())
         {
-            _followed.UnionWith(Firing);
+            // The alert of another site has a command of its own.
+            _followed.UnionWith(Firing.Where(one => RecoverCommand().Match(one.Description).Value == command));
             _exitCodes.Add(await primacy.RunCommandAsync([.. command.Split(' '), "--yes"]));
         }
         var warnings = await primacy.MergedLossesAsync();

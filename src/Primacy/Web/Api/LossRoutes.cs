@@ -196,7 +196,7 @@ internal sealed record LossReport(
                 loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
                 loss.Copies.Recording?.Replica,
                 loss.Copies.Recording?.Path,
-                loss.IsMerged,
+                loss.IsMerged || loss.IsUnknownRestOfAnother,
                 loss.FindCountToConfirm(),
                 loss.ExceedsFirstNotification(),
                 loss.Outcome is null ? WordOf(LossDescription.StepOf(loss)) : null
