@@ -50,9 +50,19 @@ internal sealed class Backups(Site site)
         await site.Systems.PostgresAsync(site.Primary, $"{Command} backup --type=full");
     }
 
-    /// <summary>Empties the repository, because a reverted server writes segments whose names it has.</summary>
+    /// <summary>
+    /// Empties the repository, because a reverted server writes segments whose names it has. A later restore needs the
+    /// histories of the timelines.
+    /// </summary>
     public Task ResetAsync() =>
-        site.Systems.PostgresAsync(site.Primary, $"rm -rf {site.Hosts.Root}/backups/*\n{Command} stanza-create");
+        site.Systems.PostgresAsync(
+            site.Primary,
+            $"""
+            rm -rf {site.Hosts.Root}/backups/*
+            {Command} stanza-create
+            find ~/{site.Data}/pg_wal -name '*.history' | xargs -r -n 1 {Command} archive-push
+            """
+        );
 
     /// <summary>Proves that a new segment reaches the archive, and that no earlier one still waits.</summary>
     public async Task<bool> IsArchivingAsync() =>

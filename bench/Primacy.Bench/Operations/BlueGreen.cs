@@ -45,13 +45,15 @@ internal static class BlueGreen
         await site.Installation.RunAsync(
             $$"""
             sed -i '/name: wiki/d' {{Configuration}}
-            echo '  - { name: wiki, user: postgres, instances: [{{member}}] }' >>{{Configuration}}
+            sed -i '/^clusters:/a\  - { name: wiki, user: postgres, instances: [{{member}}] }' {{Configuration}}
             systemctl reload primacy
             """
         );
-        var check = $"primacy status | grep -E '^wiki +healthy +{name} ' || true";
         await site.Hosts.UntilAsync(
-            async () => await site.Systems.RunQuietlyAsync(Site.Watcher, check) is not "",
+            async () =>
+                await site.Installation.ReadStatusAsync("wiki") is { } status
+                && $"{status["verdict"]}" == "healthy"
+                && $"{status["primaries"]?[0]}" == name,
             $"{name} is the primary"
         );
     }

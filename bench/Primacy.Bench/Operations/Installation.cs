@@ -141,11 +141,11 @@ internal sealed class Installation(Site site)
     /// <summary>Runs a command as root on Primacy's host.</summary>
     public Task<string> RunAsync(string command) => Systems.RootAsync(Site.Watcher, command);
 
-    /// <summary>Returns the cluster as <c>primacy status</c> shows it; null if the service does not answer.</summary>
-    public async Task<JsonNode?> ReadStatusAsync() =>
+    /// <summary>Returns a cluster as <c>primacy status</c> shows it; null if the service does not answer.</summary>
+    public async Task<JsonNode?> ReadStatusAsync(string cluster = "orders") =>
         await Systems.RunQuietlyAsync(Site.Watcher, "primacy status --output json 2>/dev/null || true")
             is ['[', ..] json
-            ? JsonNode.Parse(json)?.AsArray().FirstOrDefault()
+            ? JsonNode.Parse(json)?.AsArray().FirstOrDefault(one => $"{one?["cluster"]}" == cluster)
             : null;
 
     Task WaitForServiceAsync() =>

@@ -30,13 +30,7 @@ internal static class Restore
                         + $"--primary 'host={site.Primary} user=postgres' --decisions shop.txt --skip {mistake} --yes"
                         + " || [ $? = 3 ]"
                 );
-                foreach (var node in site.Standbys)
-                    await site.Manager.ReinitializeAsync(node);
-                await site.Hosts.UntilAsync(site.IsWholeAsync, "the standbys are cloned");
-                await site.Manager.ResumeAsync();
-                site.Shop.Open();
-                await site.WaitUntilWholeAsync();
-                await site.Subscriber.SubscribeAsync();
+                await site.ReturnToServiceAsync();
                 await site.Installation.RunAsync("primacy status");
             }
         );

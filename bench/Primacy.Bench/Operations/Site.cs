@@ -149,6 +149,18 @@ internal sealed class Site : IAsyncDisposable
         await Manager.WaitUntilReadyAsync();
     }
 
+    /// <summary>Clones the stopped standbys of a restored primary, and starts the manager and the clients.</summary>
+    public async Task ReturnToServiceAsync()
+    {
+        foreach (var node in Standbys)
+            await Manager.ReinitializeAsync(node);
+        await Hosts.UntilAsync(IsWholeAsync, "the standbys are cloned");
+        await Manager.ResumeAsync();
+        Shop.Open();
+        await WaitUntilWholeAsync();
+        await Subscriber.SubscribeAsync();
+    }
+
     public async ValueTask DisposeAsync()
     {
         Shop.Dispose();

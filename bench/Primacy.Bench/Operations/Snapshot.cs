@@ -25,17 +25,11 @@ internal static class Snapshot
                 await StartSnapshotAsync(site, isPromoted);
                 await site.Judge.CheckLossIsNamedAsync();
                 await site.Installation.RunAsync("primacy recover orders --yes");
-                await site.Backups.ResetAsync();
+                if (!isPromoted)
+                    await site.Backups.ResetAsync();
                 foreach (var node in site.Standbys)
-                {
                     await site.Systems.PostgresAsync(node, Stop);
-                    await site.Manager.ReinitializeAsync(node);
-                }
-                await site.Hosts.UntilAsync(site.IsWholeAsync, "the standbys are cloned");
-                await site.Manager.ResumeAsync();
-                site.Shop.Open();
-                await site.WaitUntilWholeAsync();
-                await site.Subscriber.SubscribeAsync();
+                await site.ReturnToServiceAsync();
                 await site.Backups.BackUpAsync();
             }
         );
