@@ -106,6 +106,8 @@ internal sealed record BranchTracker
             branches.Remove(branch);
             if (continuing is null)
                 abandoned.Add(branch.AbandonFor(view, heir, FindForkOfTwin(branch, view, heir)));
+            else
+                branches = branches.ConvertAll(one => Writes(heir, one) ? one.Continuing(branch) : one);
         }
         if (undisputed is not null && branches is [var kept])
             branches = [kept with { Split = null }];

@@ -35,6 +35,17 @@ internal static class Reverts
     /// <summary>Checks for a revert whose holders may yet be promoted, even if its entry is closed.</summary>
     public static bool HasHolders(Loss loss) => loss is { Branch.Revert: not null, Copies.Holders.Count: > 0 };
 
+    /// <summary>Returns the standbys that are still on a branch from before a revert.</summary>
+    public static EquatableArray<InstanceId> ListHolders(this LossLedger ledger) =>
+        [
+            .. from incident in ledger.Incidents
+            let loss = incident.Loss
+            where loss is { Outcome: not { Kind: LossEnding.Restored } } && HasHolders(loss)
+            where ledger.Find(loss)?.Key == incident.Key
+            from holder in loss.Copies.Holders
+            select holder,
+        ];
+
     /// <summary>Checks whether a standby that had a reverted branch was promoted on it.</summary>
     /// <param name="promotedAt">The position at which its history leaves that timeline.</param>
     public static bool IsTakenOverBy(this Loss loss, InstanceId primary, Lsn? promotedAt) =>

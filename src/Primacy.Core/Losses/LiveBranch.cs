@@ -39,6 +39,9 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     /// <summary>The time at which its own postmaster answered with an earlier position; null if it never did.</summary>
     public DateTimeOffset? WentBackAt { get; init; }
 
+    /// <summary>The branch of the former postmaster, which it continues by its positions. It is not stored.</summary>
+    public LiveBranch? BeforeRestart { get; init; }
+
     public static LiveBranch Of(LastKnownState primary) =>
         new LiveBranch(primary.Instance, primary.System, primary.Timeline).At(primary);
 
@@ -50,6 +53,17 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
             SeenAt = primary.SeenAt,
             StartedAt = primary.StartedAt,
         };
+
+    /// <summary>Notes a branch that it continues, if its own server has written that before a restart.</summary>
+    public LiveBranch Continuing(LiveBranch former) =>
+        (former.Instance, former.Timeline) == (Instance, Timeline)
+        && former.StartedAt is { } start
+        && start != StartedAt
+            ? this with
+            {
+                BeforeRestart = former with { BeforeRestart = null, Split = null },
+            }
+            : this;
 
     /// <summary>Checks for the same postmaster on the same timeline.</summary>
     public bool IsWrittenBy(LastKnownState server) =>

@@ -74,7 +74,9 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
     {
         // The view may not show yet that the server has shut down.
         var isViewOutdated = recording.Wal.ReachesEnd && writer.KnownStart == recording.StartedAt;
-        var isSettled = facts.Branches is { Undisputed: not null, WaitingSince: null };
+        var isSettled =
+            facts.Branches is { Undisputed: not null, WaitingSince: null }
+            && !RevertJobs.AwaitsVerification(state, View, facts.Branches);
         if (isViewOutdated || !isSettled || CopyPolicy.IsNeeded([recording.Wal], Losses))
             return null;
         if (!recording.IsPrecaution || !facts.Policy.RecordsUnreplicatedWal || View.Members.Count == 1)

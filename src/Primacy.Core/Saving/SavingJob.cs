@@ -15,6 +15,14 @@ internal abstract record SavingJob
     /// <summary>Holds the temporary slot of <see cref="RetentionPolicy"/>.</summary>
     public sealed record Retain(InstanceId Member) : SavingJob;
 
+    /// <summary>Holds a copy of the last segment of a standby, up to the end of its WAL.</summary>
+    public sealed record KeepSegment(InstanceId Standby, DateTimeOffset StartedAt, Lsn End) : SavingJob;
+
+    /// <summary>Checks that a postmaster has the WAL up to a position, and otherwise opens a loss.</summary>
+    /// <param name="Witness">A standby that has that position, or the primary itself before its restart.</param>
+    public sealed record Verify(InstanceId Primary, DateTimeOffset StartedAt, InstanceId Witness, Lsn Position)
+        : SavingJob;
+
     /// <summary>Counts and exports the rows of diverged servers.</summary>
     public sealed record Export : SavingJob;
 

@@ -43,7 +43,12 @@ internal sealed record SavingState
     public (TimeSpan At, int Incidents)? Review { get; init; }
 
     /// <summary>True if nothing is followed, so that only an incident or another policy needs a step.</summary>
-    public bool IsIdle => Listing is Listing.Current && Recordings is [] && Streams.IsEmpty && Retentions.IsEmpty;
+    public bool IsIdle =>
+        Listing is Listing.Current
+        && Recordings is []
+        && Streams.IsEmpty
+        && Retentions.IsEmpty
+        && !IsAnyRunning(job => job is SavingJob.KeepSegment);
 
     public bool IsRunning(SavingJob job) => Attempts.GetValueOrDefault(job) is { IsRunning: true };
 

@@ -17,6 +17,7 @@ internal static class SavingStateMachine
         var step = new SavingStep(state, facts);
         ServerJobs.Record(step);
         ServerJobs.Retain(step);
+        RevertJobs.KeepSegments(step);
         var incidents = facts.Ledger.Incidents.Count;
         if (state.Review is { } last && last.Incidents == incidents && facts.Clock - last.At < ReviewInterval)
             return step;
@@ -26,6 +27,7 @@ internal static class SavingStateMachine
         if (!facts.IsComplete)
             return step;
         step.ReportsToLedger = CopyJobs.ReadEvidence(step) || facts.Ledger.Losses.Any(Reverts.HasHolders);
+        RevertJobs.Verify(step);
         FetchJobs.Start(step);
         CopyJobs.Advance(step);
         return step;

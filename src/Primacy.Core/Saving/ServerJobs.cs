@@ -80,7 +80,7 @@ internal static class ServerJobs
             return null;
         // The positions of a postmaster that has gone back are those of another branch.
         var before = step.State.FindWal(primary) is { } known && known.Awaited <= server.Lsn ? known : null;
-        var wal = UnreplicatedWal.Step(before, step.Facts.View, server);
+        var wal = UnreplicatedWal.Step(before, step.Facts.View, server, step.Facts.Ledger.ListHolders());
         step.State = step.State with
         {
             Primaries = step.State.Primaries.SetItem(primary.Id, new(server.StartedAt, wal)),

@@ -38,14 +38,24 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
 
     /// <summary>Returns the state after a check; null for a single server, which cannot fail over.</summary>
     /// <param name="before">The state of the same postmaster; null if it is new.</param>
-    public static UnreplicatedWal? Step(UnreplicatedWal? before, ClusterView view, ServerState primary)
+    /// <param name="holders">The standbys whose positions are those of a branch from before a revert.</param>
+    public static UnreplicatedWal? Step(
+        UnreplicatedWal? before,
+        ClusterView view,
+        ServerState primary,
+        EquatableArray<InstanceId> holders = default
+    )
     {
         if (!view.Members.Any(one => IsOther(view, one, primary)))
             return null;
         var state = before ?? new(primary.Lsn, primary.Lsn, view.At);
         state = state with
         {
-            Candidates = [.. FindCandidates(view, primary).Select(one => state.Follow(one, view, primary))],
+            Candidates =
+            [
+                .. FindCandidates(view, primary)
+                    .Select(one => holders.Contains(one.Id) ? new(one.Id, null) : state.Follow(one, view, primary)),
+            ],
         };
         // Durations are absolute, because the clock may have been set back.
         if (state.HaveAll(state.Awaited) && !IsCutOff(view, primary))

@@ -13,6 +13,7 @@ namespace Primacy.Wal;
 /// </remarks>
 internal sealed class WalComparer
 {
+    const byte ShutdownCheckpoint = 0x00;
     const byte BackupEnd = 0x50;
 
     readonly TransactionCounter _common;
@@ -65,6 +66,9 @@ internal sealed class WalComparer
     public bool HasCommonPast =>
         _common.Counts.Commits > 0 || _hasCommonBackup || Promotions.Any(at => One.Start <= at && at <= To);
 
+    /// <summary>True if the equal records include a shutdown checkpoint, which has its time in seconds.</summary>
+    public bool HasCommonShutdown { get; private set; }
+
     /// <summary>The relation without the records that may be equal by chance.</summary>
     public WalRelation ProvenRelation =>
         HasCommonPast ? Relation
@@ -113,6 +117,7 @@ internal sealed class WalComparer
         var record = (_one.IsAhead ? _other : _one).Reader.Current;
         _common.Add(record);
         _hasCommonBackup |= record is { ResourceManager: ResourceManager.Xlog, Operation: BackupEnd };
+        HasCommonShutdown |= record is { ResourceManager: ResourceManager.Xlog, Operation: ShutdownCheckpoint };
         To = record.End;
         Relation = WalRelation.Same;
         _one.Skip(record);

@@ -1,3 +1,4 @@
+using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications;
@@ -21,7 +22,10 @@ internal static class JournalServices
             provider.GetRequiredService<TimeProvider>(),
             provider.GetRequiredService<ILogger<JournalWriter>>(),
             provider.GetRequiredService<LossRegistry>()
-        ));
+        )
+        {
+            ListCopies = cluster => provider.GetRequiredService<CopyCatalog>().List(cluster),
+        });
         services.AddSingleton(provider =>
         {
             var losses = new LossRegistry(

@@ -27,12 +27,7 @@ internal static class LossServices
                 FindLosses = () => losses.All.Select(one => one.Loss).OfType<Loss>(),
             };
         });
-        services.AddSingleton(provider =>
-        {
-            var catalog = ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider));
-            provider.GetRequiredService<LossRegistry>().ListCopies = catalog.List;
-            return catalog;
-        });
+        services.AddSingleton(provider => ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider)));
         services.AddSingleton<FindSavingPolicy>(provider =>
         {
             var lookup = provider.GetRequiredService<IServerLookup>();
@@ -53,6 +48,8 @@ internal static class LossServices
         );
         services.AddSingleton<LossEvidenceReader>();
         services.AddSingleton<WalRetainer>();
+        services.AddSingleton<SegmentKeeper>();
+        services.AddSingleton<RevertVerifier>();
         services.AddSingleton<WalFetcher>();
         services.AddSingleton<StandbyCopier>();
         services.AddSingleton<RecordingSteps>();

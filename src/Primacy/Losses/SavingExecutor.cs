@@ -14,6 +14,8 @@ namespace Primacy.Losses;
 internal sealed partial class SavingExecutor(
     WalRecorder recorder,
     WalRetainer retainer,
+    SegmentKeeper segments,
+    RevertVerifier reverts,
     WalFetcher fetcher,
     StandbyCopier standbys,
     RecordingSteps recordings,
@@ -53,6 +55,8 @@ internal sealed partial class SavingExecutor(
                     () => !cancellation.IsCancellationRequested,
                     stop
                 ),
+                SavingJob.KeepSegment keep => await segments.KeepAsync(keep, facts.View, cancellation),
+                SavingJob.Verify verify => await reverts.VerifyAsync(verify, facts, cancellation),
                 SavingJob.Fetch fetch => await FetchAsync(fetch, facts, isRepeated, cancellation),
                 SavingJob.Advance advance => await recordings.AdvanceAsync(
                     advance,

@@ -56,6 +56,8 @@ internal sealed partial class JournalWriter(
     /// <summary>Receives the branches that failovers and splits leave behind.</summary>
     public LossRegistry? Losses { get; init; }
 
+    public ListCopies? ListCopies { get; init; }
+
     /// <summary>The reason why the journal cannot be written; null if it can.</summary>
     public string? Error { get; private set; }
 
@@ -187,7 +189,7 @@ internal sealed partial class JournalWriter(
                 events = [.. events, promotion];
                 LogFailover(cluster, promotion.Incident.Verdict.Summary);
             }
-            Losses?.AddAbandoned(cluster, loss);
+            Losses?.AddAbandoned(cluster, loss, ListCopies);
         }
         if (Losses is not null && events.Count > 0)
             events = [.. events.Select(Losses.LedgerOf(cluster).WithMerges)];
@@ -268,6 +270,8 @@ internal sealed class JournalWriterRegistry(
     readonly Dictionary<string, JournalWriter> _writers = [];
     readonly SemaphoreSlim _queue = new(1);
 
+    public ListCopies? ListCopies { get; init; }
+
     public JournalWriter Get(string cluster)
     {
         if (!_writers.TryGetValue(cluster, out var writer))
@@ -275,6 +279,7 @@ internal sealed class JournalWriterRegistry(
             {
                 Queue = _queue,
                 Losses = losses,
+                ListCopies = ListCopies,
             };
         return writer;
     }

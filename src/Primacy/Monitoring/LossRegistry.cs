@@ -23,6 +23,9 @@ internal interface ILossStore
     void SaveBranches(string cluster, BranchTracker branches);
 }
 
+/// <summary>Lists the saved copies of a cluster.</summary>
+internal delegate IEnumerable<SavedCopy> ListCopies(string cluster);
+
 /// <summary>
 /// Holds the ledgers of all clusters, apart from the incidents about their topology. While the journal cannot be
 /// written, changes wait here and are notified from memory. Thread-safe.
@@ -44,9 +47,6 @@ internal sealed partial class LossRegistry(
     bool _isLoaded;
 
     public ILossStore Store => store;
-
-    /// <summary>Lists the saved copies of a cluster.</summary>
-    public Func<string, IEnumerable<SavedCopy>> ListCopies { get; set; } = _ => [];
 
     /// <summary>The clusters that have or had a loss.</summary>
     public IEnumerable<string> Clusters => _byCluster.Keys;
@@ -94,13 +94,16 @@ internal sealed partial class LossRegistry(
     /// Adds a branch together with its recording. Its entry may fire already, since the failover that has led to a
     /// split, and then this change is notified at once.
     /// </summary>
-    public void AddAbandoned(string cluster, Loss branch)
+    public void AddAbandoned(string cluster, Loss branch, ListCopies? listCopies = null)
     {
         try
         {
             branch = branch with
             {
-                Copies = branch.Copies with { Recording = branch.WithCopies(ListCopies(cluster)).Copies.Recording },
+                Copies = branch.Copies with
+                {
+                    Recording = branch.WithCopies(listCopies?.Invoke(cluster) ?? []).Copies.Recording,
+                },
             };
         }
         // Whatever has failed, the branch needs its entry.

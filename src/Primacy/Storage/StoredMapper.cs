@@ -214,6 +214,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(LiveBranch.Split))]
     [MapperIgnoreTarget(nameof(LiveBranch.Followers))]
     [MapperIgnoreTarget(nameof(LiveBranch.WentBackAt))]
+    [MapperIgnoreTarget(nameof(LiveBranch.BeforeRestart))]
     private static partial LiveBranch ToBranch(StoredLiveBranch stored);
 
     [MapPropertyFromSource(nameof(LossCopies.Exports), Use = nameof(ExportsOf))]

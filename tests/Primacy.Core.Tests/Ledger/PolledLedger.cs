@@ -62,6 +62,7 @@ sealed class PolledLedger
                             WasSeenToStop = false,
                             Synchronous = null,
                             Split = null,
+                            BeforeRestart = null,
                         }
                     ),
                 ],

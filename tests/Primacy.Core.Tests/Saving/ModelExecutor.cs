@@ -46,7 +46,8 @@ sealed class ModelExecutor(SavingHistory history)
         job switch
         {
             SavingJob.Record record => Record(record),
-            SavingJob.Retain => () => State.Attempts[job].IsStopping ? JobResult.Done : null,
+            SavingJob.Retain or SavingJob.KeepSegment => () => State.Attempts[job].IsStopping ? JobResult.Done : null,
+            SavingJob.Verify => () => history.IsUnlucky(4) ? Failed : JobResult.Done,
             SavingJob.Fetch fetch => () => history.IsUnlucky(4) ? Failed : Fetch(fetch, facts),
             SavingJob.Advance advance => Advance(advance, facts),
             _ => List(),

@@ -93,7 +93,7 @@ sealed class SavingHistory(int seed)
         var doubled = advised.Concat(Primary.Wal).GroupBy(one => one).FirstOrDefault(same => same.Count() > 1);
         Require(doubled is null, "2: a commit comes back twice", doubled?.Key);
         Require(
-            !_executor.State.IsAnyRunning(job => job is SavingJob.Record or SavingJob.Retain),
+            !_executor.State.IsAnyRunning(job => job is SavingJob.Record or SavingJob.Retain or SavingJob.KeepSegment),
             "5: a stream or a slot stays",
             null
         );

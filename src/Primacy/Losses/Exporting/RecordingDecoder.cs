@@ -93,7 +93,8 @@ internal sealed class RecordingDecoder
             ? await ComparedFork.FindAsync(
                 new(new(_manifest.Instance), upToBound, [], wal, _start),
                 primary,
-                cancellation
+                cancellation,
+                isRevert: true
             )
             : default;
         if (primary is not { Error: null, Info: { } info })
@@ -125,9 +126,11 @@ internal sealed class RecordingDecoder
         var holes = ReadAll(cancellation).Holes;
         var start = holes.FindLast(hole => hole.To <= common)?.To ?? _start;
         holes.RemoveAll(hole => hole.To <= start);
+        // A merge refuses the postmaster that has written the WAL, but a snapshot with memory brings that one back.
+        var writer = _manifest.Comparison is null ? _server : _server with { StartedAt = _manifest.BeganAt };
         var recorded = new RecordedServer(
             instance,
-            _server,
+            writer,
             lineage.Switches,
             new(Segments, _server.SegmentBytes) { Holes = holes },
             start

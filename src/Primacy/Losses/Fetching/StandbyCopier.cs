@@ -15,6 +15,7 @@ namespace Primacy.Losses.Fetching;
 internal sealed partial class StandbyCopier(
     IServerLookup lookup,
     SplitStore store,
+    SegmentKeeper segments,
     TimeProvider time,
     ILogger<StandbyCopier> logger
 )
@@ -44,6 +45,7 @@ internal sealed partial class StandbyCopier(
             )
             {
                 IsDecoded = true,
+                LastSegment = segments.Find(target),
                 Share = new(store, store.Options.BytesMax / 2),
                 Limits = new(() => false, () => 0),
             };

@@ -47,8 +47,11 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <inheritdoc cref="BranchManifest.AfterRevert"/>
     public DateTimeOffset? AfterRevert { get; init; }
 
+    /// <summary>For the copy of a standby, the segment to end with instead of the one that it has now.</summary>
+    public KeptSegment? LastSegment { get; init; }
+
     /// <summary>True if it has all WAL that <see cref="RecordingNeed.EndsWhenCurrent"/> asks for.</summary>
-    public bool IsSatisfied => Need.EndsWhenCurrent && _position >= _started?.Source.Server.FlushedLsn;
+    public bool IsSatisfied => Need.EndsWhenCurrent && HasCaughtUp;
 
     /// <summary>True if its rows may be exported, which needs the page images since the last checkpoint.</summary>
     public bool IsDecoded { get; init; }
@@ -60,6 +63,8 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
 
     /// <summary>The size of a file for which there was no space; 0 if there is none.</summary>
     public long AwaitedBytes { get; private set; }
+
+    bool HasCaughtUp => _position >= (LastSegment?.End ?? _started?.Source.Server.FlushedLsn);
 
     /// <summary>
     /// Records until the server has shut down. After an error, another call continues the recording. WAL that the
@@ -84,6 +89,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             var checkpoint = await transfer.ReadCheckpointAsync();
             _checkpoint ??= checkpoint;
             var range = source.GetRange(Skip(from ?? FindStart(source), skipped, checkpoint, source));
+            range = range with { To = Lsn.Min(range.To, LastSegment?.End ?? range.To) };
             // No WAL would arrive to create the files, for which a repair waits.
             if (Share is null && range.From >= source.Server.FlushedLsn)
                 Begin(source, range.From);
@@ -91,7 +97,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             {
                 if (await transfer.CopyAsync(range, (at, data) => Append(source, range.Timeline, at, data)))
                     return true;
-                if (_position < range.To)
+                if (_position < range.To || IsSatisfied)
                     return false;
                 (from, skipped) = (range.To, 0);
             }
@@ -140,7 +146,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <exception cref="BranchStorageException">There is no space for it.</exception>
     public async Task<bool> TryRecordEarlierAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
-        if (_started is not var (source, archive) || _position < source.Server.FlushedLsn || Need.IsEnding)
+        if (_started is not var (source, archive) || !HasCaughtUp || Need.IsEnding)
             return false;
         var end = _first;
         if (Share is not { } share || end <= FindEarliestNeeded(source, share))
@@ -248,6 +254,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
         {
             var offset = at.Value % segment;
             var part = data[..(int)Math.Min((ulong)data.Length, segment - offset)];
+            part = LastSegment?.Restore(at, part) ?? part;
             if (offset == 0)
                 Allocate((long)segment, () => Begin(source, at).Append(timeline, at, part));
             else

@@ -21,10 +21,12 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
     public bool IsAhead { get; private init; }
 
     /// <summary>Starts with the last segment, and goes back until both have a common past.</summary>
+    /// <param name="isRevert">True if one server has written both, so that no two shutdowns share a second.</param>
     public static async Task<ComparedFork> FindAsync(
         RecordedServer saved,
         ComparedServer primary,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        bool isRevert = false
     )
     {
         var size = saved.Info.SegmentBytes;
@@ -35,7 +37,7 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
             var comparer = new WalComparer(new Lsn((ulong)number * size));
             if (!await TryCompareAsync(comparer, saved.Wal, primary, cancellation))
                 search.ExcludeRemoved();
-            else if (!comparer.HasCommonPast)
+            else if (!comparer.HasCommonPast && !(isRevert && comparer.HasCommonShutdown))
                 search.GoBack();
             else if (comparer.HasForked)
                 return new(comparer.To, IsContained: false) { DiffersBy = comparer.Other.Current.End };

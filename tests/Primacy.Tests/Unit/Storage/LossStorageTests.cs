@@ -99,7 +99,6 @@ public sealed class LossStorageTests : IDisposable
         };
         losses.AddAbandoned("orders", possible);
         losses.Change("orders", ledger => (ledger with { Now = ledger.Now.AddMinutes(1) }).Fire(BranchTracker.None));
-        losses.ListCopies = _ => [new(CopyKind.Wal, Saved.Instance, "/wal", default) { Timeline = Saved.Timeline }];
 
         losses.AddAbandoned(
             "orders",
@@ -107,7 +106,8 @@ public sealed class LossStorageTests : IDisposable
             {
                 Branch = possible.Branch with { Split = "split" },
                 Count = possible.Count with { Commits = 5 },
-            }
+            },
+            _ => [new(CopyKind.Wal, Saved.Instance, "/wal", default) { Timeline = Saved.Timeline }]
         );
 
         Assert.Equal("primacy recover orders", IncidentStatus.Of(Assert.Single(losses.FiringOf("orders"))).Command);
@@ -118,9 +118,8 @@ public sealed class LossStorageTests : IDisposable
     public void Branch_CopiesCannotBeListed_GetsItsEntry()
     {
         var losses = Open(_first);
-        losses.ListCopies = _ => throw new IOException("Input/output error");
 
-        losses.AddAbandoned("orders", Saved);
+        losses.AddAbandoned("orders", Saved, _ => throw new IOException("Input/output error"));
 
         Assert.Single(losses.All);
     }
