@@ -92,7 +92,7 @@ internal static class RevertJobs
             : state is { IsReplayPaused: false, ReplayWait: ReplayWait.None }
                 && HasLasted(standby, standby.LastKnown?.ReplayPendingSince);
 
-    /// <summary>Checks that no history, split or entry explains a standby, and that it was not so at first sight.</summary>
+    /// <summary>Checks for a change since the first observation that no history, split or entry explains.</summary>
     static bool IsNews(SavingFacts facts, Member standby, Member primary)
     {
         var (view, known) = (facts.View, standby.LastKnown);

@@ -11,7 +11,7 @@ namespace Primacy.Losses;
 /// <summary>Runs <see cref="SavingJob.Verify"/>: it reads the evidence for <see cref="UnseenReverts"/>.</summary>
 internal sealed class RevertVerifier(LossRegistry losses, IServerLookup lookup, TimeProvider time)
 {
-    /// <summary>A server writes whole pages, so a position up to the end of a header may be within any record.</summary>
+    /// <summary>A server writes whole pages, so a position in a header may be within a record.</summary>
     const ulong PageHeaderBytesMax = 40;
 
     /// <summary>Enough for a record with the images of several pages.</summary>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Files;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
@@ -46,14 +47,8 @@ internal sealed class SegmentKeeper(IServerLookup lookup, SplitStore store, Time
     FileStream CreateNamelessFile()
     {
         var path = $"{store.Root}.{Path.GetRandomFileName()}";
-        var options = new FileStreamOptions
-        {
-            Mode = FileMode.CreateNew,
-            Access = FileAccess.ReadWrite,
-            BufferSize = 0,
-            UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
-        };
-        var file = new FileStream(path, options);
+        PrivateFile.Create(path).Dispose();
+        var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None, bufferSize: 0);
         File.Delete(path);
         return file;
     }
