@@ -241,7 +241,12 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             text += isWhole ? "." : $" up to {end}. Later commits of {loss.Instance} cannot be ruled out.";
             var rest = loss.RestAfter(end);
             if (!isWhole)
-                ledger = ledger.Add(rest with { Branch = rest.Branch with { IsRest = true } });
+                ledger = ledger.Add(
+                    rest with
+                    {
+                        Branch = rest.Branch with { IsRest = true, WasSeenToStop = loss.Branch.WasSeenToStop },
+                    }
+                );
             ledger = ledger.Update(incident.Key, one => one with { Outcome = new(LossEnding.Restored, text) });
         }
         return ledger;

@@ -99,7 +99,7 @@ internal static class LossObservation
     /// </summary>
     static bool IsOfShutdown(Loss loss, DivergedMember diverged) =>
         diverged.Instance == loss.Instance
-        && loss.Branch is { Reached: { } seen } and ({ WasSeenToStop: true } or { IsRest: true })
+        && loss.Branch is { Reached: { } seen, WasSeenToStop: true }
         && diverged.ReachedLsn.BytesSince(new(seen.SegmentStart(UsualSegmentBytes).Value + UsualSegmentBytes))
             is > 0
                 and <= CheckpointBytesMax;

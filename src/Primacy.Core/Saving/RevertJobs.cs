@@ -30,7 +30,10 @@ internal static class RevertJobs
             return;
         foreach (var standby in view.Standbys.Where(one => !view.IsRemote(one.Id)))
         {
-            if (standby.State is { } state && HasLostStream(standby, state))
+            var isKept = step.State.IsAnyRunning(job =>
+                job is SavingJob.KeepSegment kept && kept.Standby == standby.Id
+            );
+            if (!isKept && standby.State is { } state && ReplaysStream(state) && HasLostStream(view, standby))
                 step.TryStart(new SavingJob.KeepSegment(standby.Id, state.StartedAt, state.WalEnd), PauseAfter);
         }
     }
@@ -60,18 +63,25 @@ internal static class RevertJobs
 
     /// <summary>WAL that a standby receives, but cannot replay, may be that of a reverted primary.</summary>
     static bool IsStillLast(SavingJob.KeepSegment job, ClusterView view) =>
-        view[job.Standby] is { LastKnown: { Role: ServerRole.Standby } known } member
+        view[job.Standby] is { LastKnown: { Role: ServerRole.Standby } known, IsShuttingDown: false }
         && known.StartedAt == job.StartedAt
-        && known.Lsn <= job.End
-        && !(view.Primaries.Count == 0 && member.State?.WalEnd > job.End);
+        && known.Lsn <= job.End;
 
-    /// <summary>A standby reports a stream for another minute if the machine of its primary was switched off.</summary>
-    static bool HasLostStream(Member standby, ServerState state) =>
-        state.ReceivedLsn >= state.Lsn
-        && (
-            state is { Upstream: null, IsReplicationHidden: false }
-            || (state.ReceivedLsn == state.Lsn && HasLasted(standby, standby.LastKnown?.LsnAdvancedAt))
-        );
+    /// <summary>Only its replay shows that a copy is outdated, so a delayed standby gets none.</summary>
+    static bool ReplaysStream(ServerState state) =>
+        state is { IsReplayPaused: false, Setup: not { IsDelayed: true } } && state.ReceivedLsn >= state.Lsn;
+
+    /// <summary>
+    /// A standby reports a stream for another minute if the machine of its primary was switched off. If it has advanced
+    /// since the last answer of that primary, only Primacy is cut off.
+    /// </summary>
+    static bool HasLostStream(ClusterView view, Member standby)
+    {
+        var advancedAt = standby.LastKnown?.LsnAdvancedAt;
+        var answeredAt = view.Members.Where(view.WasPrimary).Max(one => one.LastKnown?.SeenAt);
+        return standby.State is { Upstream: null, IsReplicationHidden: false }
+            || (HasLasted(standby, advancedAt) && advancedAt - answeredAt < ReplicationStatus.SilenceMax);
+    }
 
     static bool HasLasted(Member member, DateTimeOffset? since) =>
         member.LastKnown?.SeenAt - since >= ReplicationStatus.SilenceMax;

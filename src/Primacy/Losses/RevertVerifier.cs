@@ -30,7 +30,8 @@ internal sealed class RevertVerifier(LossRegistry losses, IServerLookup lookup, 
             var wal = await ReadPositionsAsync(job, settings, deadline.Token);
             // The positions may be a proof even if no WAL can be read.
             losses.Change(view.Cluster, ledger => Add(ledger, wal));
-            if (await FindRecordAcrossAsync(job, settings, deadline.Token) is { } record)
+            var mayReadWal = view.HistoryOf(view.Primaries[0]) is not { Switches: null };
+            if (mayReadWal && await FindRecordAcrossAsync(job, settings, deadline.Token) is { } record)
                 losses.Change(view.Cluster, ledger => Add(ledger, wal with { RecordAcross = record }));
             return JobResult.Done;
         }
@@ -100,7 +101,7 @@ internal sealed class RevertVerifier(LossRegistry losses, IServerLookup lookup, 
                     return record < position ? record : null;
             }
         }
-        return server is { Error: { } error, MissingPrivilege: null } ? throw new IOException(error) : null;
+        return server.Error is { } error ? throw new IOException(error) : null;
     }
 
     static Lsn? FindFirstEndingAfter(WalReader reader, Lsn position)

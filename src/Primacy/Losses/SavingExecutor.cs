@@ -55,8 +55,14 @@ internal sealed partial class SavingExecutor(
                     () => !cancellation.IsCancellationRequested,
                     stop
                 ),
-                SavingJob.KeepSegment keep => await segments.KeepAsync(keep, facts.View, cancellation),
-                SavingJob.Verify verify => await reverts.VerifyAsync(verify, facts, cancellation),
+                SavingJob.KeepSegment keep => LogFirstFailure(
+                    $"copying the last segment of {keep.Standby}",
+                    await segments.KeepAsync(keep, facts.View, cancellation)
+                ),
+                SavingJob.Verify verify => LogFirstFailure(
+                    $"checking {verify.Primary} for a revert",
+                    await reverts.VerifyAsync(verify, facts, cancellation)
+                ),
                 SavingJob.Fetch fetch => await FetchAsync(fetch, facts, isRepeated, cancellation),
                 SavingJob.Advance advance => await recordings.AdvanceAsync(
                     advance,
@@ -80,6 +86,13 @@ internal sealed partial class SavingExecutor(
             logger.LogIfDefect("Reading the state of a loss", fault);
             LogFailed(fault.Message);
             return new(JobOutcome.Failed, fault.Message);
+        }
+
+        JobResult LogFirstFailure(string work, JobResult result)
+        {
+            if (result.Reason is { } reason && !isRepeated && !cancellation.IsCancellationRequested)
+                LogPrecautionFailed(snapshot.Cluster, work, reason);
+            return result;
         }
     }
 
@@ -135,6 +148,9 @@ internal sealed partial class SavingExecutor(
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Reading the state of a loss failed, will retry: {Reason}")]
     partial void LogFailed(string reason);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "{Cluster}: {Work} failed, will retry: {Reason}")]
+    partial void LogPrecautionFailed(string cluster, string work, string reason);
 
     [LoggerMessage(
         Level = LogLevel.Warning,

@@ -22,7 +22,8 @@ public sealed class RevertJobsTests
     [Fact]
     public void LastSegment_IsKeptUntilItsStandbyReplaysMore()
     {
-        Run(2, Returned, "b standby lsn=0/5400 received=0/5900");
+        Run(2, "b standby lsn=0/5400 received=0/5900");
+        Run(2, Returned);
         Assert.Equal(new Lsn(0x5400), Assert.Single(ListRunning<SavingJob.KeepSegment>()).End);
 
         Run(1, "b standby of=a");

@@ -14,6 +14,8 @@ internal sealed class SegmentKeeper(IServerLookup lookup, SplitStore store, Time
 {
     readonly ConcurrentDictionary<RepairTarget, KeptSegment> _segments = [];
 
+    string StateDirectory => Path.GetDirectoryName(store.Root) ?? store.Root;
+
     /// <summary>Returns the last segment of a standby as it was without a primary; null if none is kept.</summary>
     public KeptSegment? Find(RepairTarget standby) => _segments.GetValueOrDefault(standby);
 
@@ -28,7 +30,7 @@ internal sealed class SegmentKeeper(IServerLookup lookup, SplitStore store, Time
         try
         {
             using var file = CreateNamelessFile();
-            var start = await CopyAsync(target, settings, job.End, file, RecordingNeed.CountSpareSenders(view), stop);
+            var start = await CopyAsync(target, settings, job.End, file, stop);
             var segment = _segments[target] = new(file, start, job.End);
             await Task.Delay(Timeout.InfiniteTimeSpan, time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -46,7 +48,7 @@ internal sealed class SegmentKeeper(IServerLookup lookup, SplitStore store, Time
     /// <summary>A file without a name ends with its job, also if the service is killed.</summary>
     FileStream CreateNamelessFile()
     {
-        var path = $"{store.Root}.{Path.GetRandomFileName()}";
+        var path = Path.Combine(StateDirectory, Path.GetRandomFileName());
         PrivateFile.Create(path).Dispose();
         var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None, bufferSize: 0);
         File.Delete(path);
@@ -59,15 +61,14 @@ internal sealed class SegmentKeeper(IServerLookup lookup, SplitStore store, Time
         ConnectionSettings settings,
         Lsn end,
         FileStream file,
-        int spareSenders,
         CancellationToken stop
     )
     {
-        await using var transfer = new WalTransfer(new(() => false, () => spareSenders), time, stop);
+        await using var transfer = new WalTransfer(new(() => false, () => RecordingNeed.SpareSenders), time, stop);
         var source = await transfer.OpenAsync(standby, settings);
         var range = source.GetRange(source.GetSegmentStart(end)) with { To = end };
-        if (!store.HasSpace((long)end.BytesSince(range.From), SpacePriority.Precaution))
-            throw new BranchStorageException("There is no space for its last segment.");
+        if (SplitStore.MeasureFree(StateDirectory) < (long)end.BytesSince(range.From))
+            throw new BranchStorageException($"the disk of {StateDirectory} is too full");
         if (await transfer.CopyAsync(range, (_, data) => file.Write(data.Span)))
             throw new IOException("it was shut down");
         return range.From;

@@ -196,7 +196,7 @@ internal sealed record LossReport(
                 loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
                 loss.Copies.Recording?.Replica,
                 loss.Copies.Recording?.Path,
-                loss.IsMerged || loss.IsUnknownRestOfAnother,
+                loss.IsMerged || (loss.IsUnknownRestOfAnother && LossDescription.StepOf(loss) is not LossStep.Merge),
                 loss.FindCountToConfirm(),
                 loss.ExceedsFirstNotification(),
                 loss.Outcome is null ? WordOf(LossDescription.StepOf(loss)) : null
