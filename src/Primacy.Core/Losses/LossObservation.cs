@@ -104,6 +104,13 @@ internal static class LossObservation
             is > 0
                 and <= CheckpointBytesMax;
 
+    /// <summary>The clone of an idle primary shows no progress, but all of its WAL files are new.</summary>
+    static bool IsClonedAfter(BranchRevert revert, ClusterView view, Member standby) =>
+        standby.State is { Upstream.IsStreaming: true } state
+        && view.Primaries.Any(one => one.State?.Lsn == state.Lsn)
+        && state.StartedAt - state.ClockOffset > revert.At
+        && view.HistoryOf(standby)?.WalFiles?.OldestFileAt - state.ClockOffset > revert.At;
+
     static bool HasOtherHistory(Loss loss, ClusterView view, Member member) =>
         loss.Branch.Lineage is not null && member.State is not null && Lineage.Of(view, member) != loss.Branch.Lineage;
 
@@ -116,7 +123,8 @@ internal static class LossObservation
             null => false,
             { System: var system } when !loss.IsOfSystem(system) => true,
             { WalEnd: var end } when loss.Branch.Revert is { } revert => end <= loss.Fork
-                || FollowsAfter(revert, view, member),
+                || FollowsAfter(revert, view, member)
+                || IsClonedAfter(revert, view, member),
             { Role: ServerRole.Primary } => !IsOnBranch(loss, member)
                 || loss.Branch.Lineage?.FindFork(Lineage.Of(view, member)) <= loss.Fork,
             var standby => standby.Upstream is { IsStreaming: true },
