@@ -1,5 +1,6 @@
 using CliWrap.Buffered;
 using Primacy.Lab;
+using Primacy.Recovery;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
@@ -44,6 +45,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             Ann,
             "SELECT"
         ),
+        ["analyzed"] = (Orders, Ann, "SELECT"),
         ["granted"] = (
             $"""
             {Orders}; CREATE ROLE readers; GRANT SELECT ON orders TO readers; CREATE ROLE stranger LOGIN;
@@ -348,6 +350,46 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         await Lab.RunAsync(Kept, Database, "ALTER SYSTEM RESET autovacuum_naptime", "SELECT pg_reload_conf()");
 
         Assert.Contains("1 carried, 0 held back", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Merge_ForWhoseGrantAnAutovacuumWaits_GetsItsLocks()
+    {
+        const string Database = "analyzed";
+        const string Lock = "CALL run_steps('lock_all');";
+        // After a second, the worker has made its only check for a deadlock.
+        const string Waiting = """
+            SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
+             WHERE datname = current_database() AND locktype = 'transactionid' AND NOT granted
+               AND backend_type = 'autovacuum worker' AND query_start < now() - interval '2 s'
+            """;
+        var login = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with
+        {
+            User = LabCluster.SuperuserRole,
+            Database = Database,
+        };
+        await using var session = await MergeSession.OpenAsync(
+            login,
+            TimeProvider.System,
+            TestContext.Current.CancellationToken
+        );
+        var statements = MergeStatements.ForMerge(Lab.FindFile(Database, "merge.node-1.sql"), new());
+        await session.RunAsync(statements.Select(one => one with { Sql = one.Sql.Split(Lock)[0] }));
+        await Lab.RunAsync(
+            Kept,
+            Database,
+            "INSERT INTO orders (who) SELECT 'new' FROM generate_series(1, 500)",
+            "ALTER SYSTEM SET autovacuum = on",
+            "ALTER SYSTEM SET autovacuum_naptime = 1",
+            "SELECT pg_reload_conf()"
+        );
+        await Eventually.Holds(async () => await Lab.ListAsync(Kept, Database, Waiting) is not "", "autovacuum waits");
+        await Lab.RunAsync(Kept, Database, "ALTER SYSTEM RESET autovacuum_naptime", "SELECT pg_reload_conf()");
+
+        await session.RunAsync(new MergeStatement(Lock));
+        await session.RunAsync([new(MergeSql.Read("Run").Split(Lock)[1]), new(MergeStatements.End(new()))]);
+
+        Assert.Equal("(ann)", await Lab.ListAsync(Kept, Database, "SELECT who FROM orders WHERE who = 'ann'"));
     }
 
     static string Overdue(string name) =>

@@ -53,6 +53,17 @@ SELECT format('ALTER SEQUENCE %s INCREMENT %s', w.seq, seqincrement), root
   FROM merge_writable_sequences AS w JOIN pg_sequence ON seqrelid = w.seq
   LEFT JOIN merge_serials AS s ON s.seq = w.seq AND root NOT IN (SELECT root FROM merge_troubles);
 
+-- A grant to a stand-in changes the table's row in pg_class, so autovacuum waits to store its statistics there. It then
+-- does not give way as usual, because a request for its lock ends as a deadlock.
+CREATE PROCEDURE cancel_waiting_autovacuum() LANGUAGE sql AS $$
+    SELECT pg_stat_clear_snapshot();
+    SELECT pg_cancel_backend(pid) FROM pg_stat_activity AS a
+     WHERE CASE WHEN backend_type = 'autovacuum worker' AND query NOT LIKE '%(to prevent wraparound)'
+                     AND current_setting('is_superuser')::bool
+                THEN pg_backend_pid() = ANY (pg_blocking_pids(pid)) END
+       AND EXISTS (SELECT FROM pg_locks AS l JOIN merge_writable ON (t).root = root_of(relation) WHERE l.pid = a.pid);
+$$;
+
 CREATE PROCEDURE lock_all() LANGUAGE plpgsql AS $$
 DECLARE
     locks text[] := ARRAY(SELECT DISTINCT statement FROM merge_locks ORDER BY 1 DESC);
@@ -66,6 +77,7 @@ BEGIN
     -- Autovacuum gives way only to a request that has waited for this time. It needs a superuser.
     PERFORM set_config('deadlock_timeout', '100ms', true) WHERE current_setting('is_superuser')::bool;
     FOR attempt IN 1..15 LOOP
+        CALL cancel_waiting_autovacuum();
         deadline := clock_timestamp() + '500ms';
         BEGIN
             FOREACH lock IN ARRAY locks LOOP
