@@ -27,6 +27,7 @@ BEGIN
     CALL find_doubled_seeds();
     INSERT INTO merge_recent SELECT staged, is_written_since_fork(t), is_rewritten_and_new(t) FROM merge_tables AS t;
     CALL open_nets();
+    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f WHERE links_only_inserts(f);
 END $$;
 
 -- The steps that read this server's rows. A real run repeats them under its locks (Locks.sql).
@@ -43,7 +44,7 @@ BEGIN
 
     PERFORM find_deleted_keys(root, col, seq) FROM (SELECT DISTINCT root, col, seq FROM merge_serials) AS s
       WHERE (TABLE merge_log) IS NOT TRUE;
-    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f;
+    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f WHERE NOT links_only_inserts(f);
     PERFORM link_reference(c, d) FROM merge_references;
     ANALYZE merge_links;
     CALL hold_references_to_incomplete();

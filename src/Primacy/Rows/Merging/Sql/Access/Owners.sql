@@ -184,6 +184,8 @@ BEGIN
     IF (SELECT trust_functions FROM merge_options) THEN
         RETURN;
     END IF;
+    -- Each of the next hundreds of changes would search all cached plans.
+    DISCARD PLANS;
     CALL guard_own_tables();
     PERFORM set_config('primacy.statement', 'SELECT', true);
     FOR o IN SELECT owner, rolsuper, array_agg(DISTINCT root) AS roots, 'merge_gate_' || owner AS gate,
@@ -196,7 +198,9 @@ BEGIN
         EXECUTE format('ALTER TABLE %I ALTER x SET STATISTICS 0, OWNER TO %s', o.gate, role);
         INSERT INTO merge_runners SELECT unnest(o.roots), role, o.gate::regclass, o.needs_stand_in;
     END LOOP;
-    CALL revoke_defaults(pg_my_temp_schema());
+    IF EXISTS (TABLE pg_default_acl) THEN
+        CALL revoke_defaults(pg_my_temp_schema());
+    END IF;
     CALL revoke_defaults('primacy_merge_run');
     GRANT USAGE ON SCHEMA primacy_merge_run TO PUBLIC;
     GRANT EXECUTE ON FUNCTION enter_gate, run_statement, fits TO PUBLIC;
