@@ -19,6 +19,7 @@ internal static partial class MergeScriptReader
         var isOld = first.StartsWith(OldCall, StringComparison.Ordinal);
         if (isOld)
             yield return new(MergeSql.Read("OldScripts"));
+        var hasOldSums = false;
         // In all releases, the export has no comment, and the SQL after it begins with one.
         for (var sql = first; !IsComment(sql); sql = Complete(ReadLine(reader, path), reader, path))
         {
@@ -26,14 +27,18 @@ internal static partial class MergeScriptReader
             // Up to release 0.4, that table had only these columns.
             if (sql is "COPY merge_held FROM STDIN;")
                 sql = "COPY merge_held (g, reason) FROM STDIN;";
-            // Releases 0.4 and 0.5 listed the shares of sums. Their rows are merged as net changes, like all others.
-            if (sql is "COPY merge_increments FROM STDIN;" or "COPY merge_subgroups FROM STDIN;")
-                _ = ReadData(reader, path).Count();
-            else
-                yield return new(isOld ? Upgrade(sql) : sql, isCopy ? ReadData(reader, path) : null);
+            // Releases 0.4 and 0.5 listed the shares of sums instead of steps.
+            if (sql is "COPY merge_increments FROM STDIN;")
+            {
+                hasOldSums = true;
+                yield return new(MergeSql.Read("OldSums"));
+            }
+            yield return new(isOld ? Upgrade(sql) : sql, isCopy ? ReadData(reader, path) : null);
         }
         if (isOld)
             yield return new("CALL convert_old_rows()");
+        if (hasOldSums)
+            yield return new("CALL convert_old_sums()");
     }
 
     public static string ReadDatabase(string path)
