@@ -51,6 +51,7 @@ internal static class MergeSql
         "Consumers",
         "Draft",
         "Repeats",
+        "Retries",
         "Constraints",
         "Children",
         "Writes",

@@ -60,9 +60,11 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await LoseTwiceAsync();
 
         await HoldEachKindAsync();
+        await LeaveOutRetryAsync();
         await ContinueAsync();
         await MergeLostMergesAsync();
         await MergeReleasedScriptAsync();
+        await SplitReleasedSumAsync();
         await MergeAfterARestoreAsync();
 
         var manual = await File.ReadAllTextAsync($"{Repository.Root}/docs/design/merge.md", Cancellation);
@@ -82,7 +84,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await servers.Lab.KeepWalAsync();
         await DivergenceReaderTests.ConfigureAsync(servers, ["wal_level = logical"], First, Kept, Lost);
         string[] twice = ["undone", "remerged"];
-        foreach (var database in twice.Append("continued"))
+        foreach (var database in twice.Concat(["continued", "retried"]))
         {
             await servers.RunAsync(Lost, $"CREATE DATABASE {database}");
             await _lab.RunAsync(Lost, database, Schema);
@@ -96,7 +98,27 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await _lab.RunAsync(Lost, Held, Enumerable.Repeat("SELECT txid_current()", 50));
         await ExpectAsync("applied", Lost, "undone", Script("undone", First, "first"));
         await _lab.RunAsync(Lost, Held, _blocks["fork"]);
+        await _lab.RunAsync(
+            Lost,
+            "retried",
+            "CREATE TABLE seat (place text UNIQUE, orders int REFERENCES orders); INSERT INTO orders VALUES (-1), (-2)"
+        );
         await servers.SplitAsync(Kept);
+
+        await _lab.RunAsync(
+            Lost,
+            "retried",
+            "INSERT INTO seat VALUES ('same', -1); UPDATE stock SET n = n - 1",
+            "INSERT INTO seat VALUES ('with an edit', -1); UPDATE orders SET mark = 'edited' WHERE id = -1",
+            "INSERT INTO seat VALUES ('of another order', -2)",
+            $"{Order("free")}; INSERT INTO seat VALUES ('free', 1)"
+        );
+        await _lab.RunAsync(
+            Kept,
+            "retried",
+            "INSERT INTO seat SELECT unnest('{same,with an edit,of another order}'::text[]), -1",
+            "UPDATE stock SET n = n - 1"
+        );
 
         await ExpectAsync("applied", Lost, "undone", MergeStatements.ForUndo);
         await _lab.RunAsync(Lost, "undone", "INSERT INTO primacy_merge.keys VALUES (3, now())");
@@ -147,6 +169,14 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         }
         await ExpectAsync("applied", Kept, Held, MergeStatements.ForUndo);
         Assert.Equal(before, await _lab.DumpAsync(Held));
+    }
+
+    async Task LeaveOutRetryAsync()
+    {
+        var decisions = _lab.Decide("retried", $"{Adding.Decisions}\nrepeated seat.place");
+        var output = await _recorder.RunScriptAsync("retried", decisions);
+        Assert.Contains("1 carried, 2 held back", output, StringComparison.Ordinal);
+        Assert.Equal("() () (38) (free)", await ListOrdersAsync(Kept, "retried"));
     }
 
     async Task ContinueAsync()
@@ -221,6 +251,38 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
             database,
             _ => MergeStatements.ForMerge(script, new() { IsOtherCluster = true })
         );
+    }
+
+    /// <summary>Each of 20 orders has taken 1 from a stock, and the key of one is taken at first.</summary>
+    async Task SplitReleasedSumAsync()
+    {
+        const string Database = "shop";
+        const string Result = "SELECT (SELECT count(*) FROM t WHERE mark = 'lost'), n FROM stock";
+        using var state = new TemporaryDirectory();
+        new ReleaseSample("9a9e75f/merge").ExtractState(state);
+        var script = MergeScript.FindAll(new(state.Path)).Single().FullName;
+        await _lab.RunAsync(
+            Kept,
+            Database,
+            "CREATE TABLE t (id int PRIMARY KEY, mark text); INSERT INTO t VALUES (7, 'kept')",
+            "CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 995)"
+        );
+        // As a reference, the number keeps its transactions together.
+        await _lab.RunAsync(
+            Kept,
+            Database,
+            "ALTER TABLE stock ADD CONSTRAINT f FOREIGN KEY (n) REFERENCES t NOT VALID"
+        );
+        await ExpectAsync("key-taken", Kept, Database, options => Merge(options with { Decisions = "kept stock.n" }));
+        await _lab.RunAsync(Kept, Database, "ALTER TABLE stock DROP CONSTRAINT f");
+        await ExpectAsync("applied key-taken", Kept, Database, Merge);
+        Assert.Equal("(19,976)", await _lab.ListAsync(Kept, Database, Result));
+        await _lab.RunAsync(Kept, Database, "DELETE FROM t WHERE mark = 'kept'");
+        await ExpectAsync("applied carried", Kept, Database, Merge);
+        Assert.Equal("(20,975)", await _lab.ListAsync(Kept, Database, Result));
+
+        IEnumerable<MergeStatement> Merge(MergeOptions options) =>
+            MergeStatements.ForMerge(script, options with { IsOtherCluster = true });
     }
 
     /// <summary>The merge knows a restore only by its reason in the history file.</summary>

@@ -20,6 +20,9 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         "moved_row_exists_once",
         "rules_settle_conflicts",
         "repeated_payment_is_held",
+        "same_key_with_other_content_stays_held",
+        "same_key_with_other_inserts_stays_held",
+        "kept_version_joins_nothing",
         "definitions_are_held",
         "values_stay_values",
         "equal_references_may_differ",
@@ -50,7 +53,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
             given.Expected ?? await Lab.ListAsync(Lost, database, given.Query),
             await Lab.ListAsync(Kept, database, given.Query)
         );
-        Assert.True(output.Contains(given.PrintedByPsql ?? given.Printed, StringComparison.Ordinal), output);
+        Assert.True(output.Contains(given.Printed, StringComparison.Ordinal), output);
         Assert.DoesNotContain("MARKER", output, StringComparison.Ordinal);
         Assert.Matches("^[0-9]+ done, 0 held$|has no merge", await Lab.UndoAsync(database));
         Assert.Equal(before, await Lab.DumpAsync(database));

@@ -9,9 +9,6 @@ internal sealed record MergeCase(string Fork, string Lost, string Kept, string Q
     public string Variables { get; init; } = "";
 
     public string? Decisions { get; init; }
-
-    /// <summary>The output of psql, if it differs because a script does not search for pairs.</summary>
-    public string? PrintedByPsql { get; init; }
 }
 
 internal static class MergeCases

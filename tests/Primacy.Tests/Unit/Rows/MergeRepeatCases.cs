@@ -86,7 +86,6 @@ internal static class MergeRepeatCases
             )
             {
                 Decisions = "repeated page.path",
-                PrintedByPsql = "0 carried, 2 held back",
             },
             ["same_key_with_other_inserts_stays_held"] = new(
                 "CREATE TABLE tag (name text PRIMARY KEY); CREATE TABLE post (tag text REFERENCES tag, title text)",
@@ -129,10 +128,7 @@ internal static class MergeRepeatCases
                 "kept account.version\nrepeated payment.token",
                 "(40,3,abcd)",
                 "2 carried, 0 held back"
-            ) with
-            {
-                PrintedByPsql = "2 carried, 1 held back",
-            },
+            ),
             ["version_that_jumps_is_not_a_counter"] = new(
                 "CREATE TABLE app (name text PRIMARY KEY, version int, notes text); INSERT INTO app VALUES ('a', 3, '')",
                 "UPDATE app SET version = 7, notes = 'updated'",

@@ -80,8 +80,8 @@ $$;
 CREATE TEMP TABLE merge_recent (staged text, condition text, rewritten text);
 
 -- Returns the inserts of some transactions that equal a row which this server has written since the fork.
--- "also" selects further rows.
-CREATE FUNCTION find_equal_rows(t merge_tables, transactions int8[], also text = 'false')
+-- "also" selects further rows, and "keys" are further columns that must be equal.
+CREATE FUNCTION find_equal_rows(t merge_tables, transactions int8[], also text = 'false', keys name[] = '{}')
 RETURNS SETOF int LANGUAGE plpgsql AS $$
 DECLARE
     inserts text := format('FROM %I WHERE "#change" = ''i'' AND "#transaction" IN (SELECT unnest(%L::int8[]))',
@@ -91,7 +91,7 @@ DECLARE
                       'xmin::text::int8, %s FROM %s) AS a (content, "#transaction", also) WHERE also OR %s)', inserts,
                       string_agg(typed, ', '), string_agg(quote_ident(name), ', '), also, whole(t.root),
                       (SELECT condition FROM merge_recent AS n WHERE n.staged = t.staged))
-          FROM keyless_content_of(t));
+          FROM columns_of(t) WHERE name IN (SELECT name FROM keyless_content_of(t) UNION ALL SELECT unnest(keys)));
 BEGIN
     IF has_rows('SELECT ' || inserts) THEN
         RETURN QUERY SELECT ask_once(t.root, query)::int;
@@ -188,14 +188,20 @@ BEGIN
 END $$;
 
 -- A sign belongs to the last transaction of its row. So a group stays out for good only if each transaction has one.
+-- It is recorded like the answer "redone", so that a later run does not take it for a mistake.
 CREATE PROCEDURE skip_repeats() LANGUAGE plpgsql AS $$
 BEGIN
     -- A stored skip would count as the choice that a restore needs from a person.
-    IF EXISTS (SELECT FROM merge_restore WHERE needs_choice) THEN
+    IF EXISTS (SELECT FROM merge_restore WHERE needs_choice)
+       OR NOT EXISTS (SELECT FROM merge_decisions WHERE verb = 'repeated') THEN
         RETURN;
     END IF;
-    INSERT INTO merge_skipped
-    SELECT unnest(array_agg(id)) FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' GROUP BY g
-    HAVING bool_and(id IN (SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated'))
-        ON CONFLICT DO NOTHING;
+    WITH repeated AS MATERIALIZED (
+        SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated' UNION SELECT find_retries()),
+    skipped AS (
+        INSERT INTO merge_skipped
+        SELECT unnest(array_agg(id)) FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' GROUP BY g
+        HAVING bool_and(id IN (TABLE repeated)) ON CONFLICT DO NOTHING RETURNING id),
+    redone AS (INSERT INTO merge_redone SELECT g FROM merge_transactions JOIN skipped USING (id))
+    INSERT INTO merge_pair_answers SELECT id, 'redone' FROM skipped;
 END $$;

@@ -90,8 +90,7 @@ END $$;
 CREATE TEMP VIEW merge_folded_tables AS
 SELECT t FROM merge_writable WHERE (t).staged IN (SELECT staged FROM merge_folded);
 
--- Held steps take part in the comparison, so that all questions are asked at once. Skipped ones do not, unless a
--- decision on repeated work may be their cause: only the comparison tells them from a mistake.
+-- Held steps take part in the comparison, so that all questions are asked at once. Skipped ones do not.
 CREATE PROCEDURE open_nets() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM list_steps(t) FROM merge_replayed;
@@ -99,13 +98,7 @@ BEGIN
     IF EXISTS (TABLE merge_steps) THEN
         CALL classify_cells();
         CALL find_bases();
-        INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id)
-         WHERE id IN (SELECT unnest(skipped) FROM merge_choice UNION SELECT unnest(skipped) FROM merge_options)
-            OR g NOT IN (
-                   SELECT g FROM (SELECT staged, g, col FROM merge_cells
-                                  UNION ALL SELECT staged, g, NULL FROM merge_steps WHERE change = 'd') AS s
-                     JOIN merge_tables USING (staged) JOIN merge_decisions AS d USING (root)
-                    WHERE verb = 'repeated' AND d.col IS NOT DISTINCT FROM s.col);
+        INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id);
         INSERT INTO merge_folded TABLE merge_nets;
         ANALYZE merge_nets, merge_folded, merge_withdrawn;
         CALL fold_steps();
