@@ -9,10 +9,14 @@ internal sealed class PairFinder
     /// <summary>The number of rare texts, and of other rare values, from which a search starts.</summary>
     const int StartingValues = 4;
 
+    /// <summary>With more lost transactions of the same content, that content is common.</summary>
+    const int EqualWorkMax = 3;
+
     readonly ContentIndex _index;
+    readonly RowUses _uses;
     readonly TwinMap _twins = new();
 
-    PairFinder(ContentIndex index) => _index = index;
+    PairFinder(ContentIndex index, RowUses uses) => (_index, _uses) = (index, uses);
 
     /// <param name="lost">The transactions in the order of their commits, so that parents are paired first.</param>
     /// <param name="primary">Its rows since the fork, in the order of their keys, and some older ones.</param>
@@ -25,12 +29,13 @@ internal sealed class PairFinder
     {
         if (lost is [] || primary.All(row => row.IsOld))
             return [];
-        var finder = new PairFinder(new(lost, primary));
-        var uses = new RowUses(finder._index, isWholeLoss);
+        var index = new ContentIndex(lost, primary);
+        var uses = new RowUses(index, isWholeLoss);
+        var finder = new PairFinder(index, uses);
         List<WorkPair> pairs = [];
         foreach (var work in lost.Where(one => !uses.IsTakenBack(one)))
         {
-            if (finder._twins.Covers(work) || finder.FindPair(work) is not { } pair)
+            if (finder._twins.Covers(work) || finder.FindPair(work) is not { } pair || !uses.CanMoveTwins(pair))
                 continue;
             pairs.Add(pair);
             foreach (var (row, twin) in pair.Twins.All)
@@ -62,12 +67,21 @@ internal sealed class PairFinder
         return isCommon || HasLostRival(origin, best) ? null : best;
     }
 
+    /// <summary>Of a few equal orders, one may have been placed again, but hardly one that was cancelled.</summary>
     bool HasLostRival(Start start, WorkPair pair) =>
         start
             .Similar.Where(row => pair.Work.All(work => work.Id != row.Transaction))
             .Where(row => !_twins.Covers(_index.Work[row.Transaction]))
             .Take(TwinSearch.CandidatesMax)
-            .Any(row => Search(row, start.Again)?.Cost <= pair.Cost);
+            .Select(row => Search(row, start.Again))
+            .OfType<WorkPair>()
+            .Where(rival => rival.Cost <= pair.Cost)
+            .Index()
+            .Any(rival =>
+                rival.Index + 1 >= EqualWorkMax
+                || !pair.IsInterchangeableWith(rival.Item)
+                || _uses.AddTo(pair).LaterChanges is not []
+            );
 
     WorkPair? Search(ComparedRow lost, ComparedRow again) => new TwinSearch(_index, _twins).Run(lost, again);
 
@@ -78,8 +92,9 @@ internal sealed class PairFinder
             from row in work.Inserts
             from term in search.ListTerms(row)
             let candidates = _index.Primary[(term.Column, term.Again)]
-            where candidates.Count() <= TwinSearch.CandidatesMax && candidates.Any(one => !one.IsOld)
-            orderby candidates.Count(), !term.Column.IsUnique
+            let count = candidates.Count()
+            where count <= TwinSearch.CandidatesMax && candidates.Any(one => !one.IsOld)
+            orderby count, !term.Column.IsUnique
             let similar = _index.Lost[(term.Column, term.Lost)]
             group candidates.Select(again => new Start(row, again, similar)) by term.Lost.Any(char.IsLetter);
         return values

@@ -25,7 +25,15 @@ internal sealed class RowUses
 
     /// <summary>Nobody misses rows that the loser has deleted again, so an equal row is new work.</summary>
     public bool IsTakenBack(LostWork work) =>
-        work.Inserts.All(row => _changes[IdentityOf(row)].Any(one => one.After is null));
+        work.Inserts.All(row => IsRemoved(row) && ListOtherPlaces(row).All(IsRemoved));
+
+    /// <summary>A twin that is in another partition already repeats the move, and not the insert.</summary>
+    public bool CanMoveTwins(WorkPair pair) =>
+        !pair.Findings.Any(one =>
+            one is { Lost: { } row, Column.IsNaming: true, Likeness: > Likeness.Irrelevant }
+            && IsRemoved(row)
+            && ListOtherPlaces(row).Any()
+        );
 
     public WorkPair AddTo(WorkPair pair)
     {
@@ -35,7 +43,10 @@ internal sealed class RowUses
         return pair with
         {
             Dependents = rows.SelectMany(FindDependents).Except(own).Count(),
-            LaterChanges = [.. rows.SelectMany(row => _changes[IdentityOf(row)]).Where(IsMoreThanATouch)],
+            LaterChanges =
+            [
+                .. rows.SelectMany(row => _changes[IdentityOf(row)]).Where(IsMoreThanATouch).Select(CompleteMove),
+            ],
             NeededRows =
             [
                 .. from row in rows
@@ -44,6 +55,30 @@ internal sealed class RowUses
             ],
         };
     }
+
+    bool IsRemoved(ComparedRow row) => _changes[IdentityOf(row)].Any(one => one.After is null);
+
+    /// <summary>A move to another partition is a deletion, and an insert with the same generated key.</summary>
+    IEnumerable<ComparedRow> ListOtherPlaces(ComparedRow row) =>
+        from key in _index.KeysOf(row)
+        from same in _index.LostKeys[key.Value]
+        where same.Column == key.Column && IdentityOf(same.Row) != IdentityOf(row)
+        where
+            _index
+                .Work[same.Row.Transaction]
+                .Modifications.Any(one =>
+                    one.After is null && one.Before.Table == row.Table && one.Before.ValueOf(key.Column) == key.Value
+                )
+        select same.Row;
+
+    /// <summary>Shows a move as the update that it was.</summary>
+    LostModification CompleteMove(LostModification change) =>
+        change with
+        {
+            After =
+                change.After
+                ?? ListOtherPlaces(change.Before).FirstOrDefault(row => row.Transaction == change.Before.Transaction),
+        };
 
     IEnumerable<(string?, string)> ListReferences(ComparedColumn column, string value) =>
         column.Parent is null
@@ -84,11 +119,12 @@ internal sealed class RowUses
             return false;
         if (IsPartOfKey(finding.Lost, column))
             return column.Role is not ColumnRole.Secret || _references.Contains((column.FullName, lost));
+        var isUpdatedTime = _index.IsUpdated(column) && _index.PatternOf(column, lost).Parts.Any(part => part.IsTime);
         return finding.Likeness <= Likeness.Irrelevant
             && _changes.Contains(IdentityOf(finding.Lost))
             && column.Role is not ColumnRole.Secret
             && again.Length <= NamedLengthMax
-            && !(_index.IsUpdated(column) && _index.PatternOf(column, lost).Parts.Any(part => part.IsTime));
+            && !isUpdatedTime;
     }
 
     static bool IsPartOfKey(ComparedRow row, ComparedColumn column) =>

@@ -48,6 +48,15 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
 
     public bool Overlaps(WorkPair other) => other.Twins.All.Values.Any(Twins.IsTaken);
 
+    /// <summary>Checks whether other lost work fits in the same way, with equal content and rare words.</summary>
+    public bool IsInterchangeableWith(WorkPair other) =>
+        Cost == 0
+        && CountColumns(Likeness.Distinctive) > 0
+        && Findings
+            .Select(one => one.Likeness)
+            .Order()
+            .SequenceEqual(other.Findings.Select(one => one.Likeness).Order());
+
     IEnumerable<(UniqueKey Key, bool IsDistinctive)> ListSharedKeys() =>
         from finding in Findings
         where

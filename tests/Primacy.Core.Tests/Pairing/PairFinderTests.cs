@@ -32,6 +32,8 @@ public sealed class PairFinderTests
     [InlineData("cart,1 | line,5,1,tea", "cart,20 | cart,21 | line,30,21,tea", "1=21 5=30")]
     [InlineData("visit,1,7,2030-01-01 10:00:13", "visit,9,7,2030-01-01 10:07:41", "1=9")]
     [InlineData($"payment,1,{Token},50", $"payment,8,{OtherToken},50 | payment,9,{Token},50", "1=9")]
+    [InlineData("order,5,7,Gate,open | order,6,7,Gate,open", "order,90,7,Gate,open", "5=90")]
+    [InlineData($"payment,1,{OtherToken},fifty | payment,2,{Token},fifty", $"payment,9,{Token},fifty", "2=9")]
     public void Work_WithEqualContent_IsPairedRowByRow(string lost, string primary, string twins) =>
         Assert.Equal(twins, string.Join(" | ", Find(lost, primary).Select(ListTwins)));
 
@@ -49,7 +51,8 @@ public sealed class PairFinderTests
     [Theory]
     [InlineData("order,5,7,Gate,open", "order,90,7,Gate,open | order,91,7,Gate,open")]
     [InlineData("order,5,7,Gate,open", "order,90,7,Gate,open | old order,2,7,Gate,sent")]
-    [InlineData("order,5,7,Gate,open | order,6,7,Gate,open", "order,90,7,Gate,open")]
+    [InlineData("order,5,7,,open | order,6,7,,open", "order,90,7,,open")]
+    [InlineData("job,1,mail | job,2,mail | job,3,mail | job,4,mail", "job,90,mail")]
     [InlineData($"payment,1,{Token},50", $"payment,8,{OtherToken},50 | payment,9,{ThirdToken},50")]
     public void Content_ThatIsCommon_PairsNothing(string lost, string primary) => Assert.Empty(Find(lost, primary));
 

@@ -54,11 +54,15 @@ BEGIN
         'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::numeric '
         'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
         'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) %8$s) '
-        'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I)', s.col, typed(t, '{i}'), whole(s.root),
-        has_same_rest, net_changes(s.root, ARRAY[s.col], '{o,d,m}'),
+        'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I AND '
+        'o."#1" NOT IN (SELECT unnest(%9$L::int8[])))',
+        s.col, typed(t, '{i}'), whole(s.root), has_same_rest, net_changes(s.root, ARRAY[s.col], '{o,d,m}'),
         CASE WHEN is_rising THEN '<=' ELSE '>=' END, last,
         -- Even "OR false" keeps the planner from making a join of EXISTS.
-        'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false')));
+        'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false'),
+        -- The loser has removed these rows under their former keys.
+        ARRAY(SELECT new FROM merge_keys AS k
+               WHERE (k.root, k.col) = (s.root, s.col) AND (g IS NULL OR g IN (TABLE merge_done)))));
     count := cardinality(taken) / 2;
     IF count > 0 AND may_be_shared(s) THEN
         old_ids := find_old_ids(s, taken[1:count], taken[count + 1:]);
