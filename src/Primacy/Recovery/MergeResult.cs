@@ -98,7 +98,15 @@ internal sealed record MergeResult(string Database)
     public long Total => Applied + Held + Earlier + Skipped;
 }
 
-internal sealed record MergedTable(string Table, long Inserted, long Updated, long Deleted, long Renumbered);
+/// <param name="NewKeys">The renumbered rows without those that only refer to a new key.</param>
+internal sealed record MergedTable(
+    string Table,
+    long Inserted,
+    long Updated,
+    long Deleted,
+    long Renumbered,
+    long NewKeys
+);
 
 internal sealed record HeldTransactions(string Reason, IReadOnlyList<long> Transactions);
 

@@ -42,8 +42,16 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 ),
             ],
             Tables = await session.ListAsync(
-                """SELECT "table", inserted, updated, deleted, renumbered FROM merge_table_report ORDER BY 1""",
-                row => new MergedTable(row[0], Number(row[1]), Number(row[2]), Number(row[3]), Number(row[4]))
+                "SELECT name, inserted, updated, deleted, renumbered, new_keys FROM merge_tables "
+                    + "WHERE inserted + updated + deleted > 0 ORDER BY 1",
+                row => new MergedTable(
+                    row[0],
+                    Number(row[1]),
+                    Number(row[2]),
+                    Number(row[3]),
+                    Number(row[4]),
+                    Number(row[5])
+                )
             ),
         };
     }

@@ -62,7 +62,7 @@ internal sealed class CopyMerge(
         {
             Gaps = ExportedCopy.ReadGaps(copy.Directory),
             // A script that was copied alone has only its own list.
-            NotApplied = copy.ReadUnapplied() is [_, ..] listed
+            NotApplied = copy.ListUnapplied(call.GetValue(RecoverOptions.Database)) is [_, ..] listed
                 ? listed
                 : [.. results.SelectMany(one => one.NotApplied)],
             Databases = results,

@@ -58,11 +58,11 @@ internal sealed class RecoveryOutput(CommandCall call)
             _screen.Table(
                 ["TABLE", "INSERT", "UPDATE", "DELETE", "NEW KEYS"],
                 result.Tables.Select(one =>
-                    (string[])[one.Table, $"{one.Inserted}", $"{one.Updated}", $"{one.Deleted}", $"{one.Renumbered}"]
+                    (string[])[one.Table, $"{one.Inserted}", $"{one.Updated}", $"{one.Deleted}", $"{one.NewKeys}"]
                 )
             );
         }
-        if (result.Tables.Any(one => one.Renumbered > 0))
+        if (result.Tables.Any(one => one.NewKeys > 0))
             WriteSentence(
                 "Rows with a new key get the highest keys of their table. Where the highest ID means the latest "
                     + "state, as in a list of consents, these old rows will overrule newer ones."
@@ -78,7 +78,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     {
         string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
         WriteSentence(
-            "Repeated work is not found, and will exist twice, if its content differs or fits several transactions."
+            "Repeated work is not found, and will exist twice, if its content differs or is common."
                 + (tables is [] ? "" : $" Only a part of the rows was compared in {string.Join(", ", tables)}.")
         );
     }

@@ -69,12 +69,15 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
     public static string[] ReadUnapplied(string export) => ReadLines(export, ExportDirectory.UnappliedFile);
 
     /// <summary>Returns those of this side, whose lines begin with its name.</summary>
-    public string[] ReadUnapplied() =>
+    /// <param name="database">Limits them to this database and the cluster's shared objects; null for all.</param>
+    public string[] ListUnapplied(string? database) =>
         Array.FindAll(
             ReadUnapplied(Directory),
             line =>
-                line.StartsWith($"{Side}, ", StringComparison.Ordinal)
-                || line.StartsWith($"{Side}: ", StringComparison.Ordinal)
+                line.StartsWith(
+                    database is null ? $"{Side}, " : $"{Side}, database {database}: ",
+                    StringComparison.Ordinal
+                ) || line.StartsWith($"{Side}: ", StringComparison.Ordinal)
         );
 
     public IReadOnlyList<SavedScript> ReadScripts() =>

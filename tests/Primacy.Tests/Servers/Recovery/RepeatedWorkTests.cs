@@ -91,6 +91,30 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         ),
         ["revoked"] = (Invoices, $"{Grant} | {Revoke}", $"{Grant} | {Revoke}"),
         ["cleaned"] = (Invoices, $"{Settle("a", "paid", "ann")} | {Remove}", $"{Settle("a", "paid", "cy")} | {Remove}"),
+        ["mistaken"] = (Invoices, $"{Grant} | {Revoke}", "UPDATE invoice SET status = 'cancelled'"),
+        ["finished"] = (
+            Invoices,
+            $"INSERT INTO invoice VALUES ('draft') | DELETE FROM invoice WHERE name = 'draft'; {Settle("a", "paid", "ann")}",
+            Settle("a", "paid", "cy")
+        ),
+        ["cancelled"] = (
+            "CREATE TABLE task (id serial PRIMARY KEY, state text DEFAULT 'open', title text)",
+            $"{Open("Door")} | UPDATE task SET state = 'cancelled' | {Open("Door")}",
+            Open("Door")
+        ),
+        ["moved"] = (
+            """
+            CREATE TABLE task (id serial, state text DEFAULT 'open', title text, PRIMARY KEY (id, state))
+              PARTITION BY LIST (state);
+            CREATE TABLE open PARTITION OF task FOR VALUES IN ('open');
+            CREATE TABLE closed PARTITION OF task FOR VALUES IN ('closed');
+            CREATE TABLE remark (task int, state text, FOREIGN KEY (task, state) REFERENCES task)
+            """,
+            $"{Open("Printer")} | UPDATE task SET state = 'closed' | {Open("Lamp")}; INSERT INTO remark VALUES (2, 'open')",
+            $"{Open("Door")} | {Open("Printer")}"
+        ),
+        // Its change must not concern a merge of the other databases.
+        ["redefined"] = (Invoices, "ALTER TABLE payment RENAME payer TO who", "SELECT"),
         ["large"] = (
             """
             CREATE TABLE person (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
@@ -159,6 +183,51 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         Expect(await RecoverAsync("renewed", [], "y"), 0);
 
         Assert.Equal("(1,ada)", await Lab.ListAsync(Kept, "renewed", "TABLE subscription"));
+    }
+
+    [Fact]
+    public async Task Row_ThatTheLoserHasMoved_IsPaired_AndItsTwinMoves()
+    {
+        var run = await RecoverAsync("moved", [], "all", "y");
+
+        Expect(run, 0, "update public.task: state=closed", "public.open 1 0 1 1", "public.remark 1 0 0 0");
+        Assert.Equal(
+            "(1,open,Door) (2,closed,Printer) (3,open,Lamp)",
+            await Lab.ListAsync(Kept, "moved", "TABLE task")
+        );
+        Assert.Equal("(3,open)", await Lab.ListAsync(Kept, "moved", "TABLE remark"));
+    }
+
+    [Fact]
+    public async Task Definitions_OfTheChosenDatabase_AreListed() =>
+        Expect(await RecoverAsync("redefined", ["--dry-run"]), 3, "database redefined: renamed column payer");
+
+    [Fact]
+    public async Task StoredSkip_OfAColumnThatIsDecidedAsRepeated_HidesNoConflict()
+    {
+        var mistake = await Lab.RunAsync(Lost, "mistaken", "SELECT xmin FROM payment");
+        Expect(await RecoverAsync("mistaken", ["--yes", "--skip", mistake]), 3, "1 transaction is held back");
+
+        Expect(await DecideAsync("mistaken", "repeated invoice.status"), 3, "both sides changed public.invoice.status");
+    }
+
+    [Fact]
+    public async Task Work_ThatADecisionHasLeftOut_IsNoMistakeInTheNextRun()
+    {
+        var before = await Lab.DumpAsync("finished");
+        Expect(await DecideAsync("finished", "repeated invoice.status"), 3, "1 transaction is left out");
+
+        Expect(await RecoverAsync("finished", ["--yes"]), 0, "1 transaction is left out");
+
+        Assert.Equal(before, await Lab.DumpAsync("finished"));
+    }
+
+    [Fact]
+    public async Task EqualWork_OfWhichOneWasCancelled_PairsTheOther()
+    {
+        Expect(await RecoverAsync("cancelled", [], "all", "y"), 0, "1 transaction is left out");
+
+        Assert.Equal("(1,open,Door) (3,cancelled,Door)", await Lab.ListAsync(Kept, "cancelled", "TABLE task"));
     }
 
     [Fact]
@@ -279,6 +348,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
     static string Complete(string job) =>
         $"UPDATE job SET state = 'done' WHERE name = '{job}'; INSERT INTO receipt VALUES ('{job}')";
+
+    static string Open(string title) => $"INSERT INTO task (title) VALUES ('{title}')";
 
     static string Post(string title) =>
         $"INSERT INTO post (title) VALUES ('{title}'); INSERT INTO detail VALUES (lastval())";

@@ -53,18 +53,24 @@ BEGIN
     PERFORM run_as_owner(t.rel, statement);
 END $$;
 
+-- "renumbered" includes the rows that only refer to a new key, and "new_keys" does not.
 CREATE FUNCTION count_changes(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    has_new_key text := list(' OR b.%s', ARRAY(
+        SELECT format('%I BETWEEN %s AND %s', col, min(new), max(new)) FROM merge_keys
+         WHERE root = t.root AND g IS NOT NULL AND g NOT IN (TABLE merge_done) GROUP BY col), '');
 BEGIN
     EXECUTE format($query$
-        UPDATE merge_tables SET (inserted, updated, deleted, renumbered, merged) = (
+        UPDATE merge_tables SET (inserted, updated, deleted, renumbered, merged, new_keys) = (
             SELECT count(*) FILTER (WHERE "#change" = 'i'), count(*) FILTER (WHERE "#change" = 'u'),
-                   count(*) FILTER (WHERE "#change" = 'k'), count(n.r), count(x.r)
-              FROM %I LEFT JOIN (SELECT DISTINCT r FROM merge_renumbered) AS n ON n.r = "#row"
+                   count(*) FILTER (WHERE "#change" = 'k'), count(n.r), count(x.r),
+                   count(n.r) FILTER (WHERE "#change" = 'i' AND (false %s))
+              FROM %I AS b LEFT JOIN (SELECT DISTINCT r FROM merge_renumbered) AS n ON n.r = "#row"
               LEFT JOIN (SELECT DISTINCT coalesce(net, r) AS r FROM merge_conflicts) AS x ON x.r = "#row"
              WHERE NOT "#is_held" AND "#net" IS NULL
                AND ("#change" IN ('i', 'u') OR "#change" = 'k' AND "#columns" IS NULL))
          WHERE staged = $1
-        $query$, t.staged) USING t.staged;
+        $query$, has_new_key, t.staged) USING t.staged;
 END $$;
 
 CREATE PROCEDURE write_rows() LANGUAGE plpgsql AS $$
