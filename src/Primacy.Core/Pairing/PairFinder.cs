@@ -71,7 +71,7 @@ internal sealed class PairFinder
     bool HasLostRival(Start start, WorkPair pair) =>
         start
             .Similar.Where(row => pair.Work.All(work => work.Id != row.Transaction))
-            .Where(row => !_twins.Covers(_index.Work[row.Transaction]))
+            .Where(row => !_twins.Covers(_index.Work[row.Transaction]) && !_uses.IsSameRow(row, start.Lost))
             .Take(TwinSearch.CandidatesMax)
             .Select(row => Search(row, start.Again))
             .OfType<WorkPair>()

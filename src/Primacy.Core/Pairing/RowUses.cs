@@ -35,6 +35,10 @@ internal sealed class RowUses
             && ListOtherPlaces(row).Any()
         );
 
+    /// <summary>Checks whether two inserts are those of one row in two partitions.</summary>
+    public bool IsSameRow(ComparedRow one, ComparedRow other) =>
+        ListOtherPlaces(one).Contains(other) || ListOtherPlaces(other).Contains(one);
+
     public WorkPair AddTo(WorkPair pair)
     {
         HashSet<long> own = [.. pair.Work.Select(work => work.Id)];

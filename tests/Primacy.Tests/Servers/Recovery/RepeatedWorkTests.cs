@@ -94,7 +94,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         ["mistaken"] = (Invoices, $"{Grant} | {Revoke}", "UPDATE invoice SET status = 'cancelled'"),
         ["finished"] = (
             Invoices,
-            $"INSERT INTO invoice VALUES ('draft') | DELETE FROM invoice WHERE name = 'draft'; {Settle("a", "paid", "ann")}",
+            $"INSERT INTO invoice VALUES ('draft') | DELETE FROM invoice WHERE name = 'draft'; "
+                + Settle("a", "paid", "ann"),
             Settle("a", "paid", "cy")
         ),
         ["cancelled"] = (
@@ -110,7 +111,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
             CREATE TABLE closed PARTITION OF task FOR VALUES IN ('closed');
             CREATE TABLE remark (task int, state text, FOREIGN KEY (task, state) REFERENCES task)
             """,
-            $"{Open("Printer")} | UPDATE task SET state = 'closed' | {Open("Lamp")}; INSERT INTO remark VALUES (2, 'open')",
+            $"{Open("Printer")} | UPDATE task SET state = 'closed' | {Open("Lamp")}; "
+                + "INSERT INTO remark VALUES (2, 'open')",
             $"{Open("Door")} | {Open("Printer")}"
         ),
         // Its change must not concern a merge of the other databases.
@@ -190,7 +192,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     {
         var run = await RecoverAsync("moved", [], "all", "y");
 
-        Expect(run, 0, "update public.task: state=closed", "public.open 1 0 1 1", "public.remark 1 0 0 0");
+        Expect(run, 0, "update public.task: state=closed");
+        Assert.Matches("public.open +1 +0 +1 +1 public.remark +1 +0 +0 +0", run.Out);
         Assert.Equal(
             "(1,open,Door) (2,closed,Printer) (3,open,Lamp)",
             await Lab.ListAsync(Kept, "moved", "TABLE task")
