@@ -3,6 +3,9 @@ using Primacy.Web.Api;
 
 namespace Primacy.Lab.Cli;
 
+/// <summary>Creates the database of a story's clients, before Primacy gets its privileges there.</summary>
+internal delegate Task ShopSetup(LabCluster lab, int primary, CancellationToken cancellation);
+
 /// <summary>
 /// The servers, service and clients of a demonstration, and the steps that all stories share. Every number of orders
 /// comes from the clients' own list.
@@ -33,14 +36,19 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
 
     public CancellationToken Cancellation => cancellation;
 
-    public static async Task<Demo> StartAsync(DemoOutput output, LabOptions options, CancellationToken cancellation)
+    public static async Task<Demo> StartAsync(
+        DemoOutput output,
+        LabOptions options,
+        ShopSetup prepare,
+        CancellationToken cancellation
+    )
     {
         output.WriteEvent("start", "blue", "Starting three PostgreSQL servers: a primary and two standbys.");
         var lab = await LabCluster.StartAsync(options, output, cancellation);
         try
         {
             var program = DemoService.Executable;
-            await LabClients.PrepareAsync(lab, Primary, cancellation);
+            await prepare(lab, Primary, cancellation);
             await lab.RunInitAsync(program, LabCluster.RepairRole, cancellation);
             var obstacle = await LabRejoinCommand.FindObstacleAsync(lab, program, cancellation);
             var service = new DemoService(lab, obstacle is null ? LabRejoinCommand.Create(lab, program) : []);
@@ -52,16 +60,6 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
             await lab.DisposeAsync();
             throw;
         }
-    }
-
-    /// <summary>Returns the clients of the first primary, when they commit and the cluster is healthy.</summary>
-    public async Task<LabClients> BeginAsync()
-    {
-        var clients = StartClients(Primary, count: 2);
-        var healthy = await UntilVerdictAsync(VerdictCode.Healthy);
-        await UntilCommittedAsync(clients);
-        output.WriteEvent("healthy", "green", $"{healthy.Summary} Two clients place orders there.");
-        return clients;
     }
 
     /// <summary>Keeps everything running until it is cancelled.</summary>
@@ -89,19 +87,21 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         output.WriteEvent("end", "blue", "Removed all servers and files.");
     }
 
-    LabClients StartClients(int server, int count)
+    public LabClients StartClients(int server, int count)
     {
         _clients.Add(LabClients.Start(lab, server, count, TimeProvider.System));
         return _clients[^1];
     }
 
-    /// <summary>Does what an HA manager and a router do when the primary dies.</summary>
-    public async Task FailOverAsync(Func<Task>? beforePromotion = null)
+    public async Task CrashAsync()
     {
         await lab.KillAsync(Primary, cancellation);
-        output.WriteEvent("crash", "yellow", $"{Name(Primary)} is killed. Its clients keep trying to reach it.");
-        if (beforePromotion is not null)
-            await beforePromotion();
+        output.WriteEvent("crash", "yellow", $"{Name(Primary)} is killed.");
+    }
+
+    /// <summary>Does what an HA manager does when the primary has died.</summary>
+    public async Task PromoteAsync()
+    {
         // A standby that has more WAL than the new primary could not follow it.
         await lab.FollowAsync(Standby, Promoted, cancellation);
         var replayed = await lab.QueryScalarAsync<string>(
@@ -114,32 +114,17 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         await lab.PromoteAsync(Promoted, cancellation);
         if (!isLevel)
             await lab.RejoinAsync(Standby, Promoted, cancellation);
-        var clients = StartClients(Promoted, count: 3);
-        await UntilCommittedAsync(clients);
+    }
+
+    public async Task UntilFailedOverAsync()
+    {
         var promoted = await UntilAsync(service.GetClusterAsync, IsFailedOver, "a failover");
         await UntilAsync(
             service.GetClusterAsync,
             report => IsFailedOver(report) && report.At - promoted.At > FailoverTime,
             "a completed failover"
         );
-        output.WriteEvent(
-            "failover",
-            "yellow",
-            $"{Name(Promoted)} is promoted, {Name(Standby)} follows it, and other clients write there."
-        );
-    }
-
-    /// <summary>Stops the clients, and returns how many of their orders the new primary lacks.</summary>
-    public async Task<int> CountLostAsync(LabClients clients)
-    {
-        await clients.StopAsync();
-        var lost = await clients.CountMissingAsync(lab, Promoted, cancellation);
-        output.WriteEvent(
-            "lost",
-            "red",
-            $"{Name(Promoted)} lacks {Orders(lost)} that {Name(Primary)} has acknowledged to its clients."
-        );
-        return lost;
+        output.WriteEvent("failover", "yellow", $"{Name(Promoted)} is promoted, and {Name(Standby)} follows it.");
     }
 
     /// <summary>Waits for the alert about lost commits, and returns its headline.</summary>
@@ -149,47 +134,18 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         return losses.First(IsFiring).State.Headline;
     }
 
-    /// <summary>Runs <c>primacy recover</c>, and asks the kept primary for the clients' orders.</summary>
-    public async Task RecoverAsync(LabClients clients, int lost)
+    public async Task UntilResolvedAsync()
     {
-        string[] command = ["recover", lab.Name, "--yes"];
-        output.WriteEvent("recover", "blue", $"The operator runs: primacy {string.Join(' ', command)}");
-        var result = await service.RunCommandAsync(lab, command, cancellation);
-        if (await clients.CountMissingAsync(lab, Promoted, cancellation) is > 0 and var missing)
-            throw new LabException(
-                $"the demonstration failed: {Name(Promoted)} still lacks {Orders(missing)}\n"
-                    + $"{result.StandardOutput}{result.StandardError}"
-            );
-        output.WriteEvent("MERGED", "green", $"{Name(Promoted)} has the {Orders(lost)} back. None is missing.");
         await UntilAsync(service.GetLossesAsync, all => !all.Any(IsFiring), "resolved");
         output.WriteEvent("resolved", "green", "Primacy has seen the merge, and resolved the alert.");
-    }
-
-    /// <summary>Waits until the service has exported the rows of the fenced primary.</summary>
-    public async Task UntilSavedAsync()
-    {
-        if (RejoinObstacle is null)
-            await UntilRunAsync(
-                run => run.Steps.Any(one => one is { Kind: "count-rows", State: "done" }),
-                "saved rows"
-            );
-        else
-            // Without a way to rejoin there is no plan, and automation declines when the rows are saved.
-            await UntilAsync(service.GetPlanAsync, plan => plan.Automation?.State == "declined", "saved rows");
-    }
-
-    public async Task<RunReport> UntilRunAsync(Func<RunReport, bool> isReached, string expected)
-    {
-        var run = await UntilAsync(service.GetRunAsync, run => isReached(run) || run.Outcome is not null, expected);
-        return isReached(run) ? run : throw new TimeoutException($"the demonstration failed: {run.Outcome}");
     }
 
     public Task<ClusterReport> UntilVerdictAsync(VerdictCode code) =>
         UntilAsync(service.GetClusterAsync, report => report.Verdict == code.Slug, code.Slug);
 
-    public async Task UntilCommittedAsync(LabClients clients, int orders = 1)
+    public async Task UntilCommittedAsync(LabClients clients)
     {
-        var wanted = clients.Rows + orders;
+        var wanted = clients.Rows + 1;
         if (!await Polling.UntilAsync(() => clients.Rows >= wanted, StepTimeout, TimeProvider.System, cancellation))
             throw new TimeoutException("the demonstration failed: no client could commit");
     }

@@ -33,9 +33,9 @@ internal static class DemoCommands
         "Steps",
         """
         Three PostgreSQL servers and a Primacy service are started. The standbys fall behind, server 1 is killed, and
-        server 2 takes over without its last orders. Primacy raises an alert. 'primacy rescue' exports the orders
-        before server 1 is rebuilt, and 'primacy recover' puts them on server 2. The clients' own list of
-        acknowledged orders shows that none is missing. All servers and files are removed at the end.
+        server 2 takes over without three orders. One customer orders again. Primacy saves the orders, and raises an
+        alert. 'primacy recover' asks about the repeated order, and puts the other two on server 2; the demonstration
+        types the answers. All servers and files are removed at the end.
         """
     );
 
@@ -48,6 +48,7 @@ internal static class DemoCommands
         Complete(
             new("split-brain", "Demonstrate the detection and repair of a split brain.", SplitExamples, SplitSteps),
             name,
+            LabClients.PrepareAsync,
             (demo, _) => new SplitBrainDemo(demo).RunAsync()
         );
 
@@ -58,10 +59,16 @@ internal static class DemoCommands
                 CatchUp,
             },
             name,
+            DemoShop.PrepareAsync,
             (demo, call) => new LostCommitsDemo(demo, call.GetValue(CatchUp)).RunAsync()
         );
 
-    static CliCommand Complete(CliCommand command, Option<string> name, Func<Demo, CommandCall, Task> story)
+    static CliCommand Complete(
+        CliCommand command,
+        Option<string> name,
+        ShopSetup prepare,
+        Func<Demo, CommandCall, Task> story
+    )
     {
         var postgres = LabCommand.PostgresOption();
         var keep = new Option<bool>("--keep")
@@ -80,17 +87,23 @@ internal static class DemoCommands
                     : $"{command.Name}-{Environment.ProcessId}",
                 PostgresMajor = call.GetValue(postgres),
             };
-            return RunAsync(call, options, demo => story(demo, call), call.GetValue(keep));
+            return RunAsync(call, options, prepare, demo => story(demo, call), call.GetValue(keep));
         });
         return command;
     }
 
-    static async Task<int> RunAsync(CommandCall call, LabOptions options, Func<Demo, Task> story, bool isKept)
+    static async Task<int> RunAsync(
+        CommandCall call,
+        LabOptions options,
+        ShopSetup prepare,
+        Func<Demo, Task> story,
+        bool isKept
+    )
     {
         var output = new DemoOutput(call.Output, TimeProvider.System);
         try
         {
-            await using var demo = await Demo.StartAsync(output, options, call.Cancellation);
+            await using var demo = await Demo.StartAsync(output, options, prepare, call.Cancellation);
             await story(demo);
             if (isKept)
                 await demo.KeepRunningAsync();

@@ -8,6 +8,8 @@ internal sealed class DemoOutput(TextWriter output, TimeProvider time) : IProgre
 {
     const int MarginWidth = 20;
 
+    static readonly TimeSpan ReadingTime = TimeSpan.FromSeconds(3);
+
     // Spectre detects whether the output is a terminal; a pipe gets neither colours nor line breaks.
     readonly IAnsiConsole _console = AnsiConsole.Create(new() { Out = new AnsiConsoleOutput(output) });
     readonly long _started = time.GetTimestamp();
@@ -20,6 +22,17 @@ internal sealed class DemoOutput(TextWriter output, TimeProvider time) : IProgre
     }
 
     public void WriteDetail(string sentence) => Write("", sentence.EscapeMarkup());
+
+    /// <summary>Prints a line of a table or of another program, with its own spaces.</summary>
+    public void WriteVerbatim(string line) => output.WriteLine($"{"", MarginWidth}{line}".TrimEnd());
+
+    /// <summary>Prints a question with its answer. A person who watches gets time to read it.</summary>
+    public async Task WriteAnswerAsync(string question, string answer, CancellationToken cancellation)
+    {
+        Write($"{"", 10}[blue bold]answer[/]", $"{question.EscapeMarkup()}[blue bold]{answer.EscapeMarkup()}[/]");
+        if (_console.Profile.Out.IsTerminal)
+            await Task.Delay(ReadingTime, time, cancellation);
+    }
 
     /// <summary>Prints a minor step of the lab.</summary>
     public void Report(string value) => Write("", $"[grey]{value.EscapeMarkup()} …[/]");

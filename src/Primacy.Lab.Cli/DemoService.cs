@@ -57,12 +57,22 @@ internal sealed class DemoService : IAsyncDisposable
     /// <summary>The arguments of env. The user's variables and files for libpq are meant for other servers.</summary>
     string[] CleanEnvironment => ["-i", $"PATH={Environment.GetEnvironmentVariable("PATH")}", $"HOME={StateDirectory}"];
 
-    /// <summary>Runs a command of <c>primacy</c> as an operator who knows the superuser's password.</summary>
+    /// <summary>Runs a command of <c>primacy</c> without a terminal.</summary>
     public async Task<BufferedCommandResult> RunCommandAsync(
         LabCluster lab,
         string[] command,
         CancellationToken cancellation
     )
+    {
+        var words = PrepareCommand(lab, command);
+        return await ExternalProgram
+            .Command(words[0], words[1..])
+            .WithWorkingDirectory(lab.Directory)
+            .ExecuteBufferedAsync(cancellation);
+    }
+
+    /// <summary>Returns the words that run <c>primacy</c> as an operator who knows the superuser's password.</summary>
+    public string[] PrepareCommand(LabCluster lab, string[] command)
     {
         DurableFile.Write(Path.Combine(StateDirectory, ".pgpass"), Encoding.UTF8.GetBytes($"*:*:*:*:{lab.Password}"));
         string[] access =
@@ -71,10 +81,7 @@ internal sealed class DemoService : IAsyncDisposable
             $"PRIMACY_TOKEN_FILE={TokenFile}",
             $"PGUSER={LabCluster.SuperuserRole}",
         ];
-        return await ExternalProgram
-            .Command("env", [.. CleanEnvironment, .. access, .. Executable, .. command])
-            .WithWorkingDirectory(lab.Directory)
-            .ExecuteBufferedAsync(cancellation);
+        return ["env", .. CleanEnvironment, .. access, .. Executable, .. command];
     }
 
     public Task<ClusterReport?> GetClusterAsync(CancellationToken cancellation) =>

@@ -1,4 +1,5 @@
 using CliWrap.Buffered;
+using Primacy.Analysis;
 using Primacy.Lab.Servers;
 using static Primacy.Lab.Cli.Demo;
 
@@ -8,8 +9,7 @@ namespace Primacy.Lab.Cli;
 /// <param name="catchesUp">True to give the standby those orders before its promotion instead.</param>
 internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
 {
-    /// <summary>The clients need about two seconds for them.</summary>
-    const int UnreplicatedOrders = 150;
+    readonly DemoShop _shop = new(demo);
 
     DemoOutput Output => demo.Output;
 
@@ -17,33 +17,58 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
 
     public async Task RunAsync()
     {
-        var clients = await demo.BeginAsync();
+        Output.WriteEvent("healthy", "green", (await demo.UntilVerdictAsync(VerdictCode.Healthy)).Summary);
         if (catchesUp)
             await AllowCatchUpAsync();
         await StopReplicationAsync();
-        await demo.UntilCommittedAsync(clients, UnreplicatedOrders);
+        await _shop.OrderAsync(Primary, "Alice", "green tea");
+        await _shop.OrderAsync(Primary, "Bob", "lemon cake");
+        await _shop.OrderAsync(Primary, "Carol", "coffee beans");
+        Output.WriteEvent("orders", "blue", $"{Name(Primary)} confirms three orders:");
+        await _shop.ShowAsync(Primary);
+        await UntilRecordedAsync();
+        await demo.CrashAsync();
         if (catchesUp)
-            await UntilRecordedAsync();
-        await demo.FailOverAsync(catchesUp ? CatchUpAsync : null);
-        await clients.StopAsync();
-        // Even with a catch-up, a commit in the moment of the crash can be missing.
-        if (await clients.CountMissingAsync(Lab, Promoted, demo.Cancellation) == 0)
-        {
-            Output.WriteEvent(
-                "COMPLETE",
-                "green",
-                $"{Name(Promoted)} has every acknowledged order. There is nothing to merge."
+            await CatchUpAsync();
+        await demo.PromoteAsync();
+        await demo.UntilFailedOverAsync();
+        if (!catchesUp)
+            await LoseAndRecoverAsync();
+        Output.WriteEvent("orders", "blue", $"{Name(Promoted)} now has:");
+        if (!await _shop.ShowAsync(Promoted))
+            throw new LabException(
+                "the demonstration failed: an order is missing, or exists twice. "
+                    + "Report this as a bug, with the output above and that of 'primacy version'."
             );
-            return;
-        }
-        var lost = await demo.CountLostAsync(clients);
-        Output.WriteEvent("ALERT", "red", await demo.UntilAlertAsync());
-        await RescueAsync();
-        await Lab.RejoinAsync(Primary, Promoted, demo.Cancellation);
-        Output.WriteEvent("rebuilt", "yellow", $"{Name(Primary)} is a standby. No server has the {Orders(lost)} now.");
-        await UntilFetchedAsync();
-        await demo.RecoverAsync(clients, lost);
+        var remark = catchesUp ? "There is nothing to merge." : "None exists twice.";
+        Output.WriteEvent("COMPLETE", "green", $"Every confirmed order is there. {remark}");
     }
+
+    async Task LoseAndRecoverAsync()
+    {
+        await _shop.OrderAsync(Promoted, "Bob", "lemon cake");
+        Output.WriteEvent("lost", "red", $"The three orders are gone. Bob orders again, so {Name(Promoted)} has:");
+        await _shop.ShowAsync(Promoted);
+        await SaveLastCommitsAsync();
+        await Lab.RejoinAsync(Primary, Promoted, demo.Cancellation);
+        Output.WriteEvent("rebuilt", "yellow", $"{Name(Primary)} is a standby. No server has the lost orders now.");
+        await UntilFetchedAsync();
+        Output.WriteEvent("ALERT", "red", await demo.UntilAlertAsync());
+        Output.WriteEvent("recover", "blue", $"$ primacy recover {Lab.Name}");
+        var command = demo.Service.PrepareCommand(Lab, ["recover", Lab.Name]);
+        var exit = await new DemoTerminal(Output, Answer).RunAsync(command, Lab.Directory, demo.Cancellation);
+        if (exit != 0)
+            throw new LabException(
+                $"the demonstration failed: 'primacy recover' has exited with {exit}. "
+                    + "Correct the cause that it has printed above, and run the demonstration again."
+            );
+    }
+
+    /// <summary>Confirms the repeated order and the merge, and quits at any other question.</summary>
+    static string Answer(string question) =>
+        question.Contains("[all/", StringComparison.Ordinal) ? "all"
+        : question.Contains("[y/N", StringComparison.Ordinal) ? "y"
+        : "q";
 
     async Task AllowCatchUpAsync()
     {
@@ -66,7 +91,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         ServerAccount.Choose().WriteFile(Path.Combine(Lab.Directory, "member.token"), token);
     }
 
-    /// <summary>On a busy machine, the recording may need longer to begin than the clients for their orders.</summary>
+    /// <summary>The recording begins when the service has noticed the lag.</summary>
     async Task UntilRecordedAsync()
     {
         var end = await Lab.QueryScalarAsync<string>(Primary, "SELECT pg_current_wal_lsn()::text", demo.Cancellation);
@@ -88,19 +113,21 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
 
     async Task StopReplicationAsync()
     {
+        // The next primary must have the table and Primacy's privileges.
+        var end = await Lab.QueryScalarAsync<string>(Primary, "SELECT pg_current_wal_lsn()::text", demo.Cancellation);
+        var sql = $"SELECT 'level' WHERE pg_last_wal_replay_lsn() >= '{end}'";
+        await demo.UntilAsync(stop => Lab.QueryScalarAsync<string>(Promoted, sql, stop), _ => true, "replication");
         await Lab.DetachAsync(Standby, demo.Cancellation);
         await Lab.DetachAsync(Promoted, demo.Cancellation);
         Output.WriteEvent("lag", "yellow", "The standbys fall behind. Replication is asynchronous, so commits go on.");
     }
 
     /// <summary>Saves the rows where the hook does, so that the service fetches them after the rejoin.</summary>
-    async Task RescueAsync()
+    async Task SaveLastCommitsAsync()
     {
         if (await LabRejoinCommand.FindDenialAsync(Lab, DemoService.Executable, demo.Cancellation) is { } denial)
         {
-            Output.WriteEvent("rescue", "yellow", $"{denial}, so {Name(Primary)} is started for the service to read.");
-            await Lab.StartAsync(Primary, demo.Cancellation);
-            await demo.UntilSavedAsync();
+            Output.WriteEvent("hook", "yellow", $"{denial}, so only the recording has the orders.");
             return;
         }
         var (account, primary) = (ServerAccount.Choose(), Lab.Instances[Promoted - 1]);
@@ -109,8 +136,11 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         var login = $"host={primary.Host} port={primary.Port} user={LabCluster.MonitorRole} passfile=passwords";
         string[] rescue = ["rescue", "-D", Name(Primary), "--export", $"{Name(Primary)}.rescue/rescue-demo/rows"];
         string[] access = ["--primary", login, "--url", $"{demo.Service.Address}", "--token-file", "token"];
-        Output.WriteEvent("rescue", "blue", $"Before {Name(Primary)} is rebuilt, 'primacy rescue' saves its rows.");
-        Output.WriteDetail("Patroni and repmgr run that by themselves, with the hook from 'primacy hooks install'.");
+        Output.WriteEvent(
+            "hook",
+            "blue",
+            $"The last commits of {Name(Primary)} are saved, as by Primacy's hook before a rewind."
+        );
         await RunOnMemberAsync([.. rescue, .. access]);
     }
 

@@ -11,11 +11,15 @@ internal sealed class SplitBrainDemo(Demo demo)
 
     public async Task RunAsync()
     {
-        var stale = await demo.BeginAsync();
-        await demo.FailOverAsync();
+        var stale = await BeginAsync();
+        await demo.CrashAsync();
+        await demo.PromoteAsync();
+        await demo.UntilCommittedAsync(demo.StartClients(Promoted, count: 3));
+        await demo.UntilFailedOverAsync();
+        Output.WriteDetail($"Other clients write there, while the first ones keep trying to reach {Name(Primary)}.");
         var detected = await ReturnAsync();
-        await demo.UntilSavedAsync();
-        var lost = await demo.CountLostAsync(stale);
+        await UntilSavedAsync();
+        var lost = await CountLostAsync(stale);
         if (lost > 0)
             Output.WriteEvent("saved", "green", $"Primacy has saved the {Orders(lost)}.");
         await RejoinAsync();
@@ -31,7 +35,7 @@ internal sealed class SplitBrainDemo(Demo demo)
         // The alert also counts commits that the fence kept from being acknowledged, so its number may be higher.
         await demo.UntilAlertAsync();
         Output.WriteEvent("ALERT", "red", "Primacy keeps an alert open until the missing orders are back.");
-        await demo.RecoverAsync(stale, lost);
+        await RecoverAsync(stale, lost);
     }
 
     /// <summary>Starts the former primary, waits for its fence, and returns the first report of the split.</summary>
@@ -57,6 +61,71 @@ internal sealed class SplitBrainDemo(Demo demo)
         return detected;
     }
 
+    /// <summary>Returns the clients of the first primary, when they commit and the cluster is healthy.</summary>
+    async Task<LabClients> BeginAsync()
+    {
+        var clients = demo.StartClients(Primary, count: 2);
+        var healthy = await demo.UntilVerdictAsync(VerdictCode.Healthy);
+        await demo.UntilCommittedAsync(clients);
+        Output.WriteEvent("healthy", "green", $"{healthy.Summary} Two clients place orders there.");
+        return clients;
+    }
+
+    /// <summary>Stops the clients, and returns how many of their orders the new primary lacks.</summary>
+    async Task<int> CountLostAsync(LabClients clients)
+    {
+        await clients.StopAsync();
+        var lost = await clients.CountMissingAsync(demo.Lab, Promoted, demo.Cancellation);
+        Output.WriteEvent(
+            "lost",
+            "red",
+            $"{Name(Promoted)} lacks {Orders(lost)} that {Name(Primary)} has acknowledged to its clients."
+        );
+        return lost;
+    }
+
+    /// <summary>Runs <c>primacy recover</c>, and asks the kept primary for the clients' orders.</summary>
+    async Task RecoverAsync(LabClients clients, int lost)
+    {
+        string[] command = ["recover", demo.Lab.Name, "--yes"];
+        Output.WriteEvent("recover", "blue", $"The operator runs: primacy {string.Join(' ', command)}");
+        var result = await demo.Service.RunCommandAsync(demo.Lab, command, demo.Cancellation);
+        if (await clients.CountMissingAsync(demo.Lab, Promoted, demo.Cancellation) is > 0 and var missing)
+            throw new LabException(
+                $"the demonstration failed: {Name(Promoted)} still lacks {Orders(missing)}\n"
+                    + $"{result.StandardOutput}{result.StandardError}"
+            );
+        Output.WriteEvent("MERGED", "green", $"{Name(Promoted)} has the {Orders(lost)} back. None is missing.");
+        await demo.UntilResolvedAsync();
+    }
+
+    /// <summary>Waits until the service has exported the rows of the fenced primary.</summary>
+    async Task UntilSavedAsync()
+    {
+        if (demo.RejoinObstacle is null)
+            await UntilRunAsync(
+                run => run.Steps.Any(one => one is { Kind: "count-rows", State: "done" }),
+                "saved rows"
+            );
+        else
+            // Automation cannot rejoin the server here, so it declines once the rows are saved.
+            await demo.UntilAsync(
+                demo.Service.GetPlanAsync,
+                plan => plan.Automation?.State == "declined",
+                "saved rows"
+            );
+    }
+
+    async Task<RunReport> UntilRunAsync(Func<RunReport, bool> isReached, string expected)
+    {
+        var run = await demo.UntilAsync(
+            demo.Service.GetRunAsync,
+            run => isReached(run) || run.Outcome is not null,
+            expected
+        );
+        return isReached(run) ? run : throw new TimeoutException($"the demonstration failed: {run.Outcome}");
+    }
+
     async Task RejoinAsync()
     {
         if (demo.RejoinObstacle is { } obstacle)
@@ -65,7 +134,7 @@ internal sealed class SplitBrainDemo(Demo demo)
             await demo.Lab.RejoinAsync(Primary, Promoted, demo.Cancellation);
             return;
         }
-        await demo.UntilRunAsync(run => run.State == "verified", "a verified repair");
+        await UntilRunAsync(run => run.State == "verified", "a verified repair");
         Output.WriteEvent(
             "rejoined",
             "green",

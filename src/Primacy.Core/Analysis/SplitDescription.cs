@@ -68,13 +68,10 @@ internal static class SplitDescription
     {
         if (side.ClientCommits is not { } clients)
             return side.NothingLost
-                ? new(
-                    side.Instance,
-                    $"Nothing would be lost with {side.Instance}: it has written nothing past the fork."
-                )
+                ? new(side.Instance, $"{side.Instance} has written nothing past the fork so far.")
                 : null;
         var last = side.LastCommitAt is { } at ? $", the last at {at:HH:mm:ss} UTC" : "";
-        var loss = side.NothingLost ? ": nothing would be lost with it" : "";
+        var loss = side.NothingLost ? ": no client work so far" : "";
         return new(
             side.Instance,
             $"{side.Instance} has committed {HumanReadable.ClientCommits(clients)} since the fork{last}, among "
@@ -128,7 +125,8 @@ internal static class SplitSideDescription
                 ? $"{HumanReadable.ClientCommits(clients)}{(all == clients ? "" : $" among {all}")}, "
                 : "";
 
-        string Loss => side.NothingLost ? "; nothing would be lost with it" : "";
+        /// <summary>This must not read as advice, because an idle new primary may be the one to keep.</summary>
+        string Loss => side.NothingLost ? "; no client work so far" : "";
     }
 }
 

@@ -58,7 +58,8 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     static ClientRouting Choose(ClusterView view, Verdict? split, PrimarySuccession succession)
     {
         var chosen = FindChosen(view, split?.Recommendation);
-        var isDecided = chosen is not null && split?.Recommendation is PrimaryRecommendation.Keep;
+        var isDecided =
+            chosen is { } kept && split?.Recommendation is PrimaryRecommendation.Keep && !IsReopened(view, split, kept);
         if (split is { } && FindLastWritable(view, isDecided) is { } left)
             return new(left, IsKnown: true);
         if (split is { } && chosen is null && FindUsedBesideBlocked(view, split) is { } used)
@@ -94,6 +95,16 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             ? ListElectedInstead(view, demoted).FirstOrDefault(view.Primaries.Contains)?.Id ?? id
             : chosen;
     }
+
+    /// <summary>
+    /// Checks whether the fence of the only primary was lifted after the kept one had failed, which gives that one up.
+    /// A restart may also remove a fence, but nobody has decided that.
+    /// </summary>
+    static bool IsReopened(ClusterView view, Verdict split, InstanceId kept) =>
+        view.Primaries is [{ State.IsFenced: false } only]
+        && split.Split?.Sides.Any(side => side.Instance == only.Id && side.IsFenced) is true
+        && view[kept] is { State: null, LastKnown: { Role: ServerRole.Primary } failed }
+        && only.LastKnown?.StartObservedAt <= failed.SeenAt;
 
     /// <summary>Returns the primary that is left because the others are fenced or, without a decision, down.</summary>
     static Member? FindLastWritable(ClusterView view, bool isDecided) =>

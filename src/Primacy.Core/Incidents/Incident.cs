@@ -105,7 +105,12 @@ internal sealed record RepairProgress(
     RepairPhase Phase = default,
     string? Subject = null,
     bool IsRetried = false
-);
+)
+{
+    /// <summary>Checks whether Primacy takes no further step by itself.</summary>
+    public bool NeedsPerson() =>
+        Phase is RepairPhase.Declined or RepairPhase.Suspended || (Phase is RepairPhase.Failed && !IsRetried);
+}
 
 /// <summary>The phases of a repair that change the state of its incident.</summary>
 internal enum RepairPhase

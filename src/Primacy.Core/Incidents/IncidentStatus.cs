@@ -12,6 +12,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>The cause of a failure, or the announcement of a repair; null if there is neither.</summary>
     public string? Detail { get; init; }
 
+    /// <summary>The reason why automation leaves a split to a person; null unless it does.</summary>
+    public string? Refusal { get; init; }
+
     /// <summary>The loss that comes before the verdict on the cluster; null if there is none.</summary>
     public Verdict? LeadingLoss { get; init; }
 
@@ -33,7 +36,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     public static IncidentStatus Of(Incident incident) =>
         incident.Loss is { } loss ? LossDescription.StatusOf(incident.Cluster, incident.Key, loss)
         : incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved } ? AfterSplit(incident)
-        : Of(incident.Cluster, incident.Verdict, incident.Repair);
+        : Of(incident.Cluster, incident.Verdict, incident.Repair, incident.MergedCommits);
 
     /// <summary>Checks whether the next step of a loss comes before that of a verdict.</summary>
     public static bool YieldsToLoss(Verdict verdict) =>
@@ -52,7 +55,8 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         return loss with { Headline = $"{loss.Headline}{others}{fault}" };
     }
 
-    public static IncidentStatus Of(string cluster, Verdict verdict, RepairProgress? repair = null)
+    /// <param name="merged">The transactions of fenced primaries that are applied, or left out for good.</param>
+    public static IncidentStatus Of(string cluster, Verdict verdict, RepairProgress? repair = null, long merged = 0)
     {
         if (verdict.Code is not VerdictCode.MultiplePrimaries)
         {
@@ -96,9 +100,28 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
                 NextAction.None,
                 repair.Next
             ),
+            RepairPhase.Declined => usual with { Refusal = repair.Summary },
             _ => usual,
         };
-        return status with { Headline = $"{situation} {status.Headline}", IsContained = open.Count == 1 };
+        var headline = $"{situation} {status.Headline} {DescribeFencedWork(verdict, open, merged)}".TrimEnd();
+        return status with { Headline = headline, IsContained = open.Count == 1 };
+    }
+
+    /// <summary>
+    /// Returns the amount of work behind the fences of a decided split; null if none is counted. A notification may be
+    /// repeated after a merge, so it does not state that this work is still missing.
+    /// </summary>
+    static string? DescribeFencedWork(Verdict split, EquatableArray<InstanceId> open, long merged)
+    {
+        if (open is not [var kept] || (split.Recommendation as PrimaryRecommendation.Keep)?.Instance != kept)
+            return null;
+        var (_, count, isFinal) = SplitLoss.Of(split, kept);
+        if (count == 0)
+            return null;
+        var amount = $"{(isFinal ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} did not reach {kept}.";
+        return merged == 0 ? amount
+            : merged < count ? $"{amount} Still missing after the merge: {count - merged}."
+            : $"{amount} None of them is left to merge.";
     }
 
     static string CountPrimaries(Verdict split) =>

@@ -64,9 +64,15 @@ internal static class LossDescription
         };
 
     static string RestoredAmountOf(Loss loss) =>
-        loss.Missing > 0
-            ? $"That left out {(loss.IsExact ? "" : "at least ")}{HumanReadable.Count(loss.Missing, "transaction")}."
-            : $"That {(loss.IsCertain ? "left" : "may have left")} out later commits.";
+        loss switch
+        {
+            { AreKnownCommitsMerged: true } =>
+                "The saved transactions are back. Later WAL is missing, and may have had commits.",
+            { Missing: > 0 and var count } =>
+                $"That left out {(loss.IsExact ? "" : "at least ")}{HumanReadable.Count(count, "transaction")}."
+                    + (loss.HasUncountedCommit ? " Later commits are missing, too, and are not counted." : ""),
+            _ => $"That {(loss.IsCertain ? "left" : "may have left")} out later commits.",
+        };
 
     /// <summary>The former primary can be the primary again, after it was rewound.</summary>
     static string SourceOf(Loss loss) =>
@@ -76,7 +82,7 @@ internal static class LossDescription
         loss switch
         {
             { HasOnlyUnknownRest: true } =>
-                $"All saved transactions of {source} are back on {loss.Kept}, but its last ones may be unsaved.",
+                $"All saved transactions of {source} are back, but its last ones may be unsaved.",
             { IsCountMerged: false, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {source} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
@@ -93,6 +99,7 @@ internal static class LossDescription
     {
         var caveat = loss switch
         {
+            { IsOnlyRewound: true } => $"{loss.Instance} was rewound after a promotion that Primacy did not see.",
             { Branch.LowestSetting: CommitSetting.Off, Branch.Split: null } =>
                 "With synchronous_commit = off, the last commits before a crash are in no WAL.",
             { Branch.WasSynchronous: true, IsCertain: true } =>
@@ -125,6 +132,7 @@ internal static class LossDescription
     static IEnumerable<string?> CopiesOf(Loss loss)
     {
         var holders = HumanReadable.List(loss.Copies.Holders);
+        var more = loss is { UnmergedHolders.Count: > 0, Branch.Revert: null } ? $"More may be on {holders}." : null;
         foreach (var export in new[] { loss.Export, loss.LocalExport }.OfType<LossExport>().Distinct())
             yield return $"The export in {export.Path} on {HostOf(export.Host, export.IsOnReplica)} has "
                 + HumanReadable.Count(
@@ -142,6 +150,8 @@ internal static class LossDescription
             yield return $"{saved} is saved in {wal.Path} on {HostOf(wal.Replica, isReplica: true)}.";
             yield return wal.Obstacle;
             yield return loss.Copies.FetchObstacle;
+            if (wal.IsPartial)
+                yield return more;
         }
         else if (loss.Copies.FetchObstacle is { } obstacle)
             yield return obstacle;
@@ -152,21 +162,21 @@ internal static class LossDescription
             yield return loss.Copies.Holders.Count > 0
                 ? $"The last copy is on {holders}, and a rewind or a new clone destroys it."
                 : "No member is known to have a copy, and no export was reported.";
-        else if (loss.Copies.Holders.Count > 0 && loss.Branch.Revert is null && !IsSaved(loss))
-            yield return $"More may be on {holders}.";
+        else if (!IsSaved(loss))
+            yield return more;
     }
 
     static IEnumerable<string> WarningsOf(Loss loss)
     {
         var (copies, isReverted) = (loss.Copies, loss.Branch.Revert is not null);
-        if (isReverted && copies.Holders.Count > 0 && !loss.IsMerged)
+        if (isReverted && loss.UnmergedHolders.Count > 0 && !loss.IsMerged)
             yield return $"Do not clone or rewind {HumanReadable.List(copies.Holders)} until the rows are back: "
                 + "the missing commits are still there.";
         if (copies.IsFetchRefused)
             yield return DescribeRefusedFetch(loss.Platform is ClusterPlatform.Pods);
         if (loss is { HasOnlyUnknownRest: true, IsCutOff: true })
             yield return "Its WAL went on after the saved part.";
-        if (loss.HasOnlyUnknownRest && !isReverted && (copies.AwaitsHook || copies.Holders.Count > 0))
+        if (loss.HasOnlyUnknownRest && !isReverted && (copies.AwaitsHook || loss.UnmergedHolders.Count > 0))
             yield return $"If the disk of {loss.Instance} is lost, dismiss this warning.";
     }
 
@@ -183,7 +193,7 @@ internal static class LossDescription
                 $"Let {loss.Instance} rejoin. If its hook saves more commits, this alert fires again",
                 null
             ),
-            { Copies.Holders: [var holder, ..], Branch.Revert: null } => PlatformAdvice.SaveRows(
+            { UnmergedHolders: [var holder, ..], Branch.Revert: null } => PlatformAdvice.SaveRows(
                 loss.Platform,
                 cluster,
                 holder
@@ -216,6 +226,10 @@ internal static class LossDescription
         return (StepOf(loss), loss.FindSource()) switch
         {
             (LossStep.Merge, LossSource.Replica) => ($"{action} at that replica", recover),
+            (LossStep.Merge, _) when IsRestOnlyReadable(loss) => (
+                "After all other merges, read the remaining rows, and add the missing ones by hand",
+                $"primacy divergence {cluster} --export DIR"
+            ),
             (LossStep.Merge, _) => (action, recover),
             (LossStep.Rescue, LossSource.Host) => ($"{action} on that host", $"{recover} --from DIR"),
             (LossStep.Rescue, LossSource.StoppedMember) => PlatformAdvice.SaveRows(
@@ -240,12 +254,18 @@ internal static class LossDescription
         };
     }
 
+    /// <summary>Checks whether a merge would find nothing more, because a part of the WAL is gone.</summary>
+    static bool IsRestOnlyReadable(Loss loss) =>
+        !loss.Copies.IsReadable
+        && loss.FindUnexportedWal() is { HasNoScript: true } wal
+        && (loss.IsCountMerged ? wal.IsPartial : wal.LacksFork && loss.Export is null);
+
     static string LastCheckOf(Loss loss) =>
         loss switch
         {
             { HasOnlyUnknownRest: true } =>
                 "Compare the last moments with the records of the application, and then close this warning",
-            { Copies.Holders: [var holder, ..] } =>
+            { UnmergedHolders: [var holder, ..] } =>
                 $"Copy the missing rows from {holder} by hand, and then close this alert",
             _ => $"{FindWal(loss)}. If there is none, accept the loss",
         };
@@ -258,7 +278,7 @@ internal static class LossDescription
             LossStep.Dismiss => null,
             LossStep.Wait when loss.Copies.FetchObstacle is not null => null,
             LossStep.Merge when loss.FindUnexportedWal() is { HasNoScript: true } =>
-                $"Its rows can only be read, after 'primacy divergence {cluster} --export DIR'. Then",
+                $"Its rows can only be read, after 'primacy divergence {cluster} --export DIR'. Once they are back,",
             LossStep.Merge when loss.IsOfRestore => "If the restore was meant to discard them,",
             LossStep.Merge when loss.Merges.Count > 0 => "If the rest cannot be merged,",
             LossStep.Merge when loss.FindSource() is LossSource.Service => null,
@@ -270,7 +290,10 @@ internal static class LossDescription
     /// <summary>With the cluster's name, a command from an old alert could dismiss a later loss.</summary>
     static string DismissalOf(string key, Loss loss)
     {
-        var count = loss.FindCountToConfirm() is { } missing ? $" --transactions {missing}" : "";
+        // For commits that are not counted, a zero would read as if none were missing.
+        var missing = loss.FindCountToConfirm();
+        var isStated = missing > 0 || (missing is not null && loss.ExceedsFirstNotification());
+        var count = isStated ? $" --transactions {missing}" : "";
         return $"primacy dismiss {key} --comment TEXT{count}";
     }
 

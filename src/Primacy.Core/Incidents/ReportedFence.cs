@@ -13,7 +13,13 @@ internal sealed record ReportedFence(InstanceId Instance, DateTimeOffset At)
         EquatableArray<Incident> open,
         EquatableArray<ReportedFence> fences,
         ClusterView view
-    ) => open.Count == 0 || fences.Count == 0 ? open : [.. open.Select(one => Apply(one, fences, view))];
+    )
+    {
+        // If the other primary has failed meanwhile, no new verdict shows this fence, and its repair reports none.
+        if (view is { Primaries: [{ State.IsFenced: true } only], PossiblyWritablePrimaries: [] })
+            fences = [.. fences, new(only.Id, view.At)];
+        return open.Count == 0 || fences.Count == 0 ? open : [.. open.Select(one => Apply(one, fences, view))];
+    }
 
     public static Incident Apply(Incident incident, EquatableArray<ReportedFence> fences, ClusterView view)
     {

@@ -56,9 +56,11 @@ internal static class ExportPolicy
 /// <param name="Age">The time since its end; zero while it runs, and null if the incident had none.</param>
 /// <param name="PauseForLoad">The shortest pause that keeps the share of the time spent reading.</param>
 /// <param name="IsFarBehind">True if it lacks most of the commits by now.</param>
+/// <param name="LackedRoom">True if its export has failed for a full disk or budget.</param>
 internal sealed record SideReadings(
     TimeSpan? Age,
     TimeSpan PauseMin,
     TimeSpan PauseForLoad = default,
-    bool IsFarBehind = false
+    bool IsFarBehind = false,
+    bool LackedRoom = false
 );

@@ -58,6 +58,15 @@ internal static class FencedSplit
         return ledger;
     }
 
+    /// <summary>Counts the transactions of a split's losers that a merge has applied, or left out for good.</summary>
+    public static long CountSettled(this LossLedger ledger, Incident split) =>
+        ledger
+            .Losses.Where(loss =>
+                loss.Branch.Split == split.Key && loss.Kept == split.Verdict.Recommendation?.Favourite
+            )
+            .Where(loss => loss.Outcome is not { Kind: LossEnding.Restored })
+            .Sum(loss => (loss.Transactions ?? 0) - (loss.IsCountMerged ? 0 : loss.Missing));
+
     /// <summary>Adds to the resolution of a split what the ledger has: merged transactions, and open entries.</summary>
     public static IncidentEvent WithMerges(this LossLedger ledger, IncidentEvent change)
     {

@@ -64,6 +64,7 @@ internal static class LossReports
                 Recording = loss.Copies.Recording is { Replica: null } wal ? wal with { Replica = replica } : null,
                 // Each replica reads these from the servers, and the Lease is limited in size.
                 Holders = [],
+                HeldTo = null,
                 IsReadable = false,
                 FetchObstacle = null,
                 ReadingSince = null,

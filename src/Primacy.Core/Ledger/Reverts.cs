@@ -19,6 +19,12 @@ internal static class Reverts
         if (earlier?.Branch.Revert is not { } revert)
             return account;
         var branch = account.Branch with { Since = revert.At };
+        if (branch.Revert is not null)
+        {
+            // A standby that is still on an earlier branch is beyond this fork, too, but with other WAL.
+            var holders = account.Copies.Holders.Except(ledger.ListHolders());
+            account = account with { Copies = account.Copies with { Holders = [.. holders] } };
+        }
         // The history of a promoted holder leaves the timeline at its own end, but its WAL differs from the revert on.
         return branch.Revert is null && earlier.IsTakenOverBy(account.Kept, account.Fork)
             ? account with
@@ -31,6 +37,13 @@ internal static class Reverts
                 Branch = branch,
             };
     }
+
+    /// <summary>Returns the reverts of the database system of a loss that no promotion has taken back.</summary>
+    public static IEnumerable<Loss> ListReverts(this LossLedger ledger, Loss loss) =>
+        ledger.Losses.Where(one =>
+            one is { Branch.Revert: not null, Outcome: not { Kind: LossEnding.Restored } }
+            && one.IsOfSystem(loss.Branch.System)
+        );
 
     /// <summary>Checks for a revert whose holders may yet be promoted, even if its entry is closed.</summary>
     public static bool HasHolders(Loss loss) => loss is { Branch.Revert: not null, Copies.Holders.Count: > 0 };
@@ -50,14 +63,4 @@ internal static class Reverts
     /// <param name="promotedAt">The position at which its history leaves that timeline.</param>
     public static bool IsTakenOverBy(this Loss loss, InstanceId primary, Lsn? promotedAt) =>
         loss.Branch.Revert is not null && loss.Copies.Holders.Contains(primary) && promotedAt > loss.Fork;
-
-    /// <summary>
-    /// Checks whether the result of a merge may be that of another branch. The primary knows a branch by its fork and
-    /// timeline, which repeat if a snapshot is started twice.
-    /// </summary>
-    public static bool MayBeOfAnother(this LossLedger ledger, Loss loss, LossMerge merge) =>
-        merge.End != loss.Count.To?.ToString()
-        && ledger.Losses.Any(other =>
-            (other.Fork, other.Timeline) == (loss.Fork, loss.Timeline) && other.Branch.Revert != loss.Branch.Revert
-        );
 }

@@ -61,7 +61,7 @@ internal static class CopyPolicy
     public static LossSource FindSource(this Loss loss)
     {
         if (loss.IsMerged)
-            return loss is { Copies.Holders.Count: > 0, Count.ReachesEnd: false }
+            return loss is { UnmergedHolders.Count: > 0, Count.ReachesEnd: false }
                 ? LossSource.StoppedMember
                 : LossSource.None;
         if (NeedsRescue(loss))
@@ -79,7 +79,7 @@ internal static class CopyPolicy
             _ when loss.Copies.IsReadable => LossSource.Service,
             not null => LossSource.Replica,
             _ when loss.LocalExport is not null && loss.Merges.Any(merge => merge.Held > 0) => LossSource.Service,
-            _ => loss.Copies.Holders.Count > 0 ? LossSource.StoppedMember : LossSource.None,
+            _ => loss.UnmergedHolders.Count > 0 ? LossSource.StoppedMember : LossSource.None,
         };
     }
 

@@ -115,7 +115,10 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool MayBeIdleCrash => Branch.WasSeenToStop && Branch.Reached <= Fork && !IsCertain;
 
     /// <summary>True if only a rescue has shown it, so that it may be named after a host.</summary>
-    public bool IsOnlyReported => Branch.Reached is null && Branch.Lineage is null;
+    public bool IsOnlyReported => Branch is { Reached: null, Lineage: null, SeenAt: null };
+
+    /// <summary>True if only the label of pg_rewind shows it, on a member that was last seen as a standby.</summary>
+    public bool IsOnlyRewound => Timeline is null && Branch is { Reached: null, SeenAt: not null };
 
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
     public string Label =>
@@ -152,6 +155,13 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// </summary>
     public bool HasOnlyUnknownRest => IsMerged && !IsExact;
 
+    /// <summary>True if all known commits are merged. Further WAL may have been observed.</summary>
+    public bool AreKnownCommitsMerged => IsCountMerged && !HasUncountedCommit;
+
+    /// <summary>The holders, unless the merges cover all that they have.</summary>
+    public EquatableArray<InstanceId> UnmergedHolders =>
+        AreKnownCommitsMerged && Copies.HeldTo <= Count.To ? [] : Copies.Holders;
+
     /// <summary>Checks for a higher count, or for a recorded commit where a loss was merely possible.</summary>
     public bool HasMoreCommitsThan(Loss other) =>
         Count.Commits > (other.Count.Commits ?? 0)
@@ -164,7 +174,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         && HasSameFork(other)
         && (Branch.Lineage is null || other.Branch.Lineage is null || Branch.Lineage == other.Branch.Lineage)
         // Two members on one timeline can have a branch each. Without a position, the name is not that of a member.
-        && (Instance == other.Instance || Branch.Reached is null || other.Branch.Reached is null);
+        && (Instance == other.Instance || Branch.Reached is null || other.Branch.Reached is null)
+        && (Instance == other.Instance || !IsOnlyRewound);
 
     /// <summary>
     /// Returns the position up to which its export has an earlier branch; null if it has none of it. A member that is
@@ -268,6 +279,12 @@ internal sealed record LossMerge(
     /// <summary>A position in that history before which it was committed; null if unknown.</summary>
     internal Lsn? CommittedBefore { get; init; }
 
-    /// <summary>Checks whether the history of a primary may have forked before this merge.</summary>
-    public bool MayBeLostOn(Lineage? primary) => Lineage?.FindFork(primary) < CommittedBefore;
+    /// <summary>The time of that position, by Primacy's clock; null up to version 0.5.</summary>
+    internal DateTimeOffset? SeenAt { get; init; }
+
+    /// <summary>Checks whether the WAL of a primary may have forked before this merge.</summary>
+    /// <param name="reverts">The losses whose forks no history shows.</param>
+    public bool MayBeLostOn(Lineage? primary, IEnumerable<Loss> reverts) =>
+        Lineage?.FindFork(primary) < CommittedBefore
+        || reverts.Any(one => one.Branch.Revert?.At > (SeenAt ?? At) && one.Fork < CommittedBefore);
 }

@@ -8,6 +8,9 @@ internal sealed record LossCopies
     /// <summary>The members that had the branch, and were not seen to be rewound or rebuilt since.</summary>
     public EquatableArray<InstanceId> Holders { get; init; }
 
+    /// <summary>The position after which no holder has anything; null if unknown.</summary>
+    public Lsn? HeldTo { get; init; }
+
     /// <summary>True if one of the holders answers, so that its rows can be exported over the network.</summary>
     public bool IsReadable { get; init; }
 
@@ -58,8 +61,11 @@ internal sealed record LossExport(string? Host, string Path, long Commits, Equat
 /// <param name="Obstacle">The reason why it has yielded no script, as a sentence; null if none is known.</param>
 internal sealed record LossRecording(string? Replica, string Path, string? Obstacle)
 {
-    /// <summary>True if the saved WAL begins after the fork, or ends before a position that was observed.</summary>
+    /// <summary>True if the saved WAL begins after the fork, or may end before an observed position.</summary>
     public bool IsPartial { get; init; }
+
+    /// <summary>True if the saved WAL begins after the fork, so that no machine can derive a script from it.</summary>
+    public bool LacksFork { get; init; }
 
     /// <summary>True if it was decoded, and its rows can be read but not merged.</summary>
     public bool HasNoScript { get; init; }

@@ -34,7 +34,7 @@ internal static class LossEvidence
         var rest = loss switch
         {
             { IsExact: true } => "",
-            { Copies.Holders.Count: > 0, Copies.AwaitsHook: false, Branch.Revert: null } =>
+            { UnmergedHolders.Count: > 0, Copies.AwaitsHook: false, Branch.Revert: null } =>
                 $" More may be on {HumanReadable.List(loss.Copies.Holders)}: rescue its rows before a rewind.",
             _ => " Commits that the export lacks cannot be ruled out.",
         };
@@ -88,6 +88,7 @@ internal static class LossEvidence
             Copies = loss.Copies with
             {
                 Holders = [.. loss.Copies.Holders.Union(other.Copies.Holders)],
+                HeldTo = CombineHeldTo(loss.Copies, other.Copies),
                 Exports = BestOfEachHost(loss.Copies.Exports.Concat(other.Copies.Exports)),
                 Recording = loss.Copies.Recording ?? other.Copies.Recording,
                 Failure = other.Copies.Failure ?? loss.Copies.Failure,
@@ -226,16 +227,18 @@ internal static class LossEvidence
             },
         };
 
-        LossRecording Describe(SavedCopy wal) =>
-            new(null, wal.Path, wal.Gaps is [var obstacle, ..] ? obstacle.Text : null)
+        LossRecording Describe(SavedCopy wal)
+        {
+            var lacksFork = recordings.Append(wal).All(one => one.From > loss.Fork) || wal.IntactFrom > loss.Fork;
+            // On a full disk, a recording can write neither more WAL nor its end.
+            var mayEndEarly = wal.To < loss.Branch.Reached || wal is { To: null, Gaps.Count: > 0 };
+            return new(null, wal.Path, wal.Gaps is [var obstacle, ..] ? obstacle.Text : null)
             {
-                IsPartial =
-                    recordings.TrueForAll(one => one.From > loss.Fork)
-                    || wal.IntactFrom > loss.Fork
-                    || wal.To < loss.Branch.Reached
-                    || wal.Comparison is { Fork: null },
+                IsPartial = recordings is [] || lacksFork || mayEndEarly || wal.Comparison is { Fork: null },
+                LacksFork = lacksFork,
                 HasNoScript = wal.HasNoScript,
             };
+        }
     }
 
     /// <summary>Adds the transactions that a copy of its branch has.</summary>
@@ -274,18 +277,21 @@ internal static class LossEvidence
     }
 
     /// <summary>
-    /// Removes the merges that a failover or a split has lost. A missing result alone does not show that: an operator
-    /// may drop the schema of the merges, and another merge would then double the rows.
+    /// Removes the merges that a failover, a split or a revert has lost. A missing result alone does not show that: an
+    /// operator may drop the schema of the merges, and another merge would then double the rows.
     /// </summary>
     /// <param name="unmerged">The databases of the primary that were read, and have no result.</param>
     public static Loss WithoutLostMerges(
         this Loss loss,
         InstanceId primary,
         Lineage? lineage,
+        IEnumerable<Loss> reverts,
         IReadOnlyList<string> unmerged
     )
     {
-        var lost = loss.Merges.Where(one => unmerged.Contains(one.Database) && one.MayBeLostOn(lineage)).ToList();
+        var lost = loss
+            .Merges.Where(one => unmerged.Contains(one.Database) && one.MayBeLostOn(lineage, reverts))
+            .ToList();
         return lost.Count == 0 ? loss : loss with { Kept = primary, Merges = [.. loss.Merges.Except(lost)] };
     }
 
@@ -313,7 +319,13 @@ internal static class LossEvidence
     /// <summary>Returns the first reading of a result in the same history, which is nearest to its commit.</summary>
     static LossMerge? FindUnchanged(Loss loss, LossMerge read) =>
         loss.Merges.FirstOrDefault(known =>
-            known == read with { Lineage = read.Lineage ?? known.Lineage, CommittedBefore = known.CommittedBefore }
+            known
+            == read with
+            {
+                Lineage = read.Lineage ?? known.Lineage,
+                CommittedBefore = known.CommittedBefore,
+                SeenAt = known.SeenAt,
+            }
         );
 
     /// <summary>WAL without a further commit extends the count, if it begins where that has ended.</summary>
@@ -336,6 +348,9 @@ internal static class LossEvidence
                 .OfType<LossExport>()
                 .OrderBy(one => one.Host, StringComparer.Ordinal),
         ];
+
+    /// <summary>A further holder may have more.</summary>
+    static Lsn? CombineHeldTo(LossCopies own, LossCopies other) => other.Holders is [] ? own.HeldTo : null;
 
     static Lsn? Later(Lsn? one, Lsn? other) => one is null || other > one ? other : one;
 }

@@ -27,6 +27,8 @@ internal static class LossObservation
         var remaining = loss.Copies.Holders.Where(id =>
             view[id] is { } member ? !HasLeftBranch(loss, view, member) : !IsRetired(view, id)
         );
+        EquatableArray<InstanceId> holders = [.. remaining.Union(diverged.Select(one => one.Instance))];
+        var ends = holders.Select(holder => FindEndOn(holder, loss, view)).ToList();
         return loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
@@ -36,14 +38,19 @@ internal static class LossObservation
             {
                 // With a position, a report would no longer be recognised as the branch that the tracker finds later.
                 Reached = diverged
-                    .Where(one => !loss.IsOnlyReported && IsPositionCertain(view, one) && !IsOfShutdown(loss, one))
+                    .Where(one =>
+                        !loss.IsOnlyReported
+                        && IsPositionCertain(view, one)
+                        && !IsOfShutdown(loss, one, FindSegmentBytes(view))
+                    )
                     .Select(one => (Lsn?)one.ReachedLsn)
                     .Append(loss.Branch.Reached)
                     .Max(),
             },
             Copies = loss.Copies with
             {
-                Holders = [.. remaining.Union(diverged.Select(one => one.Instance))],
+                Holders = holders,
+                HeldTo = ends.Contains(null) ? null : ends.Max(),
                 IsWriterGone = loss.Branch.Reached is not null && IsRetired(view, loss.Instance),
                 IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
             },
@@ -69,6 +76,18 @@ internal static class LossObservation
                 ? lineage == Lineage.Of(view, primary) && (primary.Id == loss.Instance || loss.Branch.SeenAt is null)
                 : primary.Id == loss.Instance && primary.Id != loss.Kept
         );
+
+    /// <summary>Returns how far a standby has the branch; null if its disk may have more than it shows.</summary>
+    static Lsn? FindEndOn(InstanceId holder, Loss loss, ClusterView view) =>
+        view[holder]?.State switch
+        {
+            _ when holder == loss.Instance => null,
+            null => loss.Copies.Holders.Contains(holder) ? loss.Copies.HeldTo : null,
+            { Role: ServerRole.Primary } or { IsReplayPaused: true } or { Setup.IsDelayed: true } => null,
+            { ReplayWait: not ReplayWait.None } => null,
+            // After a revert, it receives the WAL of the new branch.
+            var standby => loss.Branch.Revert is null ? standby.WalEnd : standby.Lsn,
+        };
 
     /// <summary>If the role may not read the history, the postmaster that took over has the fork.</summary>
     static Lsn? FindFork(Loss loss, ClusterView view)
@@ -97,12 +116,16 @@ internal static class LossObservation
     /// Checks for the position of a former primary that was watched until it stopped, and has since only begun the next
     /// segment with a checkpoint. With an archive, the recovery before a rewind does that, so it proves no commit.
     /// </summary>
-    static bool IsOfShutdown(Loss loss, DivergedMember diverged) =>
+    static bool IsOfShutdown(Loss loss, DivergedMember diverged, ulong segmentBytes) =>
         diverged.Instance == loss.Instance
         && loss.Branch is { Reached: { } seen, WasSeenToStop: true }
-        && diverged.ReachedLsn.BytesSince(new(seen.SegmentStart(UsualSegmentBytes).Value + UsualSegmentBytes))
+        && diverged.ReachedLsn.BytesSince(new(seen.SegmentStart(segmentBytes).Value + segmentBytes))
             is > 0
                 and <= CheckpointBytesMax;
+
+    /// <summary>All members of a database system have one size. It is unknown if no pg_wal can be listed.</summary>
+    static ulong FindSegmentBytes(ClusterView view) =>
+        view.Evidence.TimelineHistories.Min(one => one.WalFiles?.SegmentBytes) ?? UsualSegmentBytes;
 
     /// <summary>The clone of an idle primary shows no progress, but all of its WAL files are new.</summary>
     static bool IsClonedAfter(BranchRevert revert, ClusterView view, Member standby) =>

@@ -10,6 +10,9 @@ internal sealed record AutomationStatus(
     EquatableArray<Objection> Objections = default
 )
 {
+    /// <summary>True if a split would not end without an operator.</summary>
+    public bool NeedsPerson => State is AutomationState.Declined or AutomationState.Blocked or AutomationState.Disarmed;
+
     public static AutomationStatus Of(RepairState state, RepairContext context, ClusterView view, Verdict? split)
     {
         if (context.Options.IsShadow)

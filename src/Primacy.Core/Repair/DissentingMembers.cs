@@ -10,6 +10,9 @@ namespace Primacy.Repair;
 /// </summary>
 internal static class DissentingMembers
 {
+    /// <summary>A standby that is down for longer has a fault of its own, for which a repair must not wait.</summary>
+    static readonly TimeSpan RestartMax = TimeSpan.FromMinutes(2);
+
     /// <param name="replaced">The members whose pods are replaced, like those of pgpool; null if no pods are.</param>
     public static IEnumerable<Refusal> Objections(
         ClusterView view,
@@ -27,8 +30,11 @@ internal static class DissentingMembers
     {
         var members = view
             .Primaries.Where(one => one != keep && one != loser && LosesNothing(split, keep.Id, one.Id))
-            .Concat(view.Standbys.Where(SidesWithLoser));
-        var pods = new LosingPods([.. members.Select(one => RepairCaseFinder.TargetOnAnyTimeline(view, one))], []);
+            .Concat(view.Standbys.Concat(FindRestartingStandbys(view, keep)).Where(SidesWithLoser));
+        var pods = new LosingPods([.. members.Select(one => RepairCaseFinder.TargetOnAnyTimeline(view, one))], [])
+        {
+            Down = [.. members.Where(one => one.State is null).Select(one => one.Id)],
+        };
         var remaining = Objections(view, split, keep, loser, pods);
         return pods with { Objections = [.. Objections(view, split, keep, loser).Except(remaining)] };
 
@@ -51,6 +57,24 @@ internal static class DissentingMembers
         view.Evidence.ManagerReports.Where(report =>
             report.IsRouter && report.IsFresh(view.At) && !view.IsNamedPrimary(report, primary)
         );
+
+    /// <summary>
+    /// repmgrd ends with its container when it cannot follow a fenced primary. The next container may clone the loser.
+    /// </summary>
+    static IEnumerable<Member> FindRestartingStandbys(ClusterView view, Member keep) =>
+        view.Members.Where(member =>
+            view.IsDown(member)
+            && member.LastKnown is { Role: ServerRole.Standby } last
+            && last.System == view.System
+            && view.At - last.SeenAt < RestartMax
+            && !HasReceivedToItsEnd(last, keep)
+        );
+
+    static bool HasReceivedToItsEnd(LastKnownState standby, Member primary) =>
+        standby.IsStreaming
+        && standby.FollowedPrimary == primary.Id
+        && standby.Timeline == primary.KnownTimeline
+        && (standby.Awaits is not { } awaited || standby.SeenAt - awaited.Since < ReplicationStatus.SilenceMax);
 
     /// <summary>Checks members that follow another primary, also those that have no vote yet.</summary>
     static IEnumerable<Refusal> Followers(ClusterView view, Verdict split, Member keep, LosingPods? replaced) =>

@@ -60,15 +60,13 @@ internal static class PlanValidator
             || view[approved.Loser.Instance] is not { State: not null } loser
         )
             return plan;
-        var members = DissentingMembers
-            .FindPods(view, split, keep, loser)
-            .Members.Where(one =>
-                !split.Primaries.Contains(one.Instance)
-                || approved.Pods.Members.Any(former =>
-                    (former.Instance, former.Timeline) == (one.Instance, one.Timeline)
-                )
-            );
-        return plan with { Case = approved with { Pods = approved.Pods with { Members = [.. members] } } };
+        var current = DissentingMembers.FindPods(view, split, keep, loser);
+        var members = current.Members.Where(one =>
+            !split.Primaries.Contains(one.Instance)
+            || approved.Pods.Members.Any(former => (former.Instance, former.Timeline) == (one.Instance, one.Timeline))
+        );
+        var pods = approved.Pods with { Members = [.. members], Down = current.Down };
+        return plan with { Case = approved with { Pods = pods } };
     }
 
     /// <summary>Returns why the data of the fenced server must not be replaced now; null if it may.</summary>
@@ -123,7 +121,11 @@ internal static class PlanValidator
             if (other.Id != keep && !plan.Case.Remaining.Any(approvedCase => approvedCase.Instance == other.Id))
                 missing.Add($"{other.Id} {(other.State is null ? "may still be" : "is still")} a primary.");
         }
-        foreach (var name in (plan.Case.Pods?.Members ?? []).Select(one => one.Instance).Prepend(loser))
+        // Clients wait for the restart of pgpool, which a standby with a fault of its own must not delay.
+        var stillDown = (plan.Case.Pods?.Down ?? []).Where(name => view[name]?.State is null);
+        foreach (
+            var name in (plan.Case.Pods?.Members ?? []).Select(one => one.Instance).Except(stillDown).Prepend(loser)
+        )
         {
             if (view[name] is not { State: { Role: ServerRole.Standby, Upstream.IsStreaming: true } } standby)
                 missing.Add($"{name} does not stream.");

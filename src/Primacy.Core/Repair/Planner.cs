@@ -60,6 +60,7 @@ internal static class Planner
                 [
                     .. description.RemainingWork(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
                 ],
+                LeavesMerge = description.LeavesMerge(selected),
                 ManualRejoin = description.ManualRejoin(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
                 Basis = [.. description.Basis(steps)],
@@ -278,18 +279,21 @@ internal sealed class PlanDescription(RepairCase repairCase)
         from member in repairCase.Pods?.Members ?? []
         select $"{member.Instance} does not stream from {repairCase.Keep.Instance}, and is replaced too. It has no client transaction of its own.";
 
+    /// <summary>Checks whether the loser may have rows of its own, and keeps running for their export.</summary>
+    public bool LeavesMerge(SelectedActions selected) =>
+        !repairCase.LoserSide.NothingLost && selected.Fences.Any(fence => fence.Effect is FenceEffect.BlocksWrites);
+
     /// <summary>
     /// Lists the manual work in the order in which it has to be done: a rejoin discards the rows that only the loser
     /// has.
     /// </summary>
     public IEnumerable<string> RemainingWork(SelectedActions selected, ActionAvailability.Impossible? obstacle)
     {
-        var fences = selected.Fences;
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
         if (!repairCase.LoserSide.NothingLost)
         {
-            yield return fences.Any(fence => fence.Effect is FenceEffect.BlocksWrites)
-                ? $"Once {loser} is fenced, get back the rows that only it has: primacy recover {keep.Cluster}"
+            yield return LeavesMerge(selected)
+                ? RepairMessages.Recover(keep.Cluster, loser)
                 : $"This plan stops {loser} without exporting its rows, so they have to be decoded from its WAL, which may not give all of them. "
                     + $"To have them exported, allow the fence by SQL first: primacy plan {keep.Cluster} --readiness";
         }

@@ -195,10 +195,19 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     IEnumerable<ProtectionGap> OfPodHook()
     {
         var canUseHook = facts.Context.Options.OffersPodHook && facts.SavesRows && View.Members.Count > 1;
-        if (!canUseHook || !facts.Coverage.IsUndecided(MemberHooks.RewindName))
+        // Without a login, no pod can report its hook. After a working login, the cause is a changed password.
+        var awaitsLogin =
+            facts.MetBefore is [] && View.Members.All(one => one.Newest?.Failure is ProbeFailure.Authentication);
+        // With an application's login the cluster is blind, which postpones the first check.
+        var awaitsPrivileges =
+            facts.Readiness is null && View.Members.All(one => one.State is { IsReplicationHidden: true });
+        if (!canUseHook || !(awaitsLogin || awaitsPrivileges || facts.Coverage.IsUndecided(MemberHooks.RewindName)))
             yield break;
-        var finding = facts.Hooks.Any(one => one.Rewind is HookState.Missing)
-            ? "The pods have no hook, so the last commits before a crash may not be saved."
+        var finding =
+            awaitsLogin
+                ? "No pod accepts Primacy's login. Unless you have made its role yourself, it comes with the hook."
+            : facts.Hooks.Any(one => one.Rewind is HookState.Missing)
+                ? "The pods have no hook, so the last commits before a crash may not be saved."
             : "Primacy's role may not see the pods' hook. Roles that you have made need the privileges.sql of the "
                 + "manual. Otherwise the hook comes with a login.";
         yield return new("hook", $"{finding} {PlatformAdvice.InstallHook(ClusterPlatform.Pods, View.Cluster)}");

@@ -70,6 +70,9 @@ internal sealed record RepairCase
 /// <param name="Objections">The objections of these members and of pgpool, which end with their pods.</param>
 internal sealed record LosingPods(EquatableArray<RepairTarget> Members, EquatableArray<Refusal> Objections)
 {
+    /// <summary>The members that were down before their deletion. They may never start again.</summary>
+    public EquatableArray<InstanceId> Down { get; init; }
+
     public bool Contains(InstanceId instance) => Members.Any(one => one.Instance == instance);
 }
 

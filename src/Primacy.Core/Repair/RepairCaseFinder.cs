@@ -149,14 +149,16 @@ internal static class RepairCaseFinder
         member.State?.Timeline is null ? null : TargetOnAnyTimeline(view, member);
 
     /// <summary>
-    /// Identifies the server of a member that answers. A standby without a source of WAL shows no timeline, which
+    /// Identifies the server of a member by its last answer. A standby without a source of WAL shows no timeline, which
     /// lifting a fence does not need.
     /// </summary>
     public static RepairTarget TargetOnAnyTimeline(ClusterView view, Member member)
     {
-        var (instance, state) = (member.Instance, member.State!);
-        var timeline = state.Timeline ?? default;
-        return new(view.Cluster, member.Id, instance.Host, instance.Port, state.System, timeline, state.StartedAt);
+        var (system, timeline, startedAt) = member.State is { } state
+            ? (state.System, state.Timeline, state.StartedAt)
+            : (member.LastKnown!.System, member.LastKnown.Timeline, member.LastKnown.StartedAt ?? default);
+        var instance = member.Instance;
+        return new(view.Cluster, member.Id, instance.Host, instance.Port, system, timeline ?? default, startedAt);
     }
 
     public static bool IsPairOf(Divergence pair, InstanceId one, InstanceId other) =>

@@ -129,6 +129,9 @@ internal static class RepairMessages
         $"Once the rows of {loser} are saved, kill that Patroni with SIGKILL and start it again: it then rewinds "
         + $"{loser}. Do not let the old process continue, because it may take the leader key back.";
 
+    public static string Recover(string cluster, InstanceId loser) =>
+        $"Get back any rows that only {loser} has: primacy recover {cluster}";
+
     public static string Reasons(AutomationDecision decision) =>
         string.Join(" ", decision.Objections.Select(one => one.Reason));
 

@@ -24,6 +24,9 @@ internal sealed record RepairPlan
     /// <summary>Manual work after the repair, one sentence per item.</summary>
     public required EquatableArray<string> RemainingWork { get; init; }
 
+    /// <summary>True if the first item of <see cref="RemainingWork"/> is the merge of the loser's rows.</summary>
+    public bool LeavesMerge { get; init; }
+
     /// <summary>The part of that work that makes the loser a standby; null if a step does it.</summary>
     public string? ManualRejoin { get; init; }
 

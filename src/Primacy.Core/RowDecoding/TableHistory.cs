@@ -41,12 +41,7 @@ internal sealed record TableHistory(
         IsNew || HasLeftFile || Columns.Any(one => one.IsAdded || one.IsRenamed || one.ChangedBy is not null);
 
     /// <summary>The transactions after which values would be wrong for the former types.</summary>
-    public IEnumerable<int> TypeChanges =>
-        Columns
-            .Where(one => one.ChangedBy != one.DroppedBy)
-            .Select(one => one.ChangedBy)
-            .OfType<int>()
-            .Union(Conversions);
+    public IEnumerable<int> TypeChanges => Columns.SelectMany(ListTypeChanges).Distinct();
 
     /// <summary>The transactions that have dropped columns.</summary>
     public IEnumerable<int> ColumnDrops => Columns.Select(column => column.DroppedBy).OfType<int>().Distinct();
@@ -66,6 +61,13 @@ internal sealed record TableHistory(
         column.IsDropped && Exported.Count(other => other.Name == column.Name) > 1
             ? $"dropped column {column.Stored + 1}"
             : column.Name;
+
+    /// <summary>Returns the <see cref="TypeChanges"/> of one column.</summary>
+    public IEnumerable<int> ListTypeChanges(ColumnHistory column)
+    {
+        var conversions = Files.Where(file => Converts(file, column)).Select(file => file.Transaction);
+        return column.ChangedBy is { } first && first != column.DroppedBy ? conversions.Union([first]) : conversions;
+    }
 
     /// <summary>Returns how a file stores a column. ALTER TABLE changes the catalog before it leaves a file.</summary>
     public ColumnVersion FindVersion(ColumnHistory column, TableFile file)

@@ -85,7 +85,10 @@ internal sealed class RecordingPolicy(SavingState state, SavingFacts facts)
         {
             { IsReplicated: true } => RecordingStep.Delete,
             // While one member stays down, WAL that the others have must not keep newer WAL from being recorded.
-            { SharedTo: var shared } when shared >= recording.Wal.To => MarkSpare(recording),
+            // A recording that was killed has more than it states, which only its survey shows.
+            { SharedTo: var shared } when shared >= recording.Wal.To => recording.State is RecordingState.Ended
+                ? RecordingStep.Survey
+                : MarkSpare(recording),
             _ => null,
         };
     }

@@ -58,7 +58,7 @@ internal static class RevertJobs
         FindRestart(view, branches) is { } job
         && state.Attempts.GetValueOrDefault(job) is not ({ Outcome: JobOutcome.Done } or { Failures: >= FailuresMax });
 
-    static TimeSpan PauseAfter(Attempt last) =>
+    public static TimeSpan PauseAfter(Attempt last) =>
         last.Outcome is JobOutcome.Done ? TimeSpan.MaxValue : last.BackOff(RetryPauseMin, RetryPauseMax);
 
     /// <summary>WAL that a standby receives, but cannot replay, may be that of a reverted primary.</summary>
@@ -86,7 +86,7 @@ internal static class RevertJobs
     static bool HasLasted(Member member, DateTimeOffset? since) =>
         member.LastKnown?.SeenAt - since >= ReplicationStatus.SilenceMax;
 
-    static Member? FindPrimary(ClusterView view, BranchTracker branches) =>
+    public static Member? FindPrimary(ClusterView view, BranchTracker branches) =>
         view.Primaries is [var only] && only.Id == branches.Undisputed && !view.IsRemote(only.Id) ? only : null;
 
     static SavingJob.Verify? FindRestart(ClusterView view, BranchTracker branches) =>

@@ -1,3 +1,4 @@
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Repair;
 using Primacy.Topology;
@@ -23,8 +24,15 @@ internal abstract record SavingJob
     public sealed record Verify(InstanceId Primary, DateTimeOffset StartedAt, InstanceId Witness, Lsn Position)
         : SavingJob;
 
+    /// <summary>Checks the files of a standby for an unobserved promotion, which opens a loss.</summary>
+    /// <param name="StartedAt">Distinguishes its restarts.</param>
+    public sealed record Inspect(RestartedStandby Standby, DateTimeOffset? StartedAt) : SavingJob;
+
     /// <summary>Counts and exports the rows of diverged servers.</summary>
     public sealed record Export : SavingJob;
+
+    /// <summary>Measures the disk and the budget, and fails if no export could begin.</summary>
+    public sealed record CheckRoom : SavingJob;
 
     /// <summary>Asks the servers about the losses, and gives the ledger its copies.</summary>
     /// <param name="Newest">The key of the newest loss, so that a new one is read without a pause.</param>

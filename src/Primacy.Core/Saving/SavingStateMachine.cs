@@ -28,6 +28,7 @@ internal static class SavingStateMachine
             return step;
         step.ReportsToLedger = CopyJobs.ReadEvidence(step) || facts.Ledger.Losses.Any(Reverts.HasHolders);
         RevertJobs.Verify(step);
+        RestartJobs.Inspect(step);
         FetchJobs.Start(step);
         CopyJobs.Advance(step);
         return step;

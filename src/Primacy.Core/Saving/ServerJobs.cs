@@ -15,6 +15,7 @@ internal static class ServerJobs
 {
     static readonly TimeSpan RecordingPause = TimeSpan.FromMinutes(1);
     static readonly TimeSpan SlotPause = TimeSpan.FromSeconds(10);
+    static readonly TimeSpan RoomPause = TimeSpan.FromSeconds(5);
 
     /// <summary>Records every primary of a split, and a primary whose WAL a member lacks.</summary>
     public static void Record(SavingStep step)
@@ -63,12 +64,22 @@ internal static class ServerJobs
     public static void Export(SavingStep step)
     {
         var facts = step.Facts;
-        if (
-            facts.Sides is { } sides
-            && facts.Split?.IsBeingCompared(facts.View.At) is not true
-            && ExportPolicy.IsReadingDue(facts.Policy, sides, facts.Site?.View ?? facts.View)
-        )
+        if (facts.Sides is not { } sides || facts.Split?.IsBeingCompared(facts.View.At) is true)
+            return;
+        if (ExportPolicy.IsReadingDue(facts.Policy, sides, facts.Site?.View ?? facts.View))
             step.TryStart(new SavingJob.Export(), _ => TimeSpan.Zero);
+        // The pause for load may last many minutes, in which the servers have the last copy.
+        else if (sides.LackedRoom && sides.Age >= RoomPause)
+            ExportOnceThereIsRoom(step);
+    }
+
+    static void ExportOnceThereIsRoom(SavingStep step)
+    {
+        var check = new SavingJob.CheckRoom();
+        if (step.State.Attempts.GetValueOrDefault(check) is not { IsRunning: false, Outcome: JobOutcome.Done })
+            step.TryStart(check, _ => RoomPause);
+        else if (step.TryStart(new SavingJob.Export(), _ => TimeSpan.Zero))
+            step.Cancel(check);
     }
 
     static UnreplicatedWal? Follow(SavingStep step, Member primary)

@@ -87,4 +87,10 @@ internal static class TimelineHistories
 /// directory has only new files; a reattached one keeps old ones, even if they are recycled.
 /// </summary>
 /// <remarks>See https://www.postgresql.org/docs/current/functions-admin.html#FUNCTIONS-ADMIN-GENFILE.</remarks>
-internal sealed record WalDirectoryState(DateTimeOffset ReadAt, DateTimeOffset OldestFileAt, Lsn FirstLsn);
+/// <param name="SegmentBytes">The size of its files; null in a view of version 0.5 or earlier.</param>
+internal sealed record WalDirectoryState(
+    DateTimeOffset ReadAt,
+    DateTimeOffset OldestFileAt,
+    Lsn FirstLsn,
+    ulong? SegmentBytes = null
+);

@@ -1,6 +1,5 @@
 using System.Text;
 using Primacy.Notifications.Messages;
-using Primacy.Repair;
 using Primacy.Web.Api;
 using Spectre.Console;
 using Spectre.Console.Rendering;
@@ -112,7 +111,7 @@ internal sealed class ConsoleOutput(TextWriter output)
     public void Line(string text = "") => output.WriteLine(Safe(text, LineMax));
 
     /// <summary>Writes a line that is copied into a file, and so must not be cut off.</summary>
-    public void WholeLine(string text) => output.WriteLine(Safe(text, text.Length));
+    public void WholeLine(string text) => output.WriteLine(Safe(text, int.MaxValue));
 
     /// <summary>
     /// Writes a line whose first word is coloured by severity. Only a terminal wraps it: Nagios reads a single line.

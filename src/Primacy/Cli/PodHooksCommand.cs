@@ -78,7 +78,8 @@ internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions option
                     + $"To do without the hook: primacy hooks remove {name}"
             );
         var isInChart = SingleDiscovery.FindChartFile(call.Services.Environment) is not null;
-        var hasOwnLogin = isInChart && options.Secret is not { Reference: null };
+        var usesOperatorSecret = options.Secret is { Reference: null };
+        var hasOwnLogin = isInChart && !usesOperatorSecret;
         return platform.WriteInstallation(cluster, resource, addsLogin: !hasOwnLogin);
     }
 

@@ -40,10 +40,26 @@ internal static class StatusCommand
             screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "PROTECTION", "STATE"], clusters.Select(Row));
         screen.Section("Partly protected", [.. DescribeGaps(clusters)]);
         screen.Section("Hooks", [.. DescribeHooks(clusters)]);
-        foreach (var state in clusters.Select(one => one.State).Where(state => state?.Command is not null))
+        WriteNextSteps(screen, clusters);
+    }
+
+    static void WriteNextSteps(ConsoleOutput screen, IReadOnlyList<ClusterReport> clusters)
+    {
+        var steps =
+            from cluster in clusters
+            let state = cluster.State
+            where state?.Next is not null
+            group cluster.Cluster by (state.Detail, state.Next, state.Command);
+        foreach (var same in steps)
         {
-            screen.Section("Details", state!.Detail is { } detail ? [detail] : []);
-            screen.Next(state.Next, state.Command);
+            var (detail, next, command) = same.Key;
+            if (clusters.Count > 1)
+            {
+                screen.Line();
+                screen.Paragraph($"For {string.Join(", ", same)}:");
+            }
+            screen.Section("Details", detail is null ? [] : [detail]);
+            screen.Next(next, command);
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using Primacy.Postgres;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -86,11 +87,8 @@ internal sealed class ComparedServer(
         }
         try
         {
-            if (_range is not { } range || reader.Position < range.From || reader.Position >= range.To)
-                range = await StartAsync(reader.Position, cancellation);
-            _stall.CancelAfter(StallTimeout);
-            await _stream!.ReadIntoAsync(reader, range.To);
-            _stall.CancelAfter(Timeout.InfiniteTimeSpan);
+            if (!await TryContinueAsync(reader, cancellation))
+                await ReceiveAsync(reader, await StartAsync(reader.Position, cancellation));
             return true;
         }
         catch (Exception e) when (ReplicationErrors.IsExpected(e) && !ReplicationErrors.IsWalRemoved(e))
@@ -204,6 +202,38 @@ internal sealed class ComparedServer(
         if (_connection is { } connection)
             await connection.DisposeAsync();
         _connection = null;
+    }
+
+    /// <summary>
+    /// Reads from the current stream; false if a new one is needed. A server's request for a reply waits behind the WAL
+    /// that it has sent, so it drops a slow reader after wal_sender_timeout.
+    /// </summary>
+    async Task<bool> TryContinueAsync(WalReader reader, CancellationToken cancellation)
+    {
+        if (_range is not { } range || reader.Position < range.From || reader.Position >= range.To)
+            return false;
+        try
+        {
+            await ReceiveAsync(reader, range);
+            return true;
+        }
+        catch (Exception e) when (e is IOException or SocketException && !HasGivenUp())
+        {
+            return false;
+        }
+
+        bool HasGivenUp() =>
+            Error is not null
+            || _stall.IsCancellationRequested
+            || cancellation.IsCancellationRequested
+            || _connection is { HasLeftForShutdown: true };
+    }
+
+    async Task ReceiveAsync(WalReader reader, WalRange range)
+    {
+        _stall.CancelAfter(StallTimeout);
+        await _stream!.ReadIntoAsync(reader, range.To);
+        _stall.CancelAfter(Timeout.InfiniteTimeSpan);
     }
 
     async Task<WalRange> StartAsync(Lsn from, CancellationToken cancellation)

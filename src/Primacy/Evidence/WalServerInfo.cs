@@ -114,7 +114,8 @@ internal sealed record WalServerInfo
             ? new WalDirectoryState(
                 Time(row[0]),
                 Time(row[1]),
-                new Lsn((Hex(name[..8]) << 32) + Hex(name[8..]) * segmentBytes)
+                new Lsn((Hex(name[..8]) << 32) + Hex(name[8..]) * segmentBytes),
+                segmentBytes
             )
             : null;
 

@@ -50,6 +50,7 @@ internal static class LossServices
         services.AddSingleton<WalRetainer>();
         services.AddSingleton<SegmentKeeper>();
         services.AddSingleton<RevertVerifier>();
+        services.AddSingleton<RestartInspector>();
         services.AddSingleton<WalFetcher>();
         services.AddSingleton<StandbyCopier>();
         services.AddSingleton<RecordingSteps>();

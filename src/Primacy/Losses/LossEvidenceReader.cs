@@ -16,6 +16,7 @@ internal sealed class LossEvidenceReader(
     LossRegistry losses,
     IServerLookup lookup,
     DivergenceMonitor divergences,
+    CopyCatalog catalog,
     TimeProvider time
 )
 {
@@ -95,28 +96,38 @@ internal sealed class LossEvidenceReader(
     async Task ReadMergesAsync(ClusterSnapshot snapshot, Incident incident, Member primary, CancellationToken stop)
     {
         if (
-            incident.Loss is not { Fork: { } fork, Outcome: null or { Kind: LossEnding.Merged } } loss
+            incident.Loss is not { Fork: { } fork } loss
+            || (loss.Outcome is not null && !IsClosedAfterMerge(loss))
             || FindConnection(snapshot.View, primary.Id) is not { } settings
         )
             return;
-        var (merges, unmerged) = await MergeHistory.ReadAsync(settings, DatabasesOf(loss), fork, loss.Timeline, stop);
-        var lineage = Lineage.Of(snapshot.View, primary);
-        var lacking = snapshot.Branches.Undisputed == primary.Id ? unmerged : [];
+        var reading = new MergeReading(
+            primary.Id,
+            Lineage.Of(snapshot.View, primary),
+            time.GetUtcNow(),
+            IsUndisputed: snapshot.Branches.Undisputed == primary.Id,
+            await MergeHistory.ReadAsync(settings, DatabasesOf(loss), fork, loss.Timeline, stop)
+        );
+        var hasTwin = MergeResults.ListTwins(losses.LedgerOf(snapshot.Cluster), loss).Any();
+        var copies = hasTwin ? catalog.List(snapshot.Cluster) : [];
         losses.Change(snapshot.Cluster, ledger => ledger.Update(incident.Key, one => WithResults(ledger, one)));
 
+        // A comparison may have corrected the fork of a revert in the meantime.
         Loss WithResults(LossLedger ledger, Loss one) =>
-            one.WithoutLostMerges(primary.Id, lineage, lacking)
-                .WithMerges([
-                    .. merges
-                        .Where(merge => !ledger.MayBeOfAnother(one, merge))
-                        .Select(merge => merge with { Lineage = lineage }),
-                ]);
+            one.Fork == fork ? MergeResults.Apply(ledger, one, reading, copies) : one;
     }
 
-    static bool MayHaveLostMerge(Incident incident, ClusterView view) =>
-        incident.Loss is { Outcome.Kind: LossEnding.Merged } loss
+    /// <summary>A dismissal after a merge has accepted only the rest.</summary>
+    static bool IsClosedAfterMerge(Loss loss) =>
+        loss is { Outcome.Kind: LossEnding.Merged } or { Outcome.Kind: LossEnding.Accepted, Merges.Count: > 0 };
+
+    bool MayHaveLostMerge(Incident incident, ClusterView view) =>
+        incident.Loss is { } loss
+        && IsClosedAfterMerge(loss)
         && view.Primaries is [var primary]
-        && loss.Merges.Any(merge => merge.MayBeLostOn(Lineage.Of(view, primary)));
+        && loss.Merges.Any(merge =>
+            merge.MayBeLostOn(Lineage.Of(view, primary), losses.LedgerOf(view.Cluster).ListReverts(loss))
+        );
 
     /// <summary>Returns none, which means all, if further databases may have lost rows.</summary>
     static string[] DatabasesOf(Loss loss) =>

@@ -16,6 +16,7 @@ internal sealed partial class SavingExecutor(
     WalRetainer retainer,
     SegmentKeeper segments,
     RevertVerifier reverts,
+    RestartInspector restarts,
     WalFetcher fetcher,
     StandbyCopier standbys,
     RecordingSteps recordings,
@@ -63,6 +64,10 @@ internal sealed partial class SavingExecutor(
                     $"checking {verify.Primary} for a revert",
                     await reverts.VerifyAsync(verify, facts, cancellation)
                 ),
+                SavingJob.Inspect(var standby, _) => LogFirstFailure(
+                    $"checking {standby.Member} for a rewind",
+                    await restarts.InspectAsync(standby, facts.View, cancellation)
+                ),
                 SavingJob.Fetch fetch => await FetchAsync(fetch, facts, isRepeated, cancellation),
                 SavingJob.Advance advance => await recordings.AdvanceAsync(
                     advance,
@@ -71,6 +76,7 @@ internal sealed partial class SavingExecutor(
                     cancellation
                 ),
                 SavingJob.ReadEvidence => await ReadEvidenceAsync(snapshot, cancellation),
+                SavingJob.CheckRoom => divergences.HasRoom() ? JobResult.Done : new(JobOutcome.Failed),
                 SavingJob.Export => await ExportAsync(snapshot.Cluster, cancellation),
                 SavingJob.List => recordings.List(snapshot.Cluster),
                 _ => throw new System.Diagnostics.UnreachableException(),

@@ -86,7 +86,10 @@ internal sealed class SavingWorker(
     {
         var (cluster, state) = (site.Cluster, StateOf(site.Cluster));
         var isAwaited = _waiting.Exists(one => one.Cluster == cluster);
-        var isIdle = state.IsIdle && !RevertJobs.AwaitsVerification(state, site.View, site.Branches);
+        var isIdle =
+            state.IsIdle
+            && !RevertJobs.AwaitsVerification(state, site.View, site.Branches)
+            && !RestartJobs.IsDue(state, site.View, site.Branches);
         if (isIdle && !isAwaited && reader.IsQuiet(site))
             return false;
         var facts = reader.Read(site, clock) with { IsFetching = _load.IsFetching, IsDecoding = _load.IsDecoding };

@@ -44,7 +44,9 @@ internal sealed partial class JournalWriter(
 
     /// <summary>The members of all sites at the last observation; null if there are no other sites.</summary>
     ClusterView? _sites;
-    DateTimeOffset _writtenAt = DateTimeOffset.MinValue;
+
+    /// <summary>The time of the last write that has added a view to the history.</summary>
+    DateTimeOffset _viewStoredAt = DateTimeOffset.MinValue;
     EquatableArray<IncidentEvent> _waiting = [];
 
     /// <summary>
@@ -129,9 +131,9 @@ internal sealed partial class JournalWriter(
             Append(step, before, sitesBefore);
             return;
         }
-        if (isDue || HasNews(step.State.LastKnown) || ViewChangeDetector.HasChanged(step.View, _view))
+        if (isDue || HasNews(step.State.LastKnown) || HasNews(step.View, _view))
             await Queue.WaitAsync();
-        else if ((time.GetUtcNow() - _writtenAt).Duration() <= PositionAgeMaxOf(step) || !await Queue.WaitAsync(0))
+        else if (!ArePositionsOld(step) || !await Queue.WaitAsync(0))
             return;
         try
         {
@@ -142,6 +144,8 @@ internal sealed partial class JournalWriter(
             Queue.Release();
         }
     }
+
+    bool ArePositionsOld(ClusterStep step) => (time.GetUtcNow() - _viewStoredAt).Duration() > PositionAgeMaxOf(step);
 
     /// <summary>
     /// After a restart, the last write shows how long a former primary was seen to be absent. Just after a promotion,
@@ -163,8 +167,7 @@ internal sealed partial class JournalWriter(
     /// <summary>The branches depend on the other sites, too.</summary>
     bool HaveSitesChanged(ClusterStep step, ClusterView? before) =>
         step.Sites is { View: var view }
-            ? ViewChangeDetector.HasChanged(view, before)
-                || SiteBranches.FindUndisputed(step, Succession.Undisputed) != Branches.Undisputed
+            ? HasNews(view, before) || SiteBranches.FindUndisputed(step, Succession.Undisputed) != Branches.Undisputed
             : before is not null;
 
     void Append(ClusterStep step, LastKnownCluster before, ClusterView? sitesBefore)
@@ -200,10 +203,10 @@ internal sealed partial class JournalWriter(
             if (branches.DiffersFrom(_writtenBranches))
                 Losses?.Store.SaveBranches(cluster, branches);
             _writtenBranches = branches;
-            journal.Append(cluster, state.LastKnown, state.Incidents, [.. _waiting, .. events], step.View);
+            Store(step, [.. _waiting, .. events]);
             if (Error is not null)
                 LogRecovered(cluster);
-            (_written, _view, _writtenAt, _waiting, Error) = (state.LastKnown, step.View, time.GetUtcNow(), [], null);
+            (_written, _view, _waiting, Error) = (state.LastKnown, step.View, [], null);
         }
         // Also a defect in the journal, which would fail again with every event.
         catch (Exception fault)
@@ -219,6 +222,21 @@ internal sealed partial class JournalWriter(
                 notify(events);
         }
     }
+
+    /// <summary>
+    /// The state replaces the former one, but views add up. Beside a diverged member or a busy standby the state is new
+    /// at every poll, and its views would take gigabytes a day.
+    /// </summary>
+    void Store(ClusterStep step, EquatableArray<IncidentEvent> events)
+    {
+        var needsView = events.Count > 0 || ViewChangeDetector.HasChanged(step.View, _view) || ArePositionsOld(step);
+        journal.Append(cluster, step.State.LastKnown, step.State.Incidents, events, needsView ? step.View : null);
+        if (needsView)
+            _viewStoredAt = time.GetUtcNow();
+    }
+
+    static bool HasNews(ClusterView view, ClusterView? before) =>
+        ViewChangeDetector.HasChanged(view, before) || ViewChangeDetector.HasDivergedAnswered(view, before);
 
     bool HasNews(LastKnownCluster members)
     {

@@ -144,6 +144,7 @@ internal sealed class ProbeConnection(
         await QueryQueue.WhenAllAsync(setup, details, count ?? Task.CompletedTask);
         var (state, position) = await details;
 
+        // The details may show a change of the server, after which the last count is outdated.
         if (_position is not { } earlier || !position.Matches(earlier) || IsCountDue(_usage!, state))
             count ??= CountClientsAsync();
         var usageReading = count is null ? Task.FromResult(_usage!) : CompleteUsageAsync(count, state);

@@ -16,6 +16,16 @@ internal static class ViewChangeDetector
         || HasChanged(view.DivergedMembers, before.DivergedMembers, IgnoreVolatile)
         || HasChanged(view.Evidence, before.Evidence);
 
+    /// <summary>
+    /// Checks for a later answer of a diverged member. It has to survive a restart: with an earlier time, WAL files
+    /// that the member wrote itself would pass for those of a rebuild.
+    /// </summary>
+    public static bool HasDivergedAnswered(ClusterView view, ClusterView? before) =>
+        view.DivergedMembers.Count > 0 && (before is null || !ListAnswers(view).SequenceEqual(ListAnswers(before)));
+
+    static IEnumerable<DateTimeOffset?> ListAnswers(ClusterView view) =>
+        view.DivergedMembers.Select(one => one.Postmasters?.SeenAt);
+
     static bool HasChanged(EquatableArray<Member> members, EquatableArray<Member> before)
     {
         for (var i = 0; i < members.Count; i++)
@@ -96,7 +106,13 @@ internal static class ViewChangeDetector
             OtherWrote = null,
         };
 
-    static DivergedMember IgnoreVolatile(DivergedMember member) => member with { ReachedLsn = default, At = default };
+    static DivergedMember IgnoreVolatile(DivergedMember member) =>
+        member with
+        {
+            ReachedLsn = default,
+            At = default,
+            Postmasters = member.Postmasters is { } known ? known with { SeenAt = null } : null,
+        };
 
     static ManagerReport IgnoreVolatile(ManagerReport report) => report with { At = default };
 }

@@ -24,6 +24,7 @@ internal sealed partial class Outbox : IDisposable
     readonly SnapshotFeed? _feed;
     readonly DeliveryMetrics _metrics;
     readonly TimeProvider _time;
+    readonly DateTimeOffset _startedAt;
     readonly ILogger<Outbox> _logger;
 
     /// <summary>
@@ -51,6 +52,7 @@ internal sealed partial class Outbox : IDisposable
         _unjournaled = new InMemoryDeliveryStore(time);
         _metrics = new DeliveryMetrics(meters, Backlogs, time);
         _time = time;
+        _startedAt = time.GetUtcNow();
         _logger = logger;
         _journaled.Added += Wake;
         _unjournaled.Added += Wake;
@@ -150,7 +152,7 @@ internal sealed partial class Outbox : IDisposable
         var queue = new DeliveryQueue(context, grouping.SizeMax, _logger);
         var deduplication = new DeduplicationStage(context);
         var muting = new MuteStage(context, needsResend: notifier.ResendInterval is not null);
-        var sending = new SendStage(context, notifier, grouping, deduplication, _feed, _logger);
+        var sending = new SendStage(context, notifier, grouping, deduplication, _feed, _startedAt, _logger);
         return new ReceiverWorker(context, queue, grouping, deduplication, muting, sending);
     }
 

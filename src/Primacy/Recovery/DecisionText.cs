@@ -13,7 +13,7 @@ internal sealed partial record DecisionText(string Text)
     /// <summary>The first words that Decisions.sql accepts, for a check without a server.</summary>
     internal const string Verbs =
         "reference plain add greatest kept loser omit migrations sequence into repeated independent consumer skip "
-        + "same distinct redone unrelated overwrite interim";
+        + "same distinct redone unrelated overwrite interim verbatim";
 
     /// <summary>Returns the text for one database. Other lines are emptied, so that line numbers stay.</summary>
     public string For(string database) =>

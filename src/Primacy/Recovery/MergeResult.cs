@@ -116,8 +116,8 @@ internal sealed record NewKey(string Table, string Column, long Old, long New);
 /// <param name="Kept">The change of the current primary.</param>
 internal sealed record OverlappingRow(string Table, string Key, string Lost, string Kept, string Result);
 
-/// <param name="Code">unfinished if held transactions changed applied rows; tainted if these follow a skip.</param>
-/// <param name="Transactions">The held transactions in the first case, and the applied ones in the second.</param>
+/// <param name="Code">unfinished, tainted, doubled or unmigrated, as Caveats.sql describes them.</param>
+/// <param name="Transactions">The held transactions in the first case, and the applied ones otherwise.</param>
 internal sealed record MergeCaveat(string Code, string Table, string Text, IReadOnlyList<long> Transactions);
 
 /// <param name="Subject">Identifies the question in every run.</param>
@@ -182,7 +182,16 @@ internal sealed record QuestionItem(
 /// <summary>A decision that follows from the primary's existing rows.</summary>
 internal sealed record MergeInference(string Line, string Reason);
 
-internal sealed record ChangedRow(string Table, string Change, bool Held, string Values, long Transaction);
+/// <param name="Held">True if it is not applied, for any reason.</param>
+/// <param name="Skipped">True if it stays out for good, as a mistake or as repeated work.</param>
+internal sealed record ChangedRow(
+    string Table,
+    string Change,
+    bool Held,
+    string Values,
+    long Transaction,
+    bool Skipped
+);
 
 /// <param name="State">ready, held, skipped or earlier.</param>
 /// <param name="Reason">The reason why it is held back; otherwise null.</param>

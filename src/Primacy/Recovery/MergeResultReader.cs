@@ -145,8 +145,11 @@ internal sealed class MergeResultReader(MergeSession session, string database)
 
     Task<IReadOnlyList<ChangedRow>> ReadRowsAsync(int perTable) =>
         session.ListAsync(
-            $"""SELECT "table", change, is_held, "values", transaction FROM show_rows({perTable})""",
-            row => new ChangedRow(row[0], row[1], row[2] is "t", row[3], Number(row[4]))
+            $"""
+            SELECT "table", change, is_held, "values", transaction, transaction IN (TABLE merge_skipped)
+              FROM show_rows({perTable})
+            """,
+            row => new ChangedRow(row[0], row[1], row[2] is "t", row[3], Number(row[4]), row[5] is "t")
         );
 
     async Task<IReadOnlyList<MergeQuestion>> ReadQuestionsAsync()

@@ -20,7 +20,7 @@ internal sealed partial record WalDirectory(string Path)
     static readonly Gap UnknownEnd = new(
         GapKind.UnknownEnd,
         CopyCatalog.UnnamedSide,
-        "What the server committed after the end of these WAL files is missing."
+        "If the server committed more after the end of these WAL files, this copy lacks that."
     );
 
     static readonly InstanceId Primary = new("the primary");
@@ -110,6 +110,26 @@ internal sealed partial record WalDirectory(string Path)
             select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off. Copy it again."),
         ];
 
+    /// <summary>Names the files between the fork and the last one that the directory lacks.</summary>
+    static Gap[] FindMissingFiles(NamedFile[] files, Segment last, Lineage lineage, Lsn fork)
+    {
+        var present = files.Select(file => file.Name).ToHashSet();
+        List<string> missing = [];
+        for (var start = fork.SegmentStart(last.Bytes); start < last.Start; start = new(start.Value + last.Bytes))
+        {
+            var name = WalSegmentWriter.GetFileNameIn(lineage, start, last.Bytes);
+            if (!present.Contains(name))
+                missing.Add(name);
+        }
+        if (missing is [])
+            return [];
+        var names = missing is [var only]
+            ? $"the file {only}"
+            : $"{missing.Count} files from {missing[0]} to {missing[^1]}";
+        var text = $"The directory lacks {names}. Complete it from the archive, or name the archive with --from.";
+        return [new(GapKind.MissingWal, missing[0], text)];
+    }
+
     async Task<DecodedWal> ExportAsync(
         NamedFile[] files,
         Segment last,
@@ -150,6 +170,7 @@ internal sealed partial record WalDirectory(string Path)
                 && restore.At == fork
                 && !(ReadSwitches(timeline) ?? []).Any(one => one.IsAtTarget && one.At >= restore.At);
             server = server with { Start = server.Wal.FindDecodingStart(fork, cancellation) };
+            damage = [.. FindMissingFiles(files, last, lineage, fork), .. damage];
         }
         var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork };
         var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd, Holes = [.. damage] };

@@ -215,6 +215,7 @@ internal sealed class RepairCoordinator(
             IsRetriedOnFailure = plan.NeedsRows,
             WasFenced = plan.Case.LoserSide.IsFenced,
             RemainingWork = plan.Rejoins ? [] : plan.RemainingWork,
+            LeavesMerge = !plan.Rejoins && plan.LeavesMerge,
         };
         var repeated = approval.Attempt > 1 ? $" (attempt {approval.Attempt} under the same approval)" : "";
         log.Write(run, "repair.approve", $"plan {run.Hash}{repeated}: keep {run.Keep}, stop {run.Loser}: {run.Reason}");

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Primacy.Incidents;
 using Primacy.Monitoring;
+using Primacy.Notifications.Messages;
 
 namespace Primacy.Repair;
 
@@ -115,7 +116,7 @@ internal static class RepairDescription
             { FenceOutcomes: not "" } => new(
                 $"{run.Loser} is fenced.{run.FenceOutcomes}",
                 run is { IsVerifying: true, RemainingWork.Count: > 0 }
-                    ? string.Join(" ", run.RemainingWork)
+                    ? CommandText.Join(run.RemainingWork)
                     : "Wait for the repair",
                 RepairPhase.Fenced,
                 run.Loser

@@ -47,6 +47,9 @@ internal sealed record RepairRun
     /// </summary>
     public EquatableArray<string> RemainingWork { get; init; }
 
+    /// <inheritdoc cref="RepairPlan.LeavesMerge"/>
+    public bool LeavesMerge { get; init; }
+
     /// <summary>True if the next run began while this one waited for its result, and has ended that wait.</summary>
     public bool WasReplaced { get; init; }
 
@@ -124,6 +127,7 @@ internal sealed record RepairRun
             EndedAt = now,
             Outcome = outcome,
             RemainingWork = [],
+            LeavesMerge = false,
         };
 }
 

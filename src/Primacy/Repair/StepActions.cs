@@ -105,6 +105,7 @@ internal sealed class StepActions(
         var request = new FenceRequest(Plan.Case.Loser, step.Availability!, () => guard.FindCurrentObjection(step))
         {
             Companions = Plan.Case.Pods?.Members ?? [],
+            Silent = [.. (progress.Newest?.View.Members ?? []).Where(one => one.State is null).Select(one => one.Id)],
             IsChosen = !Run.IsAutomatic,
             MoveRouter = Plan.Steps.Any(one => one.Kind is PlanStepKind.MoveRouter)
                 ? () => MoveRouterAsync(step, stop)

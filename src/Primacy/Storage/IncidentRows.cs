@@ -3,6 +3,7 @@ using Microsoft.Data.Sqlite;
 using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Kubernetes.Leadership;
+using Primacy.Losses;
 using Primacy.Timelines;
 
 namespace Primacy.Storage;
@@ -56,8 +57,39 @@ internal static class IncidentRows
     public static void WriteLoss(SqliteConnection connection, Incident loss) =>
         Upsert(connection, loss, loss.Phase is IncidentPhase.Resolved ? null : 0);
 
-    public static IReadOnlyList<Incident> Losses(SqliteConnection connection) =>
-        connection.Query($"SELECT body FROM incident WHERE code = 'lost-commits' ORDER BY since", Read);
+    public static IReadOnlyList<Incident> Losses(SqliteConnection connection)
+    {
+        var rows = connection.Query(
+            $"""
+            SELECT body, instr(body, '"has_grown":') = 0 FROM incident WHERE code = 'lost-commits' ORDER BY since
+            """,
+            row => (Incident: Read(row), LacksGrowth: row.GetBoolean(1))
+        );
+        List<Incident> losses = [];
+        foreach (var (incident, lacksGrowth) in rows)
+            losses.Add(lacksGrowth ? WithGrowth(connection, incident, losses) : incident);
+        return losses;
+    }
+
+    /// <summary>Versions up to 0.5 did not store whether a loss has grown. Its first alert shows that.</summary>
+    static Incident WithGrowth(SqliteConnection connection, Incident incident, List<Incident> earlier)
+    {
+        if (incident.Loss is not { } loss)
+            return incident;
+        var isReopened = earlier.Exists(one =>
+            one.Cluster == incident.Cluster
+            && one.Loss is { Outcome.Kind: LossEnding.Accepted } dismissed
+            && dismissed.IsSameBranch(loss)
+        );
+        var fired = connection.Query(
+            $"SELECT body FROM event WHERE incident = {incident.Key} AND kind = {IncidentEventKind.Fired} ORDER BY id",
+            Read
+        );
+        var exceedsAlert = fired is [{ Loss: { } notified } first, ..]
+            ? loss.HasMoreCommitsThan(notified) || incident.Verdict.Severity > first.Verdict.Severity
+            : incident.FiredAt is not null;
+        return incident with { Loss = loss with { HasGrown = isReopened || exceedsAlert } };
+    }
 
     /// <summary>
     /// Returns the newest incidents first. Incidents that were withdrawn before they fired are not included, nor are

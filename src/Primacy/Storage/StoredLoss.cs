@@ -55,7 +55,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] string? CutOffAt = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] long Bookkeeping = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsFetchRefused = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsWriterGone = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsWriterGone = false,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? HeldTo = null
 );
 
 internal sealed record StoredLossEstimate(string LastCommit, long Confirmed);
@@ -77,7 +78,8 @@ internal sealed record StoredLossRecording(
     string Path,
     string? Obstacle,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsPartial = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasNoScript = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasNoScript = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool LacksFork = false
 );
 
 internal sealed record StoredBranchRevert(string At, string? FormerStart);
@@ -92,7 +94,8 @@ internal sealed record StoredLossMerge(
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Lineage = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? CommittedBefore = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] long Skipped = 0,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] long Listed = 0
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long Listed = 0,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? SeenAt = null
 );
 
 internal sealed record StoredBranchTracker(

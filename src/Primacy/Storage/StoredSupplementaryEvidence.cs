@@ -114,5 +114,6 @@ internal sealed record StoredTimelineSwitch(uint Parent, string At, string Reaso
 internal sealed record StoredWalDirectoryState(
     DateTimeOffset ReadAt,
     [property: JsonPropertyName("oldest_at")] DateTimeOffset OldestFileAt,
-    [property: JsonPropertyName("begin")] string FirstLsn
+    [property: JsonPropertyName("begin")] string FirstLsn,
+    ulong? SegmentBytes = null
 );

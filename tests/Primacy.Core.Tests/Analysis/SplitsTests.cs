@@ -96,7 +96,7 @@ public sealed class SplitsTests
 
     [Theory]
     [InlineData(null, false, false, "an unknown amount of WAL of its own, 2 clients")]
-    [InlineData(0UL, true, true, "no WAL past the fork, 2 clients; nothing would be lost with it")]
+    [InlineData(0UL, true, true, "no WAL past the fork, 2 clients; no client work so far")]
     [InlineData(0UL, false, false, "an unknown amount of WAL past the fork, 2 clients")]
     [InlineData(1024UL, true, false, "1.0 KiB of WAL past the fork, 2 clients")]
     [InlineData(1024UL, false, false, "at least 1.0 KiB of WAL past the fork, 2 clients")]

@@ -97,6 +97,21 @@ public sealed class PrimarySuccessionTests
         Assert.Equal(routing, Poll($"claim Patroni {report}"));
     }
 
+    [Theory]
+    [InlineData("b refused", "", "a []")]
+    [InlineData("b refused", "started=1s", " []")]
+    [InlineData("b timed-out", "", "b? []")]
+    public void Split_KeptSideFails_RoutesToTheOtherAsSoonAsItsFenceIsLifted(string kept, string start, string routing)
+    {
+        const string Loser = "a primary tl=3 lsn=0/5300";
+        Assert.Equal("b []", Poll(Promoted, Loser, "c refused", Elected));
+        Assert.DoesNotContain("a", Poll(kept), StringComparison.Ordinal);
+        Assert.DoesNotContain("a", Poll($"{Loser} fenced"), StringComparison.Ordinal);
+
+        Assert.Equal(routing, Poll($"{Loser} {start}"));
+        Assert.Equal(" []", Poll("b standby tl=4 lsn=0/5100 started=2s"));
+    }
+
     [Fact]
     public void Split_KeptSideIsSwitchedOverWhileTheLoserIsSilent_RoutesToItsSuccessor()
     {

@@ -9,6 +9,7 @@ public sealed class IncidentStatusTests
 {
     const string Plan = "primacy plan orders";
     const string Choose = $"Choose: Choose the primary to keep: {Plan}";
+    const string Lost = "2 transactions did not reach a.";
     const string Recover = "Recover: Get the rows back: primacy recover orders";
 
     [Theory]
@@ -17,7 +18,7 @@ public sealed class IncidentStatusTests
     [InlineData("a B c", "a", $"3 primaries. Keep a. Plan: Fence c: {Plan}")]
     [InlineData("a b", "pending", "Two primaries. Comparing their data. None: Wait a few seconds: ")]
     [InlineData("a b", "open", $"Two primaries. Choose one. {Choose} --keep NAME")]
-    [InlineData("a B", "a", $"b is fenced. No more writes are lost. Plan: See how to rejoin b: {Plan}")]
+    [InlineData("a B", "a", $"b is fenced. No more writes are lost. {Lost} Plan: See how to rejoin b: {Plan}")]
     [InlineData("a B", "b", $"b is fenced. No more writes are lost. {Choose} --keep NAME")]
     [InlineData("A B", "a", $"a and b are fenced. No primary accepts writes. {Choose} --reopen --keep NAME")]
     public void Split_ByFencesAndRecommendation_HasOneAction(string sides, string keep, string expected) =>
@@ -26,12 +27,12 @@ public sealed class IncidentStatusTests
     [Theory]
     [InlineData("a b", "Announced", "b", $"Two primaries. Keep a. Veto: Veto: {Plan} --veto --reason TEXT")]
     [InlineData("a b", "Fencing", "b", "Two primaries. Fencing b. None: Wait: ")]
-    [InlineData("a B", "Fencing", "b", "b is fenced. No more writes are lost. None: Wait: ")]
-    [InlineData("a b", "Fenced", "b", "b is fenced. No more writes are lost. None: Wait: ")]
+    [InlineData("a B", "Fencing", "b", $"b is fenced. No more writes are lost. {Lost} None: Wait: ")]
+    [InlineData("a b", "Fenced", "b", $"b is fenced. No more writes are lost. At least {Lost} None: Wait: ")]
     [InlineData("a b c", "Fenced", "b", $"3 primaries. Keep a. Plan: Fence c: {Plan}")]
     [InlineData("a B", "Lifted", "b", "The fence of b is lifted. None: Wait: ")]
     [InlineData("A b", "Failed", "Rejoin failed.", $"a is fenced. Rejoin failed. Plan: Retry: {Plan} --keep NAME")]
-    [InlineData("a B", "Failed", "Rejoin failed.", $"b is fenced. Rejoin failed. Plan: Retry: {Plan}")]
+    [InlineData("a B", "Failed", "Rejoin failed.", $"b is fenced. Rejoin failed. {Lost} Plan: Retry: {Plan}")]
     public void Split_DuringRepair_FollowsItsPhase(string sides, string phase, string subject, string expected)
     {
         var repair = new RepairProgress("It happened.", "Wait", Enum.Parse<RepairPhase>(phase), subject);
@@ -58,6 +59,16 @@ public sealed class IncidentStatusTests
     [InlineData("a b", null, 0L, $"The split is over. Writes may be missing. {Recover}")]
     public void Split_Resolved_StatesTheLossAsFarAsProven(string sides, string? kept, long? commits, string expected) =>
         Assert.Equal(expected, Text(Resolved(sides, kept, commits)));
+
+    [Theory]
+    [InlineData(195, "197 transactions did not reach a. Still missing after the merge: 2.")]
+    [InlineData(197, "197 transactions did not reach a. None of them is left to merge.")]
+    public void Split_MergedBehindItsFence_StatesWhatIsStillMissing(long merged, string end)
+    {
+        var status = IncidentStatus.Of(Split("a B", "a", 197) with { MergedCommits = merged });
+
+        Assert.EndsWith(end, status.Headline, StringComparison.Ordinal);
+    }
 
     [Fact]
     public void Split_ResolvedAfterAFailure_StatesBoth()

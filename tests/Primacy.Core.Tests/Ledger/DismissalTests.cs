@@ -79,6 +79,16 @@ public sealed class DismissalTests
         Assert.NotNull(Assert.Single(Receive(own, Dismiss(other)).Losses).Outcome);
     }
 
+    [Fact]
+    public void Dismissal_OfTheRest_DoesNotCoverALostMerge()
+    {
+        var ledger = Dismiss(Open(Saved.WithMerges([new("shop", default, Carried: 30, Held: 10, Exported: 40)])));
+
+        ledger = ledger.Update(ledger.Incidents[0].Key, loss => loss with { Merges = [] });
+
+        Assert.Null(Assert.Single(ledger.Losses).Outcome);
+    }
+
     static LossLedger Open(Loss loss) => new LossLedger("orders", [], DateTimeOffset.UnixEpoch).Add(loss);
 
     static LossLedger Dismiss(LossLedger ledger) => ledger.Dismiss(ledger.Incidents[^1].Key, "Dismissed.");

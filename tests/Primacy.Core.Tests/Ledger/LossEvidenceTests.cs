@@ -290,6 +290,27 @@ public sealed class LossEvidenceTests
         Assert.Equal("primacy recover orders", status.Command);
     }
 
+    [Fact]
+    public void SavedWal_WhoseEndCouldNotBeWritten_IsAPart_AndNamesTheMemberWithTheRest()
+    {
+        var wal = Export("a", 3) with { Kind = CopyKind.Wal, To = null, Gaps = [Gap.Unknown("No space.")] };
+        var loss = Observed with { Copies = Observed.Copies with { Holders = [new("a")] } };
+
+        var status = LossDescription.StatusOf("orders", "key", loss.WithCopies([wal]));
+
+        Assert.Matches("^A part of its WAL is saved .* No space. More may be on a.$", status.Detail);
+    }
+
+    [Theory]
+    [InlineData(0x5000, "primacy recover orders")]
+    [InlineData(0x5100, "primacy divergence orders --export DIR")]
+    public void SavedWal_WithoutAScript_IsToBeMergedOnlyIfItHasTheFork(ulong from, string command)
+    {
+        var wal = Export("a", 3) with { Kind = CopyKind.Wal, From = new(from), To = new(0x5180), HasNoScript = true };
+
+        Assert.Equal(command, LossDescription.StatusOf("orders", "key", Observed.WithCopies([wal])).Command);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -366,7 +387,7 @@ public sealed class LossEvidenceTests
         };
         var merged = Observed.WithMerges([merge]).WithMerges([merge with { CommittedBefore = new(0x7000) }]);
 
-        var loss = merged.WithoutLostMerges(new("c"), Lineage.Parse(history), isRead ? ["shop"] : []);
+        var loss = merged.WithoutLostMerges(new("c"), Lineage.Parse(history), [], isRead ? ["shop"] : []);
 
         Assert.Equal(staysMerged, loss.IsMerged);
     }

@@ -38,7 +38,14 @@ public sealed class LossObservationTests
     [InlineData("0/80000A0", false, true)]
     [InlineData("0/8000200", true, true)]
     [InlineData("0/90000A0", true, true)]
-    public void FormerPrimary_OnlyACheckpointAfterItsCrash_ProvesNoLoss(string end, bool wasSeenToStop, bool isCertain)
+    [InlineData("0/79000A0", true, false, 1)]
+    [InlineData("0/80000A0", true, true, 1)]
+    public void FormerPrimary_OnlyACheckpointAfterItsCrash_ProvesNoLoss(
+        string end,
+        bool wasSeenToStop,
+        bool isCertain,
+        int segmentMiB = 16
+    )
     {
         var fork = Lsn.Parse("0/78A66F0");
         DivergedMember seen = new()
@@ -50,7 +57,25 @@ public sealed class LossObservationTests
             ReachedLsn = Lsn.Parse(end),
             At = SplitCluster.Noon,
         };
-        var view = new SplitCluster().With(SplitCluster.Silent("a")).View.With([seen]);
+        TimelineHistory history = new()
+        {
+            Instance = new("b"),
+            At = SplitCluster.Noon,
+            StartedAt = SplitCluster.Noon,
+            WalFiles = new(default, default, default, (ulong)segmentMiB << 20),
+        };
+        var view = new SplitCluster().With(SplitCluster.Silent("a")).View;
+        view = new(
+            view.Cluster,
+            view.At,
+            view.System,
+            view.Members,
+            view.Evidence with
+            {
+                TimelineHistories = [history],
+            },
+            [seen]
+        );
 
         var loss = new Loss(new("a"), new("b"), new(3), fork)
         {

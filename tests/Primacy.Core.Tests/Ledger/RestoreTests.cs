@@ -53,6 +53,7 @@ public sealed class RestoreTests
         _cluster.Poll("a primary tl=1 lsn=0/5100 started=2h");
 
         Assert.Equal([0x300UL, 0x200UL], _cluster.Ledger.Losses.Select(one => one.Bytes));
+        Assert.Equal([1, 0], _cluster.Ledger.Losses.Select(one => one.Copies.Holders.Count));
     }
 
     [Fact]
@@ -126,6 +127,80 @@ public sealed class RestoreTests
 
         Assert.Equal(primaries, step.View.Primaries.Count);
     }
+
+    [Theory]
+    [InlineData("0/5300", -60, true)]
+    [InlineData("0/5050", -60, false)]
+    [InlineData("0/5300", 60, false)]
+    public void Merge_WithoutItsResult_IsLostOnlyIfALaterRevertWentBehindIt(string position, int seconds, bool isLost)
+    {
+        _cluster.Poll(Reverted);
+        var merge = MergeTo("0/5400") with
+        {
+            Lineage = Lineage.Parse("1"),
+            CommittedBefore = Lsn.Parse(position),
+            SeenAt = _cluster.Now.AddSeconds(seconds),
+        };
+        var merged = LossOf("c").WithMerges([merge]);
+
+        var loss = merged.WithoutLostMerges(new("a"), merge.Lineage, _cluster.Ledger.ListReverts(merged), ["shop"]);
+
+        Assert.Equal(isLost ? 7 : 0, loss.Missing);
+    }
+
+    [Theory]
+    [InlineData("0/5400", "primacy dismiss")]
+    [InlineData("0/5300", "primacy rescue")]
+    public void StoppedStandby_IsToBeRescued_OnlyIfItHasMoreThanWasMerged(string merged, string command)
+    {
+        var loss = (LossOf("b") with { Instance = new("a"), Kept = new("a") }).WithView(_cluster.View);
+
+        loss = loss.WithMerges([MergeTo(merged)]).WithView(_cluster.Poll("b refused").View);
+
+        Assert.StartsWith(command, LossDescription.StatusOf("orders", "key", loss).Command, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("0/5400", false)]
+    [InlineData("0/5300", true)]
+    public void Revert_WithUnsavedWal_StaysCritical_AndNamesOnlyAStandbyThatHasMore(string merged, bool isNamed)
+    {
+        _cluster.Poll(Reverted);
+        var loss = Only with { Branch = Only.Branch with { Reached = new(0x9000) } };
+
+        var verdict = LossDescription.VerdictOf(loss.WithMerges([MergeTo(merged)]));
+
+        Assert.False(verdict.IsUnconfirmed);
+        Assert.Contains("may have had commits", verdict.Summary, StringComparison.Ordinal);
+        Assert.Equal(isNamed, verdict.Summary.Contains("still there", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void Revert_WithCommitsAfterMissingWal_AdvisesNeitherAnotherMergeNorACountOfZero()
+    {
+        _cluster.Poll(Reverted);
+        var loss = Only with
+        {
+            Count = new()
+            {
+                Commits = 7,
+                To = new(0x5200),
+                LastCommit = new(0x5400),
+            },
+            Copies = new()
+            {
+                Recording = new(null, "wal", null) { IsPartial = true, HasNoScript = true },
+            },
+        };
+
+        var status = LossDescription.StatusOf("orders", "key", loss.WithMerges([MergeTo("0/5200")]));
+
+        Assert.Contains("are not counted", LossDescription.AmountOf(loss), StringComparison.Ordinal);
+        Assert.Equal("primacy divergence orders --export DIR", status.Command);
+        Assert.EndsWith("--comment TEXT'.", status.Detail, StringComparison.Ordinal);
+    }
+
+    static LossMerge MergeTo(string end) => new("shop", default, Carried: 7, Held: 0, Exported: 7, end);
 
     static Loss LossOf(string holder) =>
         new(new(holder), new("b"), new(1), new(0x5000))

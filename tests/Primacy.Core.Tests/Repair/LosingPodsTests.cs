@@ -45,6 +45,52 @@ public sealed class LosingPodsTests
     public void Standby_IsReplacedIfItIsStuckOnTheTimelineOfASide(string upstream, uint timeline, bool isReplaced) =>
         Assert.Equal(isReplaced, Sided.With(Standby("c", upstream, timeline)).Case("b").Pods!.Contains(new("c")));
 
+    [Theory]
+    [InlineData(true, 5, 3, true)]
+    [InlineData(true, 5, 2, false)]
+    [InlineData(true, 600, 3, false)]
+    [InlineData(false, 5, 3, false)]
+    public void Standby_ThatDoesNotAnswer_IsReplacedOnlyWhileItRestarts(
+        bool isDown,
+        int seconds,
+        uint timeline,
+        bool isReplaced
+    )
+    {
+        var lastKnown = Standby("c", "a", timeline).LastKnown! with { SeenAt = Noon.AddSeconds(-seconds) };
+        var silent = Silent("c", isDown ? ProbeFailure.Refused : ProbeFailure.TimedOut) with { LastKnown = lastKnown };
+
+        Assert.Equal(isReplaced, Sided.With(silent).Case("b").Pods!.Contains(new("c")));
+    }
+
+    [Fact]
+    public void Standby_ThatWasDownAlready_HasToStreamOnlyIfItAnswersAgain()
+    {
+        var down = Silent("c", ProbeFailure.Refused) with
+        {
+            LastKnown = Standby("c", "a", 3).LastKnown! with { SeenAt = Noon.AddSeconds(-5) },
+        };
+        var split = Sided.With(down);
+        var plan = PlanValidator.WithCurrentPods(Plan(Sided, Actions(Yes)), split.View, split.Assessment);
+        var (without, stuck) = (split.With(Standby("a", "b")), split.With(Standby("a", "b"), Standby("c", "gone")));
+
+        Assert.Equal(["c"], Names(plan));
+        Assert.DoesNotContain(PlanValidator.Missing(plan, without.View, without.Assessment), IsAboutIt);
+        Assert.Contains(PlanValidator.Missing(plan, stuck.View, stuck.Assessment), IsAboutIt);
+
+        static bool IsAboutIt(string line) => line.StartsWith("c does not stream", StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Standby_ThatStreamedFromTheKeptPrimaryUntilItStopped_IsNotReplaced()
+    {
+        var lastKnown = Standby("c", "b").LastKnown! with { IsStreaming = true, FollowedPrimary = new("b") };
+
+        var cluster = Sided.With(Silent("c", ProbeFailure.Refused) with { LastKnown = lastKnown });
+
+        Assert.Empty(cluster.Case("b").Pods!.Members);
+    }
+
     [Fact]
     public void Standby_ConnectedToTheKeptPrimaryWithoutReceiving_IsReplaced()
     {

@@ -174,7 +174,7 @@ public sealed class PlannerTests
             second => Assert.Contains("primacy rejoin", second, StringComparison.Ordinal)
         );
         Assert.StartsWith(
-            "Once a is fenced, get back the rows that only it has",
+            "Get back any rows that only a has",
             Assert.Single(Assert.IsType<PlanResult.Ready>(Planner.Plan(repairCase, actions)).Plan.RemainingWork),
             StringComparison.Ordinal
         );

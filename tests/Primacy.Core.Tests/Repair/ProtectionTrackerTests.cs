@@ -64,6 +64,42 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Protected Absent", Check(1003));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Pods_ThatAllRejectTheLogin_AreShownThePatch_UnlessItHasWorked(bool isNew)
+    {
+        _tracker = new(MetBefore: isNew ? [] : [RepairRequirement.Login]);
+        _context = Protect with { Options = Protect.Options with { OffersPodHook = true } };
+        _cluster = _cluster with
+        {
+            Members = [Silent("b", ProbeFailure.Authentication), Silent("c", ProbeFailure.Authentication)],
+        };
+
+        Poll(0);
+
+        Assert.Equal(isNew, _tracker.State!.Advice!.Contains(": primacy hooks install ", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Pods_BeforeTheFirstCheck_AreShownThePatch_IfTheLoginLacksPrivileges(bool lacksPrivileges)
+    {
+        _context = Protect with { Options = Protect.Options with { OffersPodHook = true } };
+        foreach (var member in _cluster.Members.Where(_ => lacksPrivileges))
+            _cluster = _cluster.With(
+                Change(member, state => state with { MissingPrivileges = [new("clients", "GRANT")] })
+            );
+
+        Poll(0);
+
+        Assert.Equal(
+            lacksPrivileges,
+            _tracker.State!.Advice!.Contains(": primacy hooks install ", StringComparison.Ordinal)
+        );
+    }
+
     [Fact]
     public void Probes_ThatRestartAPrimaryInASplit_LowerTheStateWithoutAWarning()
     {

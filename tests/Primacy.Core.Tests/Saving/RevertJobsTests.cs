@@ -11,6 +11,7 @@ public sealed class RevertJobsTests
 
     readonly PolledLedger _cluster = new();
     SavingState _state = SavingState.Initial;
+    SideReadings? _sides;
     TimeSpan _clock;
 
     public RevertJobsTests()
@@ -79,6 +80,52 @@ public sealed class RevertJobsTests
         Assert.Single(ListRunning<SavingJob.Record>());
     }
 
+    [Fact]
+    public void Standby_RestartedTwice_IsInspectedForBothRestartsWhenItStreams()
+    {
+        var before = _cluster.View.At;
+        Run(2, Returned, "b standby lsn=0/5400 started=1h", "c standby of=a");
+        Assert.Empty(ListRunning<SavingJob.Inspect>());
+
+        Run(2, "b standby of=a started=2h");
+
+        Assert.True(Assert.Single(ListRunning<SavingJob.Inspect>()).Standby.SeenAt <= before);
+    }
+
+    [Fact]
+    public void Standby_RestartedAfterItsInspection_IsInspectedAgain()
+    {
+        Run(2, Returned, "b standby of=a started=1h", "c standby of=a");
+        _state = SavingStateMachine.End(
+            _state,
+            Assert.Single(ListRunning<SavingJob.Inspect>()),
+            JobResult.Done,
+            _clock
+        );
+        Assert.False(RestartJobs.IsDue(_state, _cluster.View, _cluster.Branches));
+
+        Run(2, "b standby of=a started=2h");
+
+        Assert.Contains(_state.Attempts, one => one is { Key: SavingJob.Inspect, Value.IsRunning: true });
+    }
+
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void Export_SkipsThePauseForLoad_OnlyIfItHasRoomAgain(bool lackedRoom, bool hasRoom)
+    {
+        var pause = TimeSpan.FromMinutes(2);
+        _sides = new(TimeSpan.FromSeconds(6), pause, pause, LackedRoom: lackedRoom);
+
+        Run(1, Returned);
+        foreach (var check in ListRunning<SavingJob.CheckRoom>())
+            _state = SavingStateMachine.End(_state, check, new(hasRoom ? JobOutcome.Done : JobOutcome.Failed), _clock);
+        Run(1, Returned);
+
+        Assert.Equal(lackedRoom && hasRoom, ListRunning<SavingJob.Export>() is [_]);
+    }
+
     List<T> ListRunning<T>() =>
         [.. _state.Attempts.Where(one => !one.Value.IsStopping).Select(one => one.Key).OfType<T>()];
 
@@ -94,7 +141,7 @@ public sealed class RevertJobsTests
                 new(true, null, true, false),
                 _clock
             );
-            _state = SavingStateMachine.Step(_state, facts).State;
+            _state = SavingStateMachine.Step(_state, facts with { Sides = _sides }).State;
         }
     }
 }

@@ -29,12 +29,11 @@ internal static class WritesBlocked
         return view.Primaries.Count == 0 ? Detection.NoneUnlessSilent(view.UnreachablePrimaries) : Detection.None;
     }
 
-    /// <summary>Returns the reason why clients cannot write to the only primary; null if there is none.</summary>
+    /// <summary>Returns the reason why clients cannot write to the only open primary; otherwise null.</summary>
     internal static EvidenceItem? FindObstacle(ClusterView view) =>
-        view.Primaries switch
+        ListUnfenced(view) switch
         {
-            [{ State.IsFenced: true } primary] => DescribeFence(view, primary),
-            [_, _, ..] all when all.All(one => one.State!.IsFenced) => DescribeFence(view, all[0]),
+            [] when view.Primaries is [var fenced, ..] => DescribeFence(view, fenced),
             [{ State: { Usage: { } usage } state } primary] => DescribeRefusal(primary.Id, usage)
                 ?? WaitingCommits.Describe(primary.Id, state, usage)
                 ?? DescribeFullServer(primary.Id, usage),
@@ -43,6 +42,12 @@ internal static class WritesBlocked
                 .FirstOrDefault(found => found is not null),
             _ => null,
         };
+
+    /// <summary>The usual case allocates nothing, because every poll asks.</summary>
+    static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
+        view.Primaries is [{ State.IsFenced: false }]
+            ? view.Primaries
+            : [.. view.Primaries.Where(one => !one.State!.IsFenced)];
 
     /// <summary>
     /// Returns the unreachable members that were primaries. At the first check none is known, and the only member that
@@ -57,14 +62,18 @@ internal static class WritesBlocked
         new()
         {
             Code = VerdictCode.WritesBlocked,
-            Summary = obstacle.Text,
+            Summary =
+                view.Primaries.Count > 1 && ListUnfenced(view) is [_]
+                    ? $"{obstacle.Text} Lift no fence: a fenced server has to rejoin as a standby."
+                    : obstacle.Text,
             Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
             Subjects = [obstacle.Instance!.Value],
             LazyEvidence = () =>
                 [
                     .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
+                    // Beside an open primary, lifting a fence would begin the split again.
                     .. view
-                        .Primaries.Where(m => m.State!.IsFenced)
+                        .Primaries.Where(_ => ListUnfenced(view) is [])
                         .Select(m => new EvidenceItem(m.Id, FenceDescription.ManualRemedy(view, m))),
                     .. view.Members.Where(m => m.State is null).Select(MemberEvidence.Unanswered),
                 ],

@@ -57,7 +57,7 @@ internal sealed class CopyFinder(
         if (copies.Count > 1)
             copies = await ExceptOwnBranchAsync(copies);
         if (copies is [var only])
-            return only.FindAbler(all) is { } abler ? [abler, only] : [only];
+            return only.FindAbler(all) is { } abler ? [abler, only] : [only.WithEndOf(all)];
         var choices = best.Select(Describe);
         throw new RecoveryException(
             $"choose the member whose transactions {primary.Name} lacks: {string.Join(", or ", choices)}"
@@ -136,7 +136,9 @@ internal sealed class CopyFinder(
             ? $"--from {ConsoleOutput.ShellQuoted(wal)} --side {copy.Branch}"
             : $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
 
-    /// <summary>Exports come first, so that they stay among equal copies.</summary>
+    /// <summary>
+    /// The first of equal copies is used. That is an export, unless only the WAL separates its transactions.
+    /// </summary>
     async Task<List<ExportedCopy>> ListCopiesAsync(string path, string name)
     {
         var copies = CopyCatalog.FindExports(path);
@@ -167,7 +169,7 @@ internal sealed class CopyFinder(
             throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}");
         }
         unused.ForEach(dialog.Warn);
-        return copies;
+        return recordings is [] || copies is [_] ? copies : [.. copies.OrderBy(copy => copy.IsSecondChoice())];
     }
 
     /// <summary>Returns a copy for each timeline with lost rows.</summary>
@@ -198,7 +200,7 @@ internal sealed class CopyFinder(
                 }
                 else
                     reasons.Add(
-                        $"Timeline {decoded.Timeline} in {recording.Path} gives no merge script, "
+                        $"Timeline {decoded.Timeline} in {recording.Path} cannot be merged, "
                             + $"but may have lost rows. {string.Join(' ', decoded.Gaps)}"
                     );
             }

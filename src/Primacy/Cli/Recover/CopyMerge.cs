@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
+using Primacy.RowComparison;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;
@@ -24,6 +25,9 @@ internal sealed class CopyMerge(
 
     /// <summary>The lines that follow from other decisions. Each applies only to its own transaction.</summary>
     readonly List<string> _implied = [];
+
+    /// <summary>The transactions that answers about conflicts leave out, by database.</summary>
+    readonly Dictionary<string, long[]> _leftOut = [];
 
     /// <summary>The choice for the copy that is being merged; null if none was stated.</summary>
     MergeSkips? _skips;
@@ -57,10 +61,12 @@ internal sealed class CopyMerge(
         if (copy.Staleness is { } reason)
             dialog.Warn($"{copy.Directory} is stale: {reason}");
         _skips = choice?.Select(TransactionChoice.ReadIds(scripts));
+        _leftOut.Clear();
         var results = await PrepareAllAsync(scripts);
         var report = new CopyReport
         {
-            Gaps = ExportedCopy.ReadGaps(copy.Directory),
+            Gaps = copy.IsProvenComplete ? [] : ExportedCopy.ReadGaps(copy.Directory),
+            HasOnlyUnknownEnd = copy.Saved.Gaps is [{ Kind: GapKind.UnknownEnd }],
             // A script that was copied alone has only its own list.
             NotApplied = copy.ListUnapplied(call.GetValue(RecoverOptions.Database)) is [_, ..] listed
                 ? listed
@@ -77,7 +83,7 @@ internal sealed class CopyMerge(
             return report with { Declined = true };
         foreach (var (index, script) in scripts.Index())
         {
-            if (_skips is not null && results[index] is { Error: null, ChangesChoice: true })
+            if (SkipsOf(script.Database) is not null && results[index] is { Error: null, ChangesChoice: true })
                 await answers.KeepSkipsAsync(results[index]);
             if (IsWorthApplying(results[index]))
             {
@@ -141,7 +147,10 @@ internal sealed class CopyMerge(
     bool AwaitsChoice(MergeResult result) =>
         result.NeedsChoice
         || (
-            dialog.MayAsk && _skips is null && _mayAskAgain && result is { Restore: not null, Earlier: 0, Applied: > 0 }
+            dialog.MayAsk
+            && SkipsOf(result.Database) is null
+            && _mayAskAgain
+            && result is { Restore: not null, Earlier: 0, Applied: > 0 }
         );
 
     SavedScript[] SelectScripts(ExportedCopy copy)
@@ -189,7 +198,7 @@ internal sealed class CopyMerge(
             // Like --skip, this is kept only after the confirmation. The conflict may have further transactions.
             if (new DecisionText(line).ListSkipped().ToArray() is [_, ..] skipped)
             {
-                _skips = new([.. _skips?.Transactions ?? [], .. skipped], _skips is { Replaces: true });
+                _leftOut[script.Database] = [.. _leftOut.GetValueOrDefault(script.Database, []), .. skipped];
                 result = await DryRunAsync(script, answers.Current);
                 continue;
             }
@@ -281,10 +290,16 @@ internal sealed class CopyMerge(
             real.Applied <= shown.Applied && real.Inferences.All(one => seen.Contains(one.Line));
     }
 
+    /// <summary>Any choice releases the work of a restore, so an answer must not count in another database.</summary>
+    MergeSkips? SkipsOf(string database) =>
+        _leftOut.TryGetValue(database, out var answered)
+            ? new([.. _skips?.Transactions ?? [], .. answered], _skips is { Replaces: true })
+            : _skips;
+
     MergeOptions OptionsFor(SavedScript script, DecisionText decisions) =>
         _options with
         {
-            Skips = _skips,
+            Skips = SkipsOf(script.Database),
             Decisions = string.Join('\n', [decisions.For(script.Database), .. _implied]),
             DecisionsName = answers.File ?? KeptAnswers.KeptName,
         };

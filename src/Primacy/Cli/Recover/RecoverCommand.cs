@@ -226,7 +226,8 @@ internal sealed class RecoverCommand(
         {
             dialog.ReportError(fault.Message);
             // The error is about one copy. Only the service knows of others, and why it lacks them.
-            if (reports is [])
+            // After a fault of the local disk, the operator only has to free space and try again.
+            if (reports is [] && fault is not BranchStorageException)
                 _output.WriteSentence($"The loss stays open. {loss.State.Detail}");
             reports.Add(
                 new()

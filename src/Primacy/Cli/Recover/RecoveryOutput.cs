@@ -98,12 +98,13 @@ internal sealed class RecoveryOutput(CommandCall call)
         foreach (var table in result.Rows.GroupBy(row => row.Table))
             _screen.Commands(
                 $"{table.Key} in {result.Database}:",
-                [
-                    .. table.Select(row =>
-                        $"{row.Transaction} {row.Change}{(row.Held ? " (held back)" : "")}: {row.Values}"
-                    ),
-                ]
+                [.. table.Select(row => $"{row.Transaction} {row.Change}{Mark(row)}: {row.Values}")]
             );
+
+        static string Mark(ChangedRow row) =>
+            row.Skipped ? " (stays out)"
+            : row.Held ? " (held back)"
+            : "";
     }
 
     public void WriteMissing(CopyReport copy)
@@ -149,11 +150,16 @@ internal sealed class RecoveryOutput(CommandCall call)
             _screen.Section("Another copy may bring more back:", [$"{state.Detail}", $"{state.Next}."]);
             _screen.Line($"    {state.Command}");
         }
-        foreach (var state in losses.Where(loss => loss.Merged).Select(loss => loss.State))
+        foreach (var loss in losses.Where(loss => loss.Merged))
         {
+            var state = loss.State;
             _screen.Section("A warning remains:", [state.Headline, $"{state.Next}."]);
             if (state.Command is { } command)
                 _screen.Line($"    {command}");
+            if (loss.Step is not (LossReport.Rescue or LossReport.Wait))
+                continue;
+            _screen.Line("  If that disk is lost, or all of its rows are merged, close the warning.");
+            _screen.Line($"    primacy dismiss {loss.Key} --comment TEXT");
         }
     }
 
@@ -194,6 +200,8 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"The run in the database {database} failed.";
         if (report is { Undo: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
             yield return "The alert is resolved.";
+        if (report.HasOnlyDoubtsAboutCopy)
+            yield return "Nothing is held back. The exit code is 3 only because later WAL may exist.";
     }
 
     void WriteNextSteps(RecoveryReport report)

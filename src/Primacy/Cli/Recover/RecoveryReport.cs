@@ -57,9 +57,21 @@ internal sealed record RecoveryReport(
         }
     }
 
+    /// <summary>True if all of the copy is applied, and only its unknown end keeps the exit code from 0.</summary>
+    [JsonIgnore]
+    public bool HasOnlyDoubtsAboutCopy =>
+        ExitCode is ExitCodes.Incomplete
+        && Held == 0
+        && OpenLosses is null
+        && !HasUnappliedChanges
+        && Copies.All(copy => copy.HasOnlyUnknownEnd);
+
+    bool HasUnappliedChanges =>
+        Copies.Any(copy => copy.Error is not null || (copy.NotApplied.Count > 0 && !AreDefinitionsApplied));
+
     /// <summary>Only the service can judge whether an incomplete copy covers all that is known of a loss.</summary>
     bool IsAnythingElseMissing =>
-        Copies.Any(copy => copy.Error is not null || (copy.NotApplied.Count > 0 && !AreDefinitionsApplied))
+        HasUnappliedChanges
         || (OpenLosses is null ? Copies.Any(copy => copy.Gaps.Count > 0) : OpenLosses.Any(loss => !loss.Merged));
 
     public string ToJson() =>
@@ -80,6 +92,10 @@ internal sealed record CopyReport
 
     /// <summary>What the copy lacks, one sentence each.</summary>
     public IReadOnlyList<string> Gaps { get; init; } = [];
+
+    /// <summary>True if its one gap is that the server may have committed after its end.</summary>
+    [JsonIgnore]
+    public bool HasOnlyUnknownEnd { get; init; }
 
     /// <summary>Changes that are not rows, such as definitions, roles and truncations.</summary>
     public IReadOnlyList<string> NotApplied { get; init; } = [];

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Analysis;
+using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Web.Api;
 
@@ -147,8 +148,19 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
 
         async Task<string> UnpackAsync(Stream body, CancellationToken stop)
         {
-            await ExportDownload.UnpackAsync(body, directory, stop);
-            return directory;
+            const int NoSpace = 28;
+            try
+            {
+                await ExportDownload.UnpackAsync(body, directory, stop);
+                return directory;
+            }
+            catch (IOException fault) when (fault.HResult is NoSpace)
+            {
+                throw new BranchStorageException(
+                    $"the disk of {directory} is full. Free some space there or set TMPDIR, and repeat this command.",
+                    fault
+                );
+            }
         }
     }
 

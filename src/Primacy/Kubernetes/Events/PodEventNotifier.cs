@@ -128,7 +128,7 @@ internal sealed record PodEventText(string Reason, string Type, string Message)
             .. recommendation is null ? [] : new[] { $"Keep {recommendation.Text}." },
             .. notice.Link is { } link ? new[] { link.AbsoluteUri } : [],
         ];
-        var message = TextSanitizer.ToSingleLine(string.Join(' ', parts), MessageLengthMax);
+        var message = AdviceText.ToSingleLine(string.Join(' ', parts), MessageLengthMax);
         return notice.IsResolved
             ? new PodEventText($"{reason}Resolved", "Normal", message)
             : new PodEventText(reason, "Warning", message);

@@ -1,3 +1,4 @@
+using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
@@ -29,7 +30,31 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
     /// <summary>The reason why a download advises against this export; null if it does not.</summary>
     public string? Staleness => ReadStaleness(Directory);
 
+    /// <summary>True if it was decoded from WAL, and a complete export has the same commits.</summary>
+    public bool IsProvenComplete { get; private init; }
+
     public bool HasCommits => _content.Value.Commits.Count > 0;
+
+    /// <summary>
+    /// Checks for tied transactions, or for a gap within decoded WAL. An export keeps its rank if it has something that
+    /// WAL lacks: the warning that it is stale, or the columns of --add.
+    /// </summary>
+    public bool IsSecondChoice()
+    {
+        if (Wal is not null && Saved.Gaps.Any(gap => gap.Kind is not GapKind.UnknownEnd))
+            return true;
+        try
+        {
+            return Staleness is null
+                && !Files.Any(file => MergeScriptReader.HasAddedColumns(file.FullName))
+                && Files.Any(file => MergeScriptReader.HasTiedTransactions(file.FullName));
+        }
+        // The merge of that script reports the cause.
+        catch (InvalidDataException)
+        {
+            return false;
+        }
+    }
 
     /// <summary>Returns the best copy of each branch.</summary>
     public static List<ExportedCopy> SelectBest(IEnumerable<ExportedCopy> copies) =>
@@ -42,6 +67,15 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
             Saved = Saved with { IsUnidentified = true },
             Wal = wal,
             Branch = $"timeline-{timeline}",
+        };
+
+    /// <summary>WAL does not show where its branch ends, but an export beside it may.</summary>
+    public ExportedCopy WithEndOf(IEnumerable<ExportedCopy> copies) =>
+        this with
+        {
+            IsProvenComplete =
+                this is { Wal: not null, Saved.Gaps: [{ Kind: GapKind.UnknownEnd }] }
+                && copies.Any(one => one.Staleness is null && ReadGaps(one.Directory) is [] && one.Covers(this)),
         };
 
     /// <inheritdoc cref="CopyPolicy.Covers"/>

@@ -2,6 +2,7 @@ using System.Globalization;
 using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Losses.Copies;
 
@@ -36,6 +37,20 @@ internal sealed class WalSegmentWriter(string directory, ulong segmentBytes, Lsn
         var perUpperHalf = (1UL << 32) / segmentBytes;
         return $"{timeline.Value:X8}{number / perUpperHalf:X8}{number % perUpperHalf:X8}";
     }
+
+    /// <summary>Returns the name of the segment that has a position of a history.</summary>
+    public static string GetFileNameIn(Lineage history, Lsn position, ulong segmentBytes)
+    {
+        var start = position.SegmentStart(segmentBytes);
+        var timeline = WalRange.First(history.Timeline, history.Switches, segmentBytes, start, start).Timeline;
+        return GetFileName(timeline, start, segmentBytes);
+    }
+
+    /// <summary>Returns the timeline of the complete segment with this name; null for other files.</summary>
+    public static TimelineId? ParseTimeline(string name) =>
+        name.Length == 24 && name.All(char.IsAsciiHexDigitUpper)
+            ? new(uint.Parse(name.AsSpan(0, 8), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture))
+            : null;
 
     /// <summary>Returns the start of the complete segment with this name; null for other files.</summary>
     public static Lsn? ParseFileName(string name, ulong segmentBytes) =>

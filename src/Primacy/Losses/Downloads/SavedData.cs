@@ -90,6 +90,7 @@ internal sealed class SavedData(
     /// Returns false, without any output, if there is none, or if the primary has the branch again.
     /// </summary>
     /// <param name="key">The key of its incident.</param>
+    /// <exception cref="BranchStorageException">A member has the only copy, and its export does not fit.</exception>
     public async Task<bool> TryWriteLossAsync(
         ClusterSnapshot snapshot,
         string key,
@@ -109,6 +110,7 @@ internal sealed class SavedData(
                 recording is not null && BranchDirectory.ReadManifest(recording) is { } manifest
                     ? findEarlier(manifest, recording)
                     : null;
+            BranchStorageException? shortage = null;
             foreach (var (number, open) in ListSources(loss, snapshot.View, earlier, cancellation).Index())
             {
                 var exporter = Exporter.OutsideBudget(Path.Combine(work, $"{number}"), stateDirectory, time);
@@ -116,6 +118,7 @@ internal sealed class SavedData(
                 Task export = Task.Run(() => exporter.ExportAsync(open(), cancellation), cancellation);
                 await export.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
+                shortage ??= export.Exception?.InnerException as BranchStorageException;
             }
             var copies = catalog
                 .Read(cluster, work)
@@ -135,6 +138,8 @@ internal sealed class SavedData(
                         && FindLoss() is { Merges.Count: > 0, Copies.Recording: { Replica: null } wal } => ListWal(wal),
                 var best => ListExports(best, CopyPolicy.FindAbler(best, copies)),
             };
+            if (files.Count == 0 && shortage is not null)
+                throw new BranchStorageException($"{shortage.Message} Free some space there, and repeat this command.");
             if (files.Count > 0)
                 await DownloadArchive.WriteAsync(output, cluster, FillAsync, cancellation);
             return files.Count > 0;

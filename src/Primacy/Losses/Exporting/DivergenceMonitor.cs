@@ -48,6 +48,9 @@ internal sealed partial class DivergenceMonitor(
     /// <inheritdoc cref="ServerExports.Describe"/>
     public string? DescribeExports(string cluster, string incident) => exports?.Describe(cluster, incident);
 
+    /// <inheritdoc cref="ServerExports.HasRoom"/>
+    public bool HasRoom() => exports?.HasRoom() is true;
+
     /// <summary>Describes the last reading of a cluster; null if no servers are diverged.</summary>
     public SideReadings? DescribeReadings(ClusterSnapshot snapshot)
     {
@@ -62,7 +65,8 @@ internal sealed partial class DivergenceMonitor(
             latest.EndedAt is { } ended ? time.GetElapsedTime(ended) : TimeSpan.Zero,
             PauseMin,
             latest.PauseForLoad,
-            isFarBehind
+            isFarBehind,
+            latest.LackedRoom
         );
     }
 
@@ -204,7 +208,8 @@ internal sealed partial class DivergenceMonitor(
                 {
                     View = feed.NewestOf(snapshot).View,
                 };
-                await exports.SaveSidesAsync(snapshot.Cluster, incident, divergence, source, deadline.Token);
+                if (!await exports.SaveSidesAsync(snapshot.Cluster, incident, divergence, source, deadline.Token))
+                    reading.LackedRoom = !exports.HasRoom();
             }
             return report;
         }
@@ -261,5 +266,7 @@ internal sealed partial class DivergenceMonitor(
 
         /// <summary>The shortest pause that keeps the share of the time spent reading.</summary>
         public TimeSpan PauseForLoad { get; set; }
+
+        public bool LackedRoom { get; set; }
     }
 }

@@ -150,7 +150,8 @@ internal sealed class RecordingDecoder
         var source = new WalSource(branch, primary) { At = _manifest.WrittenAt, Holes = [.. holes.Select(Describe)] };
         if (_manifest.State is BranchManifest.Complete)
             return source;
-        var missing = $"What {instance} committed after the end of its recording is missing. {_manifest.Why}";
+        var missing =
+            $"If {instance} committed more after the end of its recording, this copy lacks that. {_manifest.Why}";
         return source with
         {
             CutOff = new(GapKind.UnknownEnd, instance.Name, missing),

@@ -7,6 +7,7 @@ using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.RowComparison;
 using Primacy.Rows;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;
@@ -34,10 +35,10 @@ internal sealed partial class ServerExports(
     readonly CancellationTokenSource _stop = new();
     readonly Lock _gate = new();
 
-    /// <summary>Exports the sides of a split within the budget, if that is due. Errors are logged.</summary>
+    /// <summary>Exports the sides of a split within the budget, if that is due. Returns false after an error.</summary>
     /// <param name="counted">The result of the latest reading without rows.</param>
     /// <param name="cancellation">Ends the export and deletes its files.</param>
-    public async Task SaveSidesAsync(
+    public async Task<bool> SaveSidesAsync(
         string cluster,
         string incident,
         DataDivergence counted,
@@ -53,7 +54,7 @@ internal sealed partial class ServerExports(
                 counted.Tables.Count == 0
                 || !ExportPolicy.IsDueInSplit(saving(cluster), now, earlier.Select(ReadSides), ListFenced(cluster))
             )
-                return;
+                return true;
             var at = time.GetUtcNow();
             var path = Path.Combine(store.GetDirectory(cluster), NameAt("rows", at));
             var warning = ExportSource.WarnOfEnd("was exported during the split", HumanReadable.Utc(at));
@@ -62,6 +63,7 @@ internal sealed partial class ServerExports(
             await exporter.ExportAsync(sides with { At = at, Warning = warning }, cancellation);
             LogExported(earlier is [] ? LogLevel.Information : LogLevel.Debug, cluster, path);
             DeleteReplaced(path, earlier);
+            return true;
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or BranchStorageException)
         {
@@ -70,6 +72,20 @@ internal sealed partial class ServerExports(
         catch (OperationCanceledException)
         {
             LogFailed(cluster, "the export was not finished in time");
+        }
+        return false;
+    }
+
+    /// <summary>Checks whether the disk and the budget allow an export to begin.</summary>
+    public bool HasRoom()
+    {
+        try
+        {
+            return store.HasSpace(1, SpacePriority.Rows);
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or BranchStorageException)
+        {
+            return false;
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Globalization;
 using System.Text;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
@@ -35,15 +34,7 @@ internal sealed record RemoteBranch(
     }
 
     /// <summary>Returns the name of the segment that contains a position.</summary>
-    public string NameOf(Lsn position)
-    {
-        var (size, start) = (Files.SegmentBytes, position.SegmentStart(Files.SegmentBytes));
-        return WalSegmentWriter.GetFileName(
-            WalRange.First(Lineage.Timeline, Lineage.Switches, size, start, start).Timeline,
-            start,
-            size
-        );
-    }
+    public string NameOf(Lsn position) => WalSegmentWriter.GetFileNameIn(Lineage, position, Files.SegmentBytes);
 
     /// <summary>Returns some pages; none if their segment is missing, recycled or of another cluster.</summary>
     public async Task<byte[]> ReadAsync(Lsn position)
@@ -125,8 +116,5 @@ internal sealed record RemoteBranch(
         return scan;
     }
 
-    bool IsOfLaterTimeline(string name) =>
-        WalSegmentWriter.ParseFileName(name, Files.SegmentBytes) is not null
-        && uint.Parse(name.AsSpan(0, 8), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)
-            > Lineage.Timeline.Value;
+    bool IsOfLaterTimeline(string name) => WalSegmentWriter.ParseTimeline(name)?.Value > Lineage.Timeline.Value;
 }

@@ -4,8 +4,9 @@ using Primacy.Postgres;
 namespace Primacy.Losses.Fetching;
 
 /// <summary>
-/// Functions of a superuser that read a member's WAL and the scripts from it, and nothing else. A path follows the name
-/// of the data directory: "/pg_wal" or ".rescue/rescue-1/pg_wal". A superuser runs their queries without them.
+/// Functions of a superuser that read a member's WAL, the scripts from it and the label of its last rewind or clone,
+/// and nothing else. A path follows the name of the data directory: "/pg_wal" or ".rescue/rescue-1/pg_wal". A superuser
+/// runs their queries without them.
 /// </summary>
 internal static class WalFunctions
 {
@@ -33,6 +34,7 @@ internal static class WalFunctions
     const string WalDirectory = $"([.]rescue/{Rescue}|{Rejoin}|/base/pgsql_tmp{Rejoin}/old)?/pg_wal";
     const string Export = $"[.]rescue/{Rescue}/rows";
     const string ExportFile = $"saved[.]json|not-(covered|applied)[.]txt|{DatabaseName}/merge[.]loser[.]sql";
+    const string Label = "backup_label[.]old";
     const string WalFile = "[0-9A-F]{24}|[0-9A-F]{24}[.]partial|[0-9A-F]{8}[.]history";
 
     /// <summary>Returns a line for each entry: its name, and its age in seconds when the server started.</summary>
@@ -43,8 +45,9 @@ internal static class WalFunctions
             $"""
             SELECT string_agg(shown || ' ' || extract(epoch FROM pg_postmaster_start_time()
                        - (pg_stat_file({Data} || path || '/' || name, true)).modification)::int8, chr(10))
-              FROM pg_ls_dir({Only($"[.]rescue|/base|/[.][.]|{WalDirectory}|{Export}")}, true, false) AS name,
+              FROM pg_ls_dir({Only($"[.]rescue|/base|/[.]|/[.][.]|{WalDirectory}|{Export}")}, true, false) AS name,
                    substring(name FROM CASE WHEN path ~ '/rows$' THEN '^({DatabaseName})$'
+                                            WHEN path = '/.' THEN '^({Label})$'
                                             ELSE '(^(?:{WalFile}|{Rescue})|{Rejoin})$' END) AS shown
              WHERE shown IS NOT NULL
             """
@@ -56,7 +59,7 @@ internal static class WalFunctions
             "read",
             ["path text", "start int8", "bytes int8"],
             $"""
-            SELECT encode(pg_read_binary_file({Only($"{WalDirectory}/({WalFile})|{Export}/({ExportFile})")},
+            SELECT encode(pg_read_binary_file({Only($"{WalDirectory}/({WalFile})|{Export}/({ExportFile})|/{Label}")},
                                               start, bytes, true), 'base64')
             """
         );

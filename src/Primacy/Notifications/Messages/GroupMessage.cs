@@ -31,7 +31,7 @@ internal static class GroupMessage
             Status = StatusOf(group.Deliveries),
             Subject = $"{count} incidents at {at}{Group(group)}",
             Summary = summary,
-            Problem = summary,
+            ProblemLine = summary,
             Facts = [.. Facts(group), .. worst.Facts.Where(fact => fact.Kind is FactKind.Runbook)],
             Link = clusters.Length == 1 ? worst.Link : context.ExternalUrl,
             CustomTitle = worst.CustomTitle is { } title ? $"{title} (and {count - 1} more)" : null,
@@ -65,8 +65,8 @@ internal static class GroupMessage
         foreach (var delivery in group.Deliveries)
         {
             var message = IncidentMessage.Of(delivery, page: null);
-            var text = TextSanitizer.ToSingleLine(
-                $"{message.Status} {When(message.Incident)}. {message.Problem}",
+            var text = AdviceText.ToSingleLine(
+                $"{message.Heading} {When(message.Incident)}. {message.ProblemLine}",
                 LineMax
             );
             // JSON may escape a character outside ASCII to six bytes.
@@ -81,7 +81,7 @@ internal static class GroupMessage
         var worst = group.Deliveries[0].Event.Incident;
         yield return new MessageFact(
             "Next",
-            TextSanitizer.ToSingleLine($"{worst.Cluster} first: {Headline.NextOf(worst)}", LineMax)
+            AdviceText.ToLines($"{worst.Cluster} first: {Headline.NextOf(worst)}", IncidentMessage.LineMax)
         );
     }
 

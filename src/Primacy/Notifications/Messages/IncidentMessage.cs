@@ -12,13 +12,18 @@ namespace Primacy.Notifications.Messages;
 /// </summary>
 internal sealed record IncidentMessage
 {
-    const int LineMax = 1000;
+    public const int LineMax = 1000;
     const int SidesMax = 8;
+    const string RepairStatus = "REPAIR";
 
     /// <summary>
     /// FIRING, CHANGED, REPAIR, STILL FIRING or RESOLVED; for a group their numbers: "3 FIRING, 2 RESOLVED".
     /// </summary>
     public required string Status { get; init; }
+
+    /// <summary>The status for people: REPAIR must not head a message that leaves the repair to them.</summary>
+    public string Heading =>
+        Status is RepairStatus && Incident.Repair?.NeedsPerson() is true ? "ACTION NEEDED" : Status;
 
     /// <summary>Title from the user's template; null for the default.</summary>
     public string? CustomTitle { get; init; }
@@ -30,7 +35,7 @@ internal sealed record IncidentMessage
     /// The title, which is all that a phone's lock screen shows: "[FIRING] orders: Two primaries. Keep db2.", or the
     /// user's.
     /// </summary>
-    public string Title => CustomTitle ?? $"[{Status}] {Subject}";
+    public string Title => CustomTitle ?? $"[{Heading}] {Subject}";
 
     /// <summary>Cluster and problem: "orders: Two primaries. Keep db2.".</summary>
     public required string Subject { get; init; }
@@ -39,11 +44,14 @@ internal sealed record IncidentMessage
     public required string Summary { get; init; }
 
     /// <summary>The summary without the recommendation, which the facts contain.</summary>
-    public string Problem
+    public string ProblemLine
     {
         get => field ?? Summary;
         init;
     }
+
+    /// <summary>The same, with a line break after each command.</summary>
+    public string Problem => AdviceText.BreakAfterCommands(ProblemLine);
 
     public required IReadOnlyList<MessageFact> Facts { get; init; }
 
@@ -120,15 +128,15 @@ internal sealed record IncidentMessage
         {
             Status = StatusOf(delivery),
             Subject = $"{incident.Cluster}: {Headline.Of(incident)}",
-            Summary = TextSanitizer.ToSingleLine(news ?? incident.Verdict.Summary, LineMax),
-            Problem = TextSanitizer.ToSingleLine(
+            Summary = AdviceText.ToSingleLine(news ?? incident.Verdict.Summary, LineMax),
+            ProblemLine = AdviceText.ToSingleLine(
                 news ?? incident.Verdict.Situation ?? incident.Verdict.Summary,
                 LineMax
             ),
             Facts =
             [
                 .. (incident.Code is VerdictCode.Failover ? FactsOfFailover(incident) : FactsOf(incident, page)).Select(
-                    fact => fact with { Text = TextSanitizer.ToSingleLine(fact.Text, LineMax) }
+                    fact => fact with { Text = AdviceText.ToLines(fact.Text, LineMax) }
                 ),
             ],
             Link = LinkTo(incident.Cluster, page),
@@ -153,7 +161,7 @@ internal sealed record IncidentMessage
             { Incident.Code: VerdictCode.Failover } => "FAILOVER",
             { Incident.Phase: IncidentPhase.Resolved } => "RESOLVED",
             _ when delivery.IsRepeat => "STILL FIRING",
-            { Incident.Repair: { } } => "REPAIR",
+            { Incident.Repair: { } } => RepairStatus,
             { Kind: IncidentEventKind.Changed } => "CHANGED",
             _ => "FIRING",
         };
@@ -245,7 +253,7 @@ internal sealed record IncidentMessage
 internal static class Headline
 {
     const int NameMax = 40;
-    const int SplitMax = 140;
+    const int SplitMax = 200;
 
     public static string Of(Incident incident) =>
         incident.Cluster == TestIncident.Cluster ? "nothing is broken, this tests notifications"

@@ -7,6 +7,9 @@ internal static class Markdown
 {
     const string Special = "\\`*_[]#~|>";
 
+    /// <summary>Leaves room for escapes, so that a command that fits a fact is not cut here.</summary>
+    const int FactMax = 1500;
+
     /// <summary>An invisible character that keeps "@all" and "&lt;!channel>" from being mentions.</summary>
     const char WordJoiner = '\u2060';
 
@@ -22,7 +25,7 @@ internal static class Markdown
 
     /// <summary>Renders the title. The brackets around the status need no escape, which a phone might show.</summary>
     public static string TitleOf(IncidentMessage message, int most) =>
-        message.CustomTitle ?? $"[{message.Status}] {Escape(message.Subject, most - message.Status.Length - 3)}";
+        message.CustomTitle ?? $"[{message.Heading}] {Escape(message.Subject, most - message.Heading.Length - 3)}";
 
     /// <summary>Renders a message without its title, at most <paramref name="most"/> characters long.</summary>
     public static string TextOf(IncidentMessage message, int most)
@@ -49,5 +52,5 @@ internal static class Markdown
     static string LineOf(MessageFact fact) =>
         fact.IsLink
             ? $"**{Escape(fact.Name, 200)}:** {fact.Text}"
-            : $"**{Escape(fact.Name, 200)}:** {Escape(fact.Text, 1000)}";
+            : $"**{Escape(fact.Name, 200)}:** {Escape(fact.Text, FactMax)}";
 }

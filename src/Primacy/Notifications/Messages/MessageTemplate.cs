@@ -163,7 +163,7 @@ internal static class TemplatePlaceholders
             _ => "",
         };
 
-    static string Line(string? text) => TextSanitizer.ToSingleLine(text ?? "", LineMax);
+    static string Line(string? text) => AdviceText.ToSingleLine(text ?? "", LineMax);
 
     static string Lines(IEnumerable<MessageFact> facts) =>
         string.Join('\n', facts.Select(fact => $"{fact.Name}: {fact.Text}"));

@@ -43,7 +43,7 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
             ["dedup_key"] = incident.Key,
             ["payload"] = new JsonObject
             {
-                ["summary"] = TextSanitizer.ToSingleLine(message.CustomTitle ?? Summary(message), SummaryMax),
+                ["summary"] = AdviceText.ToSingleLine(message.CustomTitle ?? Summary(message), SummaryMax),
                 ["source"] = incident.Cluster,
                 ["severity"] = message.Severity,
                 ["timestamp"] = incident.Since.UtcDateTime.ToString("o", CultureInfo.InvariantCulture),
@@ -59,9 +59,9 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
     }
 
     static string Summary(IncidentMessage message) =>
-        message.Subject.EndsWith(message.Problem, StringComparison.Ordinal)
+        message.Subject.EndsWith(message.ProblemLine, StringComparison.Ordinal)
             ? message.Subject
-            : $"{message.Subject.TrimEnd('.')}. {message.Problem}";
+            : $"{message.Subject.TrimEnd('.')}. {message.ProblemLine}";
 
     static JsonObject Details(IncidentMessage message)
     {

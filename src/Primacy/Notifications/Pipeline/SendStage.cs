@@ -14,12 +14,17 @@ internal sealed partial class SendStage(
     GroupStage grouping,
     DeduplicationStage deduplication,
     SnapshotFeed? feed,
+    DateTimeOffset startedAt,
     ILogger logger
 ) : IDisposable
 {
+    /// <summary>The time for which a stored notification of a split waits for the first check after a start.</summary>
+    static readonly TimeSpan FirstCheckTimeout = TimeSpan.FromSeconds(3);
+
     /// <summary>Makes one attempt to send a group, in one message if it has several incidents.</summary>
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
     {
+        await WaitForFirstCheckAsync(group);
         var outcome = await AttemptAsync(key, [.. group.Select(Restate)]);
         QueuedDelivery[] deliveries = [.. group.Select(one => one.Queued)];
         switch (outcome)
@@ -38,6 +43,29 @@ internal sealed partial class SendStage(
     }
 
     public void Dispose() => notifier.Dispose();
+
+    /// <summary>A server may have been fenced since the former process stored that both accept writes.</summary>
+    async Task WaitForFirstCheckAsync(IReadOnlyList<ClaimedDelivery> deliveries)
+    {
+        string[] clusters =
+        [
+            .. from claimed in deliveries
+            let change = claimed.Queued.Delivery.Event
+            where change.Incident.IsFiringSplit && change.At < startedAt
+            select change.Incident.Cluster,
+        ];
+        if (feed is null || clusters is [])
+            return;
+        var remaining = FirstCheckTimeout - (context.Time.GetUtcNow() - startedAt).Duration();
+        if (remaining <= TimeSpan.Zero)
+            return;
+        using var timeout = new CancellationTokenSource(remaining, context.Time);
+        Task check = feed.ReadAllAsync(timeout.Token)
+            .AnyAsync(all => clusters.All(one => all.GetValueOrDefault(one) is { IsComplete: true }))
+            .AsTask();
+        // Alerts fail open.
+        await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
     /// <summary>Returns the message without the advice and state that the newest poll has withdrawn.</summary>
     Delivery Restate(ClaimedDelivery claimed)

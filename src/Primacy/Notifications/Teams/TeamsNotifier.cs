@@ -54,9 +54,9 @@ internal sealed class TeamsNotifier(TeamsOptions options, NotifierContext contex
             .. (message.CustomText ?? message.Problem)
                 .Split('\n')
                 .Select(line => Text(Run(line, isStrong: false, "Default"))),
-            .. facts.Where(fact => fact is { IsDetail: false, IsLink: false }).Select(Line),
+            .. facts.Where(fact => fact is { IsDetail: false, IsLink: false }).SelectMany(Lines),
             .. Links(message, facts),
-            .. facts.Where(fact => fact.IsDetail).Select(Line),
+            .. facts.Where(fact => fact.IsDetail).SelectMany(Lines),
         ];
         return new JsonObject
         {
@@ -87,8 +87,13 @@ internal sealed class TeamsNotifier(TeamsOptions options, NotifierContext contex
             ["url"] = url,
         };
 
-    static JsonNode Line(MessageFact fact) =>
-        Text(Run($"{fact.Name}: ", isStrong: true, "Default"), Run(fact.Text, isStrong: false, "Default"));
+    static IEnumerable<JsonNode> Lines(MessageFact fact)
+    {
+        var lines = fact.Text.Split('\n');
+        yield return Text(Run($"{fact.Name}: ", isStrong: true, "Default"), Run(lines[0], isStrong: false, "Default"));
+        foreach (var line in lines.Skip(1))
+            yield return Text(Run(line, isStrong: false, "Default"));
+    }
 
     /// <summary>
     /// Builds a line of rich text. A text block would interpret names that servers chose as Markdown.

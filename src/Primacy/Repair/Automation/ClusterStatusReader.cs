@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Topology;
@@ -45,16 +46,31 @@ internal sealed class ClusterStatusReader(
             if (open is not null && headline.Split is not null && fencing is { } loser)
                 return (IncidentStatus.WhileFencing(headline, loser), open, run);
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
-                return (
-                    WithOutcome(IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) }), split),
-                    split,
-                    run
-                );
+            {
+                split = WithMerges(split);
+                var status = IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) });
+                return (WithOutcome(status, split), split, run);
+            }
         }
         // Pages and metrics report errors of the journal elsewhere.
         catch (JournalException) { }
         return (IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot)), null, null);
     }
+
+    /// <summary>Until a split is resolved, only the ledger has the merges behind its fence.</summary>
+    Incident WithMerges(Incident split) =>
+        split.IsFiringSplit ? split with { MergedCommits = losses.LedgerOf(split.Cluster).CountSettled(split) } : split;
+
+    RepairRun WithoutFinishedMerge(RepairRun run) =>
+        run.LeavesMerge
+        && losses.Of(run.Cluster).Where(one => one.Loss?.Branch.Split == run.Incident).ToList() is [_, ..] own
+        && own.TrueForAll(one => one.Loss!.IsMerged)
+            ? run with
+            {
+                RemainingWork = [.. run.RemainingWork.Skip(1)],
+                LeavesMerge = false,
+            }
+            : run;
 
     /// <summary>The warning after a merge shows before it is notified: a rewind may destroy the rest.</summary>
     EquatableArray<Incident> LossesOf(ClusterSnapshot snapshot) =>
@@ -68,7 +84,12 @@ internal sealed class ClusterStatusReader(
     {
         var own = losses.Of(split.Cluster).Where(one => one.Loss?.Branch.Split == split.Key).ToArray();
         var open = own.Where(one => one.ResolvedAt is null).ToArray();
-        if (status.Action is not NextAction.Recover || own is [] || open.Any(one => one.Loss is { IsMerged: false }))
+        if (status.Action is not NextAction.Recover || own is [])
+            return status;
+        // The count of the split is from its end, so after a partial merge only the loss has the right one.
+        if (open is [{ Loss.Merges.Count: > 0 } merged])
+            return IncidentStatus.Of(merged) with { IsContained = true };
+        if (open.Any(one => one.Loss is { IsMerged: false }))
             return status;
         if (open is [.., var warning])
             return IncidentStatus.Of(warning) with { IsContained = true };
@@ -107,8 +128,10 @@ internal sealed class ClusterStatusReader(
                 return new(status.Summary, "", RepairPhase.Announced);
             if (status is { Objections: [{ Code: ObjectionCodes.RejoinWaits }] })
                 return new(status.Summary, $"Wait. {status.Summary}", RepairPhase.Fenced);
+            if (run is null && status is { NeedsPerson: true })
+                return new(status.Summary, "", RepairPhase.Declined);
         }
-        if (run is null || RepairDescription.Of(run) is not { } progress)
+        if (run is null || RepairDescription.Of(WithoutFinishedMerge(run)) is not { } progress)
             return null;
         return progress with { Summary = run.FailedStep?.Outcome ?? progress.Summary };
     }

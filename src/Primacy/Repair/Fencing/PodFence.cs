@@ -17,6 +17,11 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
 
     public const string Slug = "pod";
 
+    /// <summary>The time in which a kubelet reports the end of a container.</summary>
+    static readonly TimeSpan KubeletDelay = TimeSpan.FromSeconds(10);
+
+    static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+
     public string Name => Slug;
 
     public FenceEffect Effect => FenceEffect.RestartsServer;
@@ -84,6 +89,14 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
                 var other = await new PodClient(connection, name).FindAsync(cancellation);
                 if (DescribeDeletion(member, name, other) is null || other!.Metadata.OwnerReferences is null)
                     return new FenceResult.Refused($"The pod {name} cannot be replaced with it: it {Describe(other)}.");
+                if (
+                    request.Silent.Contains(member.Instance)
+                    && await StaysReadyAsync(new(connection, name), cancellation)
+                )
+                    return new FenceResult.Refused(
+                        $"The pod {name} is ready, but does not answer. It may be a primary by now. "
+                            + "Make its server reachable for Primacy, and request a new plan."
+                    );
                 companions.Add(new(connection, name, other, time));
             }
             if (await server.FindObstacleAsync(request, cancellation) is { } obstacle)
@@ -115,6 +128,22 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
                 $"The deletion of the pod {pod} was requested, but waiting for its end was cancelled."
             );
         }
+    }
+
+    /// <summary>A firewall refuses connections, too. Only the kubelet confirms that a container has ended.</summary>
+    async Task<bool> StaysReadyAsync(PodClient pod, CancellationToken cancellation)
+    {
+        var started = time.GetTimestamp();
+        while (IsReady(await pod.FindAsync(cancellation)))
+        {
+            if (time.GetElapsedTime(started) > KubeletDelay)
+                return true;
+            await Task.Delay(Pause, time, cancellation);
+        }
+        return false;
+
+        static bool IsReady(PodResource? found) =>
+            found?.Status?.Conditions?.Any(one => one is { Type: "Ready", Status: "True" }) is true;
     }
 
     /// <summary>Confirms each deletion before the next. Returns the result of the fence if it ends early.</summary>

@@ -59,7 +59,7 @@ internal sealed class RepairReadinessCheck(
     public bool SavesRows(string cluster) => saving?.Invoke(cluster).SavesRows is true;
 
     /// <summary>
-    /// Returns whether the members, or the logins or hooks of one of them, differ from a complete check. A login costs
+    /// Returns whether the members, or the logins or hooks of half of them, differ from a complete check. A login costs
     /// a server as much as dozens of probes, and a changed role shows on every member, so they take turns.
     /// </summary>
     public async Task<bool> HasChangedAsync(
@@ -78,8 +78,20 @@ internal sealed class RepairReadinessCheck(
             return false;
         if (!targets.All(one => known.ContainsKey(one.Instance)))
             return true;
-        var target = targets[turn % targets.Length];
-        var before = known[target.Instance];
+        foreach (var target in SelectDue(targets, turn))
+        {
+            if (await HasChangedAsync(target, known[target.Instance], cancellation))
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Two turns cover a cluster of any size, so that an operator soon sees a new hook.</summary>
+    internal static IEnumerable<T> SelectDue<T>(T[] members, int turn) =>
+        members.Where((_, index) => members.Length == 1 || index % 2 == turn % 2);
+
+    async Task<bool> HasChangedAsync(RepairTarget target, MemberRepairReadiness before, CancellationToken cancellation)
+    {
         var showsHooks = !before.RejectsLogin && before.Hooks?.Rewind is not HookState.Unknown;
         var hooks = showsHooks ? await _hooks.RunAsync(target, cancellation) : null;
         if (hooks is not null && hooks != before.Hooks)

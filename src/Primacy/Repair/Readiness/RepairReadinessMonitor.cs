@@ -18,7 +18,7 @@ internal sealed class RepairReadinessMonitor(
 
     static readonly TimeSpan Interval = TimeSpan.FromMinutes(5);
 
-    /// <summary>Between complete checks, each role only logs in at one member.</summary>
+    /// <summary>Between complete checks, each role only logs in at half of the members.</summary>
     static readonly TimeSpan LoginInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>The first pause after a check that has failed. It doubles while the result stays the same.</summary>

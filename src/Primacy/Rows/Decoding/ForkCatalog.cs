@@ -67,6 +67,22 @@ internal sealed class ForkCatalog(ExportedSide side, uint? newest, KeptColumns? 
         return kept is null ? certain : await kept.CountAsync(side, table, certain);
     }
 
+    /// <summary>
+    /// Returns the indexes of the columns that the kept primary has dropped, if it has also added or altered a later
+    /// one. That one may have got their values.
+    /// </summary>
+    public ValueTask<ILookup<uint, int>> FindReplacedColumnsAsync(IEnumerable<uint> tables) =>
+        side
+            .Session.ReadAsync(
+                $"""
+                SELECT DISTINCT attrelid::int8, a.attnum - 1
+                  FROM pg_attribute AS a JOIN pg_attribute AS b USING (attrelid)
+                 WHERE attrelid = {AnyOf(tables)} AND a.attisdropped AND NOT ({IsOld("a")})
+                   AND b.attnum > a.attnum AND NOT b.attisdropped AND NOT ({IsOld("b")})
+                """
+            )
+            .ToLookupAsync(row => (uint)row.GetInt64(0), row => row.GetInt32(1));
+
     static string AnyOf(IEnumerable<uint> oids) => $"ANY ('{{{string.Join(',', oids.Distinct())}}}'::oid[])";
 
     ValueTask<Dictionary<uint, string>> ReadTextsAsync(string sql) =>

@@ -296,8 +296,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                 new(
                     GapKind.NoScript,
                     Side,
-                    "There is no merge script. That needs the WAL since a fork that the timeline histories or the WAL of "
-                        + $"{recorded.Instance} and {kept.Instance} show."
+                    recorded.Start <= fork
+                        ? $"No row can be merged: neither histories nor WAL show the fork from {kept.Instance}."
+                        : "No row can be merged without the WAL directly after the fork."
                 )
             );
             return null;
@@ -330,9 +331,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             );
         if (branch is not { HasAllCommits: true, Changes.Log.IsFull: false })
         {
-            Gaps.Add(
-                new(GapKind.NoScript, Side, "There is no merge script, because not all transactions could be read.")
-            );
+            Gaps.Add(new(GapKind.NoScript, Side, "No row can be merged, because not all transactions could be read."));
             return null;
         }
         return branch;

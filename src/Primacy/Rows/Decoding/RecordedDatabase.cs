@@ -30,7 +30,8 @@ internal sealed class RecordedDatabase(
     {
         script.Migrations.Catalog = _changed;
         decoder.Use(side, catalog.Values);
-        var tables = await OpenTablesAsync(new(side, survey.PresumedNewest, catalog.Columns));
+        var fork = new ForkCatalog(side, survey.PresumedNewest, catalog.Columns);
+        var tables = await OpenTablesAsync(fork);
         if (survey.PresumedNewest is { } newest)
             script.Successors = await SwappedTables.ReadAsync(
                 side.Session,
@@ -40,6 +41,7 @@ internal sealed class RecordedDatabase(
         await HoldOmittedAsync();
         await _redefined.WriteAsync(_changed.Redefined, cancellation);
         await decoder.WriteAsync(side, script, tables, cancellation);
+        await NameReplacedColumnsAsync(fork);
         // A merge gives a sequence another file. Its first one has its OID.
         var sequences =
             from sequence in await side.Session.ReadSequencesAsync()
@@ -73,10 +75,7 @@ internal sealed class RecordedDatabase(
 
     /// <summary>Returns the changed tables, including those whose rows are held back.</summary>
     public IEnumerable<DivergedTable> CountRows() =>
-        from changes in side
-            .Database.Relations.Where(IsPlainTable)
-            .Select(table => TableChanges.Of(table, TableChangeKind.Kept, FindRows(table)))
-            .Concat(_changed.Redefined.Select(_redefined.Count))
+        from changes in ListChanges()
         let relation = changes.Relation!
         where changes.Inserted + changes.Updated + changes.Deleted > 0
         orderby (relation.Schema, relation.Name)
@@ -88,6 +87,33 @@ internal sealed class RecordedDatabase(
             Conflicts = null,
             Sides = [DivergenceBuilder.Describe(side.Wal, changes)],
         };
+
+    IEnumerable<TableChanges> ListChanges() =>
+        side
+            .Database.Relations.Where(IsPlainTable)
+            .Select(table => TableChanges.Of(table, TableChangeKind.Kept, FindRows(table)))
+            .Concat(_changed.Redefined.Select(_redefined.Count));
+
+    /// <summary>A column that the kept primary has dropped has no type any more, and is not decoded.</summary>
+    async Task NameReplacedColumnsAsync(ForkCatalog fork)
+    {
+        var written = ListChanges().Where(one => one.Inserted + one.Updated > 0).Select(one => one.Relation!).ToList();
+        var replaced = await fork.FindReplacedColumnsAsync(written.Select(table => table.Oid));
+        gaps.AddRange(
+            from table in written
+            let history = _changed.Tables.GetValueOrDefault(table.Oid)
+            where history is not { IsNew: true }
+            where replaced[table.Oid].Any(index => history?.Columns.ElementAtOrDefault(index)?.DroppedBy is null)
+            let name = $"{table.Schema}.{table.Name}"
+            select new Gap(
+                GapKind.PartlyReadTable,
+                side.SubjectOf(name),
+                $"The script of database {side.Database.Name} lacks the values of a column of {name} that the current "
+                    + "primary has dropped. If another column has replaced it, correct that in the lost rows, "
+                    + "or merge an export from before that migration."
+            )
+        );
+    }
 
     RowChanges? FindRows(CatalogRelation relation) =>
         _changes.Files.GetValueOrDefault(relation.File) is { IsCreated: false, Rows: { IsEmpty: false } rows }

@@ -15,13 +15,11 @@ internal static class MergeHistory
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>
-    /// Returns the last run of the fullest export of a branch in each readable database, and those without a run.
-    /// </summary>
+    /// <summary>Returns the merges and undos for a fork in each readable database.</summary>
     /// <param name="databases">The databases to read; empty for all.</param>
     /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
     /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not answer.</remarks>
-    public static async Task<(IReadOnlyList<LossMerge> Merges, IReadOnlyList<string> Unmerged)> ReadAsync(
+    public static async Task<IReadOnlyList<MergeLog>> ReadAsync(
         ConnectionSettings primary,
         IReadOnlyList<string> databases,
         Lsn fork,
@@ -31,30 +29,18 @@ internal static class MergeHistory
     {
         if (databases is [])
             databases = [.. (await QueryAsync(primary.Database, DatabasesSql)).Select(row => row[0]).OfType<string>()];
-        List<LossMerge> merges = [];
-        List<string> unmerged = [];
+        List<MergeLog> logs = [];
         foreach (var database in databases)
         {
             try
             {
-                if (await QueryAsync(database, ResultSql(fork, timeline)) is not [var row])
-                {
-                    unmerged.Add(database);
-                    continue;
-                }
-                var at = DateTimeOffset.FromUnixTimeSeconds(Parse(row[0]));
-                merges.Add(
-                    new(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4], Parse(row[6]))
-                    {
-                        CommittedBefore = Lsn.Parse(row[5] ?? ""),
-                        Listed = Parse(row[7]),
-                    }
-                );
+                var rows = await QueryAsync(database, ResultSql(fork, timeline));
+                logs.Add(new(database, [.. rows.Select(row => ToLine(database, row))]));
             }
             // The database was dropped or refuses the role, so its merge remains unknown.
             catch (ServerErrorException) { }
         }
-        return (merges, unmerged);
+        return logs;
 
         async Task<IReadOnlyList<string?[]>> QueryAsync(string database, string sql)
         {
@@ -64,24 +50,38 @@ internal static class MergeHistory
         }
     }
 
+    static MergeLogLine ToLine(string database, string?[] row)
+    {
+        var at = DateTimeOffset.FromUnixTimeSeconds(Parse(row[0]));
+        var result = new LossMerge(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4], Parse(row[6]))
+        {
+            CommittedBefore = Lsn.Parse(row[5] ?? ""),
+            Listed = Parse(row[7]),
+        };
+        return new(result, Parse(row[8]), row[9]);
+    }
+
     /// <summary>The owner of a database can create the schema, too. That must not close a loss.</summary>
     static string ResultSql(Lsn fork, TimelineId? timeline)
     {
         var branch = $"fork={fork} timeline={(timeline is { } known ? $"(?:{known.Value:X8})?" : "[0-9A-F]*")}";
+        const string Position = "([0-9A-F]{1,8}/[0-9A-F]{1,8})";
+        const string Number = "([0-9]{1,10})";
         const string Result =
-            "time=([0-9]{1,10}) carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end=([0-9A-F]{1,8}/[0-9A-F]{1,8}))?"
-            + "(?: listed=([0-9]{1,10}))?";
+            $"time={Number} carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end={Position})?"
+            + $"(?: listed={Number})?(?: undone={Number})?(?: of={Position})?";
         return $"""
             SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8, field[5], pg_current_wal_insert_lsn(),
-                   (SELECT count(*) FROM regexp_matches(obj_description(n.oid, 'pg_namespace'),
-                                                        'database=' || d.oid || ' {branch} skipped=', 'g')),
-                   coalesce(field[6], '0')
-              FROM pg_namespace AS n, pg_database AS d,
-                   regexp_matches(obj_description(n.oid, 'pg_namespace'), 'database=' || d.oid || ' {branch} {Result}', 'g')
+                   skipped, coalesce(field[6], '0'), coalesce(field[7], '0'), field[8]
+              FROM pg_namespace AS n, pg_database AS d, obj_description(n.oid, 'pg_namespace') AS notes,
+                   LATERAL (SELECT count(*)
+                              FROM regexp_matches(notes, 'database=' || d.oid || ' {branch} skipped=', 'g'))
+                   AS skips (skipped),
+                   regexp_matches(notes, 'database=' || d.oid || ' {branch} {Result}', 'g')
                    WITH ORDINALITY AS run (field, number)
              WHERE nspname = 'primacy_merge' AND datname = current_database()
                AND nspowner IN (SELECT oid FROM pg_roles WHERE rolsuper)
-             ORDER BY 4 DESC, number DESC LIMIT 1
+             ORDER BY number
             """;
     }
 

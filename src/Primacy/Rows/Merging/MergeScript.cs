@@ -257,6 +257,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     void CopyMigrations()
     {
+        Copy("merge_layouts", Migrations.ListLayouts().Select(Line));
         var catalog = Migrations.Catalog;
         if (!catalog.Redefined.Any() && catalog.Labels is [] && !Migrations.HasWaiting)
             return;

@@ -52,12 +52,29 @@ internal static partial class MergeScriptReader
     }
 
     /// <summary>Returns the ID and the time of each commit, which are the same in every copy of a branch.</summary>
-    public static IEnumerable<string> ReadCommits(string path) =>
+    public static IEnumerable<string> ReadCommits(string path) => ReadTransactions(path).Select(one => one.Commit);
+
+    /// <summary>
+    /// Checks whether some transactions can only be applied together, as all writers of a row up to release 0.5.
+    /// </summary>
+    public static bool HasTiedTransactions(string path) =>
+        ReadTransactions(path).CountBy(one => one.Group).Any(group => group.Value > 1);
+
+    /// <summary>Checks whether the export was made with --add.</summary>
+    public static bool HasAddedColumns(string path)
+    {
+        using var reader = new StreamReader(path);
+        return !ReadSource(reader, path).EndsWith("ARRAY[]::text[]);", StringComparison.Ordinal);
+    }
+
+    static IEnumerable<(string Group, string Commit)> ReadTransactions(string path) =>
         from statement in Read(path)
         let hasCommits = statement.Sql.StartsWith("COPY merge_transactions ", StringComparison.Ordinal)
         from line in statement.Data ?? []
         where hasCommits
-        select line.Split('\t') is [_, var id, var committed, ..] ? $"{id} {committed}" : throw Incomplete(path);
+        select line.Split('\t') is [var number, var id, var committed, ..]
+            ? (number, $"{id} {committed}")
+            : throw Incomplete(path);
 
     /// <summary>Counts the transactions that the export itself does not hold back; 0 in an unreadable script.</summary>
     public static long CountApplicable(string path)

@@ -48,6 +48,7 @@ internal static class MergeSql
         "Inference",
         "Questions",
         "Swaps",
+        "Conversions",
         "Consumers",
         "Draft",
         "Repeats",

@@ -94,9 +94,9 @@ internal sealed class MergeTable : IDisposable
     string Stage(CatalogRelation table, string[] names)
     {
         var migrations = _script.Migrations;
-        var staged = migrations.AddTable(table.Oid, _from.Rows!);
         // The other side may have given the OID of a new table to another one.
         var oid = _from.Changes.Kind is TableChangeKind.Kept && !migrations.IsNew(table) ? table.Oid : 0;
+        var staged = migrations.AddTable(table, oid, _from.Rows!);
         var name = migrations.FindName(table) ?? _script.Successors.GetValueOrDefault(oid, SqlText.QuoteName(table));
         _script.WriteLine(
             $"CALL stage('{staged}', {SqlText.QuoteLiteral(name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "

@@ -18,6 +18,9 @@ internal sealed class MigrationFacts(TransactionLog log)
     /// <summary>The missing values of each table as the source of its rows prints them.</summary>
     readonly Dictionary<uint, string?[]> _missing = [];
 
+    /// <summary>The staged tables, with the place of each exported column in stored rows.</summary>
+    readonly List<(CatalogRelation Table, uint OidAtFork, int[] Stored)> _layouts = [];
+
     public BranchCatalog Catalog { get; set; } = new();
 
     /// <summary>The name of each table for changes, by the OID of the side's table.</summary>
@@ -29,10 +32,11 @@ internal sealed class MigrationFacts(TransactionLog log)
     IEnumerable<TableHistory> Tables => Catalog.Redefined.Where(table => Staged.ContainsKey(table.Relation.Oid));
 
     /// <summary>Returns the name of a new table for changes.</summary>
-    public string AddTable(uint oid, Reading.RowSource rows)
+    public string AddTable(CatalogRelation table, uint oidAtFork, Reading.RowSource rows)
     {
-        _missing[oid] = [.. rows.Storage.Select(column => column.Missing)];
-        return Staged[oid] = $"merge_rows_{Staged.Count + 1}";
+        _layouts.Add((table, oidAtFork, [.. rows.Columns.Select(column => column.Stored)]));
+        _missing[table.Oid] = [.. rows.Storage.Select(column => column.Missing)];
+        return Staged[table.Oid] = $"merge_rows_{Staged.Count + 1}";
     }
 
     public bool IsNew(CatalogRelation table) => Catalog.Tables.GetValueOrDefault(table.Oid) is { IsNew: true };
@@ -94,6 +98,23 @@ internal sealed class MigrationFacts(TransactionLog log)
             IdOf(column.IsAdded ? column.Versions[0].Transaction : column.DroppedBy),
         };
 
+    /// <summary>Returns the rows of merge_layouts.</summary>
+    public IEnumerable<object?[]> ListLayouts() =>
+        from layout in _layouts
+        let table = Catalog.Tables.GetValueOrDefault(layout.Table.Oid)
+        from stored in layout.Stored.Index()
+        let column = table?.Columns.ElementAtOrDefault(stored.Item)
+        let isRewritten = table is { HasLeftFile: true } && column is { IsAdded: true } or { Versions.Count: > 1 }
+        select new object?[]
+        {
+            Staged[layout.Table.Oid],
+            layout.OidAtFork,
+            stored.Index + 1,
+            column is { IsAdded: true } ? null : stored.Item + 1,
+            isRewritten ? null : (table?.Relation ?? layout.Table).File.Number,
+            column is null ? null : $"{{{string.Join(',', table.ListTypeChanges(column).Select(one => IdOf(one)))}}}",
+        };
+
     /// <summary>Returns the rows of merge_generations.</summary>
     public IEnumerable<object?[]> ListGenerations() =>
         from table in Tables
@@ -115,7 +136,19 @@ internal sealed class MigrationFacts(TransactionLog log)
     static uint OidAtFork(TableHistory table) => table.IsNew ? 0 : table.Relation.Oid;
 
     IEnumerable<(int Transaction, int Cause, string Kind)> ListIncompatible(TableHistory table) =>
-        ListLater(table, table.TypeChanges, ChangedType).Concat(ListLater(table, table.ColumnDrops, DroppedColumn));
+        ListLater(table, table.TypeChanges, ChangedType)
+            .Concat(ListLater(table, table.ColumnDrops, DroppedColumn))
+            .Concat(ListErased(table));
+
+    /// <summary>Returns the writers of dropped columns that the script lacks, such as one that was new.</summary>
+    IEnumerable<(int Transaction, int Cause, string Kind)> ListErased(TableHistory table) =>
+        from column in table.Columns
+        where column.DroppedBy is not null
+        where !_layouts.Exists(one => one.Table.Oid == table.Relation.Oid && one.Stored.Contains(column.Stored))
+        from file in table.Files
+        from writer in ListWriters(file.File)
+        where writer >= column.Versions[0].Transaction && writer < column.DroppedBy
+        select (writer, column.DroppedBy!.Value, RemovedRows);
 
     IEnumerable<(int Transaction, int Cause, string Kind)> ListLater(
         TableHistory table,

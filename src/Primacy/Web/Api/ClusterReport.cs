@@ -159,7 +159,7 @@ internal sealed record StateReport(string Headline, string? Detail, string? Next
     public string? Awaits { get; init; }
 
     public static StateReport From(IncidentStatus status) =>
-        new(status.Headline, status.Detail, status.Next, status.Command)
+        new(status.Headline, status.Detail ?? status.Refusal, status.Next, status.Command)
         {
             Verdict = status.LeadingLoss?.Code.Slug ?? (status.Awaited is AwaitedStep.Start ? "starting" : null),
             Severity = status.LeadingLoss?.Severity.Word,

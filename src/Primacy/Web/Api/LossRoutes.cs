@@ -137,7 +137,9 @@ internal sealed record DismissalBody(string Incident, string Comment, long? Tran
 /// <param name="ExportHost">The host of the export; null if the service has it, or there is none.</param>
 /// <param name="Script">The name of the lost side's script in each database of the export; null if unknown.</param>
 /// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
-/// <param name="Merged">True if all known commits are back. An open loss is then a warning about later ones.</param>
+/// <param name="Merged">
+/// True if its known commits are back, or belong to another loss. An open loss is then a warning about later ones.
+/// </param>
 /// <param name="ToConfirm">The transactions that a dismissal should state; null if no commit is known.</param>
 /// <param name="Grown">True if it is larger than in its first notification; null from version 0.5.</param>
 /// <param name="Step">The kind of the next step: merge, rescue, wait or dismiss. Null if it is closed.</param>
@@ -168,6 +170,7 @@ internal sealed record LossReport(
 )
 {
     public const string Rescue = "rescue";
+    public const string Wait = "wait";
 
     /// <summary>Describes losses, newest first.</summary>
     public static IReadOnlyList<LossReport> Of(IEnumerable<Incident> incidents) =>
@@ -207,7 +210,7 @@ internal sealed record LossReport(
         {
             LossStep.Merge => "merge",
             LossStep.Rescue => Rescue,
-            LossStep.Wait => "wait",
+            LossStep.Wait => Wait,
             _ => "dismiss",
         };
 }

@@ -50,15 +50,27 @@ internal sealed class RepairFragments(
             .Concat(OrderLines(snapshot))
             .Concat(ReadinessLines(cluster.Name));
         var section = new RepairControlSection(cluster.Name, [.. lines.Take(LinesMax)]);
-        var note = readiness.GetLatest(cluster.Name) is { } result
-            ? result.IsReady
-                ? "✓ Ready."
-                : "✖ Not ready."
-            : null;
+        var note = readiness.GetLatest(cluster.Name) is { } result ? Summarize(result) : null;
         return new("repair", "Fences and automation", () => Templates.Of(section), note)
         {
             IsOpen = section.Lines.Any(line => line.Control is not null),
         };
+    }
+
+    /// <summary>This stands below the button for a fence, which needs neither readable tables nor a rejoin.</summary>
+    public static string Summarize(RepairReadiness result)
+    {
+        var unmet = result
+            .Members.SelectMany(member => member.Requirements)
+            .Where(one => !one.IsMet && !one.IsOptional)
+            .Select(one => one.Name)
+            .Distinct()
+            .ToArray();
+        var names = string.Join(", ", unmet);
+        return unmet is [] ? "✓ Ready."
+            : unmet.All(name => name is "rows" or "retention" or "rejoin" or "rewind")
+                ? $"⚠ Ready to fence. To correct: {names}."
+            : $"✖ Not ready: {names}.";
     }
 
     static IEnumerable<RepairControlLine> FenceLines(ClusterSnapshot snapshot) =>
@@ -117,10 +129,10 @@ internal sealed class RepairFragments(
         if (readiness.GetLatest(cluster) is not { } result)
             return [];
         var summary =
-            $"{result.Members.Count(one => one.IsReady)} of {result.Members.Count} members could be repaired, as of {result.At:HH:mm} UTC.";
+            $"{result.Members.Count(one => one.IsReady)} of {result.Members.Count} members meet all requirements of a repair, as of {result.At:HH:mm} UTC.";
         return
         [
-            new(result.IsReady ? "Ready" : "Not ready", summary, result.IsReady ? "good" : "grave"),
+            new("Readiness", summary, result.IsReady ? "good" : "doubtful"),
             .. from member in result.Members
             from one in member.Requirements
             where !one.IsMet && !one.IsOptional

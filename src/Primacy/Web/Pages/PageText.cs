@@ -22,7 +22,7 @@ internal static class PageText
 
     /// <summary>Shortens a text, except for sentences with a command.</summary>
     public static string Cut(string text, int most) =>
-        most >= SentenceMax && Repair.CommandText.HasCommand(text) ? text : TextSanitizer.Truncate(text, most);
+        most >= SentenceMax && CommandText.HasCommand(text) ? text : TextSanitizer.Truncate(text, most);
 }
 
 /// <summary>Text and icons for verdicts, so that nothing is expressed by colour alone.</summary>

@@ -36,6 +36,14 @@ internal sealed record StateSection(ClusterSnapshot Snapshot, IncidentStatus Sta
             ("verified", StateOf("verify")),
         ];
 
+    /// <summary>Returns what a merge has left of the only loser's transactions; null for other branches.</summary>
+    public long? CountUnmerged(ForkBranch branch) =>
+        Branches.Count == 2
+        && branch.Side is { IsFenced: true, ClientCommits: { } all }
+        && Split is { MergedCommits: > 0 and var merged }
+            ? Math.Max(0, all - merged)
+            : null;
+
     RepairStepState StateOfFence()
     {
         if (Status.IsContained)

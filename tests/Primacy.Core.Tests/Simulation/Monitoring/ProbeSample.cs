@@ -107,9 +107,6 @@ sealed record ProbeSample(MemberLine Line, Observation Observation, SimulatedSer
     static MemberLine Failure(SimulatedServer server, ProbeFailure failure) =>
         new() { Name = server.Name, Kind = ProbeFailureNames.Write(failure) };
 
-    /// <summary>Returns the amount of WAL that the other server lacked; null for another database system.</summary>
-    public ulong? BytesNotIn(ProbeSample other) => CommonEnd(other) is { } common ? Lsn - common : null;
-
     /// <summary>Returns the fork point; null for another database system.</summary>
     public ulong? CommonEnd(ProbeSample other) => WalBranch.CommonEnd(Branch, Lsn, other.Branch, other.Lsn);
 

@@ -114,6 +114,27 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Wal_WithoutTheFileOfTheFork_NamesThatFile()
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        var segment = await RunAsync(Lost, Order, "SELECT pg_walfile_name(pg_current_wal_lsn())");
+        await RunAsync(Lost, Switch, "INSERT INTO orders VALUES (2, 'lost')");
+        await Servers.KillAsync(Lost, Cancellation);
+        var file = Path.Combine(WalOf(Lost), segment);
+        File.Move(file, _home[segment]);
+
+        Expect(await RecoverAsync(WalOf(Lost)), 1, $"lacks the file {segment}");
+
+        File.Move(_home[segment], file);
+        Expect(await RecoverAsync(WalOf(Lost)), 3, "2 transactions are back", "Nothing is held back");
+
+        await File.WriteAllTextAsync(Path.Combine(WalOf(Lost), $"{segment[..22]}F0.gz"), "cut off", Cancellation);
+        var damaged = await RecoverAsync(WalOf(Lost));
+        Expect(damaged, 3, "damaged or cut off");
+        Assert.DoesNotContain("Nothing", damaged.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Archive_WhoseLastFileIsCutOff_ProvesNothing()
     {
         await _lab.Servers.SplitAsync(Kept);

@@ -57,19 +57,19 @@ public sealed class LabProgramTests
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Matches(
-            @"(?s)lacks (\d\d+) orders.* ALERT .*primacy rescue.*primacy recover \S+ --yes"
-                + @".*has the \1 orders back.* resolved ",
+            @"(?s) ALERT .*3 transactions.*primacy recover .*lemon cake.*\] all\n.*\] y\n.*alert\s+is\s+resolved"
+                + @".*now has:\s+ID.*ITEM\n( +\d+ +(Alice|Bob|Carol) [^\n]+\n){3}\n.* COMPLETE ",
             run.Out
         );
     }
 
     [Fact]
-    public async Task LostCommits_WithACatchUp_LacksAtMostTheCommitsOfTheCrash()
+    public async Task LostCommits_WithACatchUp_LacksNoOrder()
     {
         var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits --catch-up");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
-        Assert.Matches(@"(?s)received \d{3,} transactions.*(nothing to merge|has the \d orders? back)", run.Out);
+        Assert.Matches(@"(?s)received \d+ transactions.*Alice.*Bob.*Carol.*nothing to merge", run.Out);
     }
 
     [Fact]

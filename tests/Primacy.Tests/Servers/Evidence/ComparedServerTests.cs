@@ -61,6 +61,31 @@ public sealed class ComparedServerTests
         Assert.Equal("node-1 sent no WAL for 10 s", server.Error);
     }
 
+    [Fact]
+    public async Task Read_SlowerThanWalSenderTimeout_Continues()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 1);
+        // This is more than the buffers of the sockets take.
+        await servers.RunAsync(1, "SELECT pg_logical_emit_message(true, 'test', repeat('x', 40000000))");
+        await using var server = Connect(servers, TimeProvider.System);
+        await server.IdentifyAsync(Cancellation);
+        var reader = new WalReader(new Lsn(server.Info!.SegmentBytes));
+        Assert.True(await server.ReadIntoAsync(reader, Cancellation));
+        await servers.RunAsync(
+            1,
+            $"ALTER ROLE {server.Settings.User} SET wal_sender_timeout = '1min'",
+            "ALTER SYSTEM SET wal_sender_timeout = '100ms'",
+            "SELECT pg_reload_conf()"
+        );
+        await LabPolling.UntilAsync(async () =>
+            await servers.QueryAsync(1, "SELECT count(*)::text FROM pg_stat_replication") == "0"
+        );
+
+        while (await server.ReadIntoAsync(reader, Cancellation)) { }
+
+        Assert.Equal((null, server.Info.FlushedLsn), (server.Error, reader.Position));
+    }
+
     static ComparedServer Connect(WalEvidenceLab servers, TimeProvider time) =>
         new(WalEvidenceLab.Id(1), WalEvidenceLab.Settings(servers.Lab, 1), ProbeExtensions.GenerousTimeout, time);
 }

@@ -52,9 +52,13 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     {
         Expect(await RunAsync(["recover", "--yes"]), 1, "end the split first");
         var repair = await FenceAsync();
+        await _service.PageShowsAsync("/clusters/orders", "1 transaction did not reach node-2.");
+        Expect(await _service.RunAsync(["status"]), 0, "1 transaction did not reach node-2.", "primacy recover orders");
 
         Expect(await RunAsync(["recover", "--yes"]), 0, "1 transaction is back on node-2", "The split is not over yet");
         Expect(await RunAsync(["recover", "--yes"]), 2);
+        await _service.PageShowsAsync("/clusters/orders", ", 0 left to merge");
+        Assert.DoesNotContain("primacy recover", (await _service.RunAsync(["status"])).Out, StringComparison.Ordinal);
         await Lab.RejoinAsync(1, 2, Cancellation);
         await repair;
 

@@ -97,6 +97,37 @@ public sealed class LostMergeTests
     }
 
     [Fact]
+    public async Task Recover_EditAfterALostMerge_FollowsOnlyTheSameKey()
+    {
+        await using var lab = await StartAsync();
+        await lab.Servers.SplitAsync(2);
+        Expect(await RecoverAsync(lab, 1, From(lab, 3)), 0);
+        await lab.Servers.RunAsync(1, "UPDATE orders SET mark = 'edited'");
+        await lab.ExportAsync();
+        var undecided = From(lab, 1)[..^2];
+
+        Expect(await RecoverAsync(lab, 2, From(lab, 3)), 0);
+        Expect(await RecoverAsync(lab, 2, undecided), 0, "1 transaction is back", "An earlier merge has applied 1");
+        Expect(await RecoverAsync(lab, 2, From(lab, 1)), 0, "An earlier merge has applied 2");
+        Assert.Equal("(39) (edited)", await ListOrdersAsync(lab, 2));
+
+        Expect(await RecoverAsync(lab, 2, "--undo"), 0);
+        Expect(await RecoverAsync(lab, 2, "--undo"), 0);
+        // Another order with the same content takes the key.
+        await lab.Servers.RunAsync(2, "INSERT INTO orders VALUES (1, 'first')");
+        Expect(await RecoverAsync(lab, 2, From(lab, 3)), 0);
+        var held = await RecoverAsync(lab, 2, undecided);
+        Expect(held, 3, "belongs to a lost merge");
+        Assert.DoesNotContain("Add both", held.Out + held.Error, StringComparison.Ordinal);
+        Expect(await RecoverAsync(lab, 2, From(lab, 1)), 3);
+        Assert.Equal("(39) (first) (first)", await ListOrdersAsync(lab, 2));
+
+        Expect(await RecoverAsync(lab, 2, "--undo"), 0);
+        Expect(await RecoverAsync(lab, 2, From(lab, 1)), 0);
+        Assert.Equal("(39) (edited) (first)", await ListOrdersAsync(lab, 2));
+    }
+
+    [Fact]
     public async Task Recover_MergeLostTwice_IsHeldOnTheServerThatItCameFrom()
     {
         await using var lab = await StartAsync();

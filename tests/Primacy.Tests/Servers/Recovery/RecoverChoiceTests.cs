@@ -167,6 +167,30 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         Assert.Equal($"5 40 {string.Join(',', orders)}", await Servers.QueryAsync(Kept, Content));
     }
 
+    [Fact]
+    public async Task Restore_AConflictIsLeftOutInOneDatabase_StillAsksForTheMistakeInTheNext()
+    {
+        const string Stock = "UPDATE products SET stock = 30";
+        await Servers.RunAsync(Lost, "CREATE DATABASE second");
+        await _lab.RunAsync(Lost, "second", Shop);
+        await FailoverRecordingTests.DetachAsync(Servers);
+        await Servers.RunAsync(Lost, "SELECT pg_create_restore_point('safe')");
+        var first = await CommitAsync("DELETE FROM customers");
+        var second = await _lab.RunAsync(Lost, "second", "SELECT txid_current(); DELETE FROM customers");
+        await Servers.RunAsync(Lost, """INSERT INTO "Orders" VALUES (1)""", "UPDATE products SET stock = 20");
+        await RestoreAsync("safe");
+        await Servers.RunAsync(Kept, Stock);
+        await Servers.Lab.StartAsync(Lost, Cancellation);
+        await _lab.ExportAsync();
+        Expect(await RunAsync("--yes", "--database", "postgres", "--skip", first), 3, "both sides changed");
+
+        var run = await _terminal.RecoverAsync(Target, "5", second, "y");
+
+        Expect(run, 0, "stay out?");
+        Assert.Equal("5 30 1", await Servers.QueryAsync(Kept, Content));
+        Assert.Equal("5 40", await _lab.RunAsync(Kept, "second", Content));
+    }
+
     /// <summary>The detached standby serves as the backup, and the WAL of the stopped primary as the archive.</summary>
     async Task RestoreAsync(string point)
     {

@@ -42,7 +42,13 @@ public sealed class RecoverServiceTests
         Expect(await terminal.RecoverAsync(Orders(), "1", "y"), 0, "back on node-2", "The alert is resolved");
         Assert.True(Assert.Single(await service.ReadMergedAsync()));
         await Eventually.Holds(ShowsWarningAsync, "the status shows the warning");
-        Expect(await terminal.RecoverAsync(Orders("--yes")), 2, "nothing more to merge", "A warning remains");
+        Expect(
+            await terminal.RecoverAsync(Orders("--yes")),
+            2,
+            "nothing more to merge",
+            "A warning remains",
+            "primacy dismiss orders/"
+        );
         Assert.Equal("33", await servers.QueryAsync(2, Stock));
         Expect(await terminal.RecoverAsync(Orders("--undo"), "y"), 0, "Open losses:");
         Assert.Equal("35", await servers.QueryAsync(2, Stock));

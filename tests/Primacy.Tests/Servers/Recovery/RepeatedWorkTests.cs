@@ -72,6 +72,12 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
             "INSERT INTO subscription (email) VALUES ('ada') | DELETE FROM subscription",
             "INSERT INTO subscription (email) VALUES ('ada')"
         ),
+        // The decoder lacks this type, so the export has only the last version of the row.
+        ["tied"] = (
+            "CREATE TABLE task (id serial PRIMARY KEY, state text DEFAULT 'open', title text, path jsonpath DEFAULT '8')",
+            $"{Open("Door")} | UPDATE task SET state = 'closed', path = '9' | UPDATE task SET path = '8'",
+            Open("Door")
+        ),
         ["stranger"] = (
             """
             CREATE TABLE person (id serial PRIMARY KEY, name text);
@@ -148,7 +154,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
             "(ada,Rome,cake) (ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)",
             await Lab.ListAsync(Kept, database, Orders)
         );
-        Expect(await RecoverAsync(database, []), 0, "An earlier merge has applied 3");
+        Expect(await RecoverAsync(database, ["--show"]), 0, "An earlier merge has applied 3", "insert (stays out)");
         Expect(await RecoverAsync(database, ["--undo", "--yes"]), 0);
         Assert.Equal(before, await Lab.DumpAsync(database));
     }
@@ -185,6 +191,15 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         Expect(await RecoverAsync("renewed", [], "y"), 0);
 
         Assert.Equal("(1,ada)", await Lab.ListAsync(Kept, "renewed", "TABLE subscription"));
+    }
+
+    [Fact]
+    public async Task Row_WithoutVersions_IsNotPairedAsTheWorkOfItsLastWriter()
+    {
+        var confirmed = (await DraftAsync("tied")).Replace("#same", "same", StringComparison.Ordinal);
+
+        Expect(await DecideAsync("tied", confirmed), 0, "Only a part of the rows was compared in public.task");
+        Assert.Equal("(closed) (open)", await Lab.ListAsync(Kept, "tied", "SELECT state FROM task"));
     }
 
     [Fact]

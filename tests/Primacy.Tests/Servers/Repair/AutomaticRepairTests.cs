@@ -56,6 +56,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         service.Configure($"{rejoin}, vetoTime: 1s");
         await service.RestartAsync();
         await service.PlanShowsAsync("anna vetoed it.");
+        await service.PageShowsAsync("/api/v1/clusters", "anna vetoed it.");
         Assert.Null(service.Run);
 
         await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "the test is over");

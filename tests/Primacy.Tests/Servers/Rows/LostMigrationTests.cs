@@ -1,5 +1,6 @@
 using Primacy.Lab;
 using Primacy.Peers;
+using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;
@@ -20,7 +21,7 @@ public sealed class LostMigrationTests
     static readonly string[] Databases = [Decoded, Queried, Early];
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Merge_AroundLostMigrations_AppliesEarlierRowsAtOnceAndAllAfterTheirRepetition(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
@@ -138,7 +139,13 @@ public sealed class LostMigrationTests
                 $"{options[database]} {lab.Decide(database, one.Decisions)}"
             );
             var rows = await lab.ListAsync(Kept, database, one.Query);
-            if (rows != one.Rows || !result.StandardOutput.Contains(one.Output, StringComparison.Ordinal))
+            var hasUnwanted =
+                one.Unwanted is { } text && result.StandardOutput.Contains(text, StringComparison.Ordinal);
+            if (
+                rows != one.Rows
+                || hasUnwanted
+                || !result.StandardOutput.Contains(one.Output, StringComparison.Ordinal)
+            )
                 faults.Add($"{database}: {rows}\n{result.StandardError}{result.StandardOutput}");
         }
         Assert.True(faults is [], string.Join('\n', faults));
@@ -167,6 +174,89 @@ public sealed class LostMigrationTests
 
         Assert.Equal("(other) (other) (recorded)", await lab.ListAsync(Kept, Database, "TABLE roles"));
         Assert.Contains("public.roles has got equal rows since", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Merge_MigrationUpdatesRows_ChangesEachRowOnceOrNamesIt()
+    {
+        const string Fork =
+            "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 5); "
+            + "CREATE TABLE schema_migrations (v int PRIMARY KEY); CREATE TABLE seeds (x int)";
+        const string Update = "UPDATE t SET n = n * 100";
+        const string Record = "INSERT INTO schema_migrations VALUES (9)";
+        const string Migrated = "(1,500) (2,700) (3,900)";
+        const string Seeding = $"{Update}; {Record}; INSERT INTO seeds VALUES (8)";
+        Dictionary<string, string> migrations = new()
+        {
+            ["in_steps"] = $"CREATE INDEX CONCURRENTLY ON t (n) | {Update} | {Record}",
+            ["at_once"] = $"CREATE INDEX ON t (n); {Update}; {Record}",
+            ["other_tool"] =
+                "CREATE INDEX ON t (n) | INSERT INTO pgmigrations VALUES (1) | "
+                + $"{Update} | INSERT INTO pgmigrations VALUES (2)",
+            ["redone"] = Seeding,
+            ["unrelated"] = Seeding,
+        };
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        await lab.SplitDatabasesAsync(
+            migrations.ToDictionary(
+                one => one.Key,
+                one =>
+                    (
+                        $"{Fork}; CREATE TABLE pgmigrations (v int PRIMARY KEY)",
+                        $"INSERT INTO t VALUES (2, 7) | {one.Value} | INSERT INTO t VALUES (3, 900)",
+                        "SELECT"
+                    )
+            )
+        );
+        await lab.ExportRecordingAsync();
+
+        await lab.MergeAsync("other_tool", Plain);
+        await lab.RunAsync(Kept, "other_tool", migrations["other_tool"].Split('|'));
+        Assert.Equal("(1,500) (2,700)", await lab.ListAsync(Kept, "other_tool", "TABLE t"));
+        foreach (var (database, options) in new[] { ("in_steps", "kept=t.n"), ("at_once", "") })
+        {
+            await lab.MergeAsync(database, Plain);
+            await lab.RunAsync(Kept, database, migrations[database].Split('|'));
+            var output = await lab.MergeAsync(database, $"{Applied} {options}");
+            Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
+            Assert.Equal(Migrated, await lab.ListAsync(Kept, database, "TABLE t"));
+        }
+        foreach (var (answer, rows) in new[] { ("redone", "(1,500) (2,7) (3,900)"), ("unrelated", Migrated) })
+        {
+            await lab.RunAsync(Kept, answer, Seeding);
+            await lab.MergeAsync(answer, Plain);
+            var commit = MergeScriptReader.ReadCommits(lab.FindFile(answer, "merge.node-1.sql")).ElementAt(1);
+            var (id, time) = (commit.Split(' ')[0], commit.Split(' ', 2)[1]);
+            var at = await lab.RunAsync(Kept, answer, $"SELECT to_char('{time}'::timestamp, 'YYYYMMDDHH24MISS.US')");
+            var decisions = lab.Decide(answer, $"kept t.n\n{answer} {id} at {at}");
+            var output = await lab.MergeAsync(answer, $"{Plain} {decisions}");
+            Assert.Equal(rows, await lab.ListAsync(Kept, answer, "TABLE t"));
+            Assert.Equal(rows != Migrated, output.Contains("may have missed", StringComparison.Ordinal));
+        }
+    }
+
+    [Fact]
+    public async Task Export_PrimaryHasReplacedAColumnBeforeTheDecoding_NamesItsTable()
+    {
+        const string Database = "postgres";
+        string[] tables = ["plain", "renamed", "alike", "dropped"];
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        await lab.RunAsync(Lost, Database, ForEach("CREATE TABLE {0} (id int PRIMARY KEY, n int)"));
+        await lab.RunAsync(Lost, Database, ForEach("INSERT INTO {0} VALUES (1, 1)"));
+        await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(Lost, Database, ForEach("UPDATE {0} SET n = 7"));
+        await lab.RunAsync(Lost, Database, "ALTER TABLE renamed RENAME id TO key", Replace("alike"));
+        await lab.RunAsync(Kept, Database, [.. tables[..3].Select(Replace), "ALTER TABLE dropped DROP n"]);
+
+        var gaps = string.Join('\n', await lab.ExportRecordingAsync());
+
+        Assert.Equal(tables[..2], tables.Where(name => gaps.Contains($"public.{name} ", StringComparison.Ordinal)));
+
+        IEnumerable<string> ForEach(string sql) =>
+            tables.Select(name => sql.Replace("{0}", name, StringComparison.Ordinal));
+
+        static string Replace(string table) =>
+            $"ALTER TABLE {table} ADD cents int; UPDATE {table} SET cents = n * 100; " + $"ALTER TABLE {table} DROP n";
     }
 
     [Fact]

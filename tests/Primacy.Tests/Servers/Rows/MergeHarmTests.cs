@@ -176,8 +176,9 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
     {
         const string Database = "troubles";
         await Lab.RunAsync(Kept, Database, "ALTER TABLE narrowed ALTER x TYPE varchar(2)");
+        var decided = Lab.Decide(Database, "verbatim narrowed.x");
 
-        var output = (await Lab.TryMergeAsync(Database)).StandardOutput;
+        var output = (await Lab.TryMergeAsync(Database, decided)).StandardOutput;
 
         Assert.Equal("narrowed(ok) sound(alone)", await Lab.DumpAsync(Database));
         Assert.Contains("public.checked: function yes() does not exist", output, StringComparison.Ordinal);
@@ -189,7 +190,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
             "ROLLBACK PREPARED 'forgotten'",
             "ALTER FUNCTION accept SET search_path = public; ALTER TABLE narrowed ALTER x TYPE text"
         );
-        Assert.Contains("3 carried, 0 held back, 2", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Contains("3 carried, 0 held back, 2", await Lab.MergeAsync(Database, decided), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Primacy.Losses;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
@@ -61,21 +62,36 @@ public sealed partial class MergeSafetyTests
         Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1, "dropped", Database));
         Assert.Empty(await ReadAsync(fork, 2));
         Assert.Empty(await ReadAsync(new(fork.Value + 8), 1));
+        // A second revert to one snapshot leaves another branch with this fork and timeline.
+        const string ResultOfTwin = """
+            DO $$ DECLARE notes text := obj_description('primacy_merge'::regnamespace, 'pg_namespace'); BEGIN
+                EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', notes || chr(10)
+                    || substring(notes FROM 'database=[^ ]+ fork=[^ ]+ timeline=[^ ]*')
+                    || ' time=1 carried=1 held=0 exported=1 end=0/8');
+            END $$
+            """;
+        await lab.RunAsync(Kept, Database, ResultOfTwin);
         await lab.UndoAsync(Database);
+        var lines = Assert.Single(await ReadLogsAsync(fork, 1, [Database])).Lines;
+        Assert.Equal([0, 0, 0, 1], lines.Select(line => line.Undone));
+        Assert.Equal("0/8", lines[2].Result.End);
+        Assert.Equal(Assert.IsType<string>(lines[1].Result.End), lines[3].UndoneEnd);
         Assert.Equal(["shop: 1 and 1 of 2"], await ReadAsync(fork, 1));
         await lab.RunAsync(Kept, Database, "CREATE ROLE app; ALTER SCHEMA primacy_merge OWNER TO app");
         Assert.Empty(await ReadAsync(fork, 1));
 
-        async Task<IEnumerable<string>> ReadAsync(Lsn at, uint timeline, params string[] databases)
-        {
-            var monitor = WalEvidenceLab.Settings(lab.Servers.Lab, Kept);
-            var (merges, _) = await MergeHistory.ReadAsync(
-                monitor,
+        Task<IReadOnlyList<MergeLog>> ReadLogsAsync(Lsn at, uint timeline, string[] databases) =>
+            MergeHistory.ReadAsync(
+                WalEvidenceLab.Settings(lab.Servers.Lab, Kept),
                 databases,
                 at,
                 new TimelineId(timeline),
                 Cancellation
             );
+
+        async Task<IEnumerable<string>> ReadAsync(Lsn at, uint timeline, params string[] databases)
+        {
+            var merges = (await ReadLogsAsync(at, timeline, databases)).Select(log => log.Fullest).OfType<LossMerge>();
             return merges.Select(one => $"{one.Database}: {one.Carried} and {one.Held} of {one.Exported}");
         }
     }

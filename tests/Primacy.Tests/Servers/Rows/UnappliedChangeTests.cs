@@ -126,14 +126,14 @@ public sealed class UnappliedChangeTests
         {
             await lab.MergeAsync(database, export: "decoded");
             var primary = WalEvidenceLab.Settings(lab.Servers.Lab, Kept);
-            var (merges, _) = await MergeHistory.ReadAsync(
+            var logs = await MergeHistory.ReadAsync(
                 primary,
                 [Database, "template1"],
                 side.Fork,
                 null,
                 TestContext.Current.CancellationToken
             );
-            return loss.WithMerges([.. merges]).FindOutcome() is not null;
+            return loss.WithMerges([.. logs.Select(log => log.Fullest).OfType<LossMerge>()]).FindOutcome() is not null;
         }
     }
 

@@ -37,11 +37,26 @@ public sealed class ReleasedMergeTests
         await RecoverAsync(merge);
         Assert.Equal("25 rows, stock 975", await lab.RunAsync(1, "shop", ShopSql));
 
-        async Task RecoverAsync(params string[] options)
+        // The export ties all orders by their stock, so the WAL beside it is used. A complete export proves its end.
+        await RecoverAsync("--undo");
+        File.Delete(Path.Combine(export, "not-covered.txt"));
+        var script = Assert.Single(Directory.GetFiles(export, "*.sql", SearchOption.AllDirectories));
+        var text = await File.ReadAllTextAsync(script, Cancellation);
+        Assert.Contains("\tlost", text, StringComparison.Ordinal);
+        await File.WriteAllTextAsync(
+            script,
+            text.Replace("\tlost", "\texported", StringComparison.Ordinal),
+            Cancellation
+        );
+        Assert.Equal(0, await RecoverAsync(["--from", Path.GetDirectoryName(export)!, .. merge[2..]]));
+        Assert.Equal("20", await lab.RunAsync(1, "shop", "SELECT count(*) FROM t WHERE mark = 'lost'"));
+
+        async Task<int> RecoverAsync(params string[] options)
         {
             var run = await CliRun.Of(["recover", "--yes", "--primary", primary, .. options]);
             // The recording of the sample ends before its server, which is exit code 3 after a merge.
             Assert.True(run.Exit is 0 or 3, run.Out + run.Error);
+            return run.Exit;
         }
     }
 

@@ -1,3 +1,4 @@
+using Primacy.Cli;
 using Primacy.Monitoring;
 using Primacy.Tests.Web;
 using Xunit;
@@ -28,6 +29,18 @@ public sealed class TerminalEscapingTests
         var run = await CliRun.Of([.. call.Split(' '), "--url", server.Url]);
 
         AssertSanitized(run);
+    }
+
+    [Theory]
+    [InlineData("kept\torders.note", "kept orders.note")]
+    [InlineData("kept \"🙂\".note", "kept \"🙂\".note")]
+    public void WholeLine_WithACharacterThatIsChecked_KeepsItsEnd(string line, string shown)
+    {
+        var output = new StringWriter();
+
+        new ConsoleOutput(output).WholeLine(line);
+
+        Assert.Equal($"{shown}\n", output.ToString());
     }
 
     static ClusterSnapshot Snapshot(int length) => Hostile.Everywhere(Hostile.Of(length), Now);

@@ -36,6 +36,42 @@ public sealed class JournalWriterTests
         );
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Write_DivergedOrBusyStandby_KeepsItsStateCurrentWithAViewEvery30Seconds(bool isDiverged)
+    {
+        var answer = ("db2", Snapshots.Answered(Snapshots.Standby("db1")));
+        for (var second = 0; second < 40; second++, _time.Advance(TimeSpan.FromSeconds(1)))
+        {
+            var now = _time.GetUtcNow();
+            var step = Snapshots.After(ClusterState.Initial, "orders", now, SupplementaryEvidence.None, answer).Step;
+            DivergedMember diverged = new()
+            {
+                Instance = new("db2"),
+                BranchPrimary = new("db1"),
+                OtherPrimary = new("db3"),
+                ReachedLsn = default,
+                At = now,
+                Postmasters = new(TestIncidents.Start, now, null),
+            };
+            var busy = step.State.LastKnown.Instances[0] with { ReplayPendingSince = now };
+            LastKnownCluster known = isDiverged ? new(null, []) { DivergedMembers = [diverged] } : new(null, [busy]);
+
+            await _writer.WriteAsync(
+                step with
+                {
+                    State = new(known, []),
+                    View = step.View.With(known.DivergedMembers),
+                    Events = [],
+                }
+            );
+
+            Assert.Equal(known, _journal.Load("orders").LastKnown);
+        }
+        Assert.Equal([0, 31], _journal.Observations.Select(view => (view.At - TestIncidents.Start).TotalSeconds));
+    }
+
     [Fact]
     public async Task Load_SoonAfterAPromotion_KnowsHowLongTheFormerPrimaryWasSeenAbsent()
     {
@@ -267,7 +303,7 @@ public sealed class JournalWriterRegistryTests : IDisposable
         Assert.Equal((false, true), (routine.IsCompleted, split.IsCompleted));
         queue.Release();
         await routine;
-        Assert.Equal(2, _journal.Observations.Count);
+        Assert.Equal(2, _journal.Appends);
     }
 
     public void Dispose() => _registry.Dispose();
@@ -299,6 +335,8 @@ sealed class InMemoryJournal : IJournal
 
     public List<IncidentEvent> Events { get; } = [];
 
+    public int Appends { get; private set; }
+
     public bool IsReadable { get; set; } = true;
 
     public bool IsWritable { get; set; } = true;
@@ -316,7 +354,9 @@ sealed class InMemoryJournal : IJournal
         if (!IsWritable)
             throw new JournalException("The disk is full.");
         _state = new ClusterState(memory, open);
-        Observations.Add(observation!);
+        Appends++;
+        if (observation is not null)
+            Observations.Add(observation);
         Events.AddRange(events);
     }
 }

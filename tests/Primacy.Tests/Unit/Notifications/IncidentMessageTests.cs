@@ -1,5 +1,8 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Notifications;
 using Primacy.Notifications.Messages;
+using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Tests.Storage;
 using Xunit;
@@ -43,6 +46,68 @@ public sealed class IncidentMessageTests
         );
 
         Assert.Equal("nothing on db1", FactOf(message, "Would be lost"));
+    }
+
+    [Fact]
+    public void Next_SeveralSteps_EndsALineAfterEachCommand()
+    {
+        var next = CommandText.Join(["Get the rows: primacy recover orders", "db3 is a primary, too."]);
+
+        var message = MessageOf(new RepairProgress("db1 is fenced.", next));
+
+        Assert.Equal("Get the rows: primacy recover orders\n  db3 is a primary, too.", FactOf(message, "Next"));
+    }
+
+    [Theory]
+    [InlineData("primacy recover orders --skip ")]
+    [InlineData("GRANT SELECT ON t")]
+    public void Command_AroundTheLimit_IsCompleteOrLeftOut(string start)
+    {
+        foreach (var length in (int[])[994, 995, 3000])
+        {
+            var command = start.PadRight(length, '1');
+
+            var message = MessageOf(new RepairProgress($"Run: {command}", $"Run: {command}"));
+
+            var expected = $"Run: {command}".Length < 1000 ? command : "the cluster's page has the command)";
+            foreach (var text in (string[])[message.Problem, FactOf(message, "Next")])
+                Assert.EndsWith(expected, text, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
+    public void Group_WithAFenceByHand_HasAllOfItsSql()
+    {
+        var next = $"Send all clients to db2. {SuspendedRepair.DescribeFence("db1")}";
+        var incident = MessageOf(new RepairProgress("The disk is full.", next, RepairPhase.Suspended)).Incident;
+        var delivery = TestDeliveries.Of(TestIncidents.FiredEvent(incident));
+
+        var group = IncidentMessage.Of(
+            new DeliveryGroup([], [delivery, delivery]),
+            new("on-call", null, TimeProvider.System)
+        );
+
+        Assert.Equal($"orders first: {next}", FactOf(group, "Next"));
+    }
+
+    [Fact]
+    public void Refusal_OfARepair_AsksForAnAction_AndIsPartOfTheState()
+    {
+        var message = MessageOf(new RepairProgress("The case is unclear.", "Review it.", RepairPhase.Declined));
+
+        Assert.Equal("REPAIR", message.Status);
+        Assert.StartsWith("[ACTION NEEDED] ", message.Title, StringComparison.Ordinal);
+        Assert.Equal(message.Problem, Primacy.Web.Api.StateReport.From(IncidentStatus.Of(message.Incident)).Detail);
+    }
+
+    static IncidentMessage MessageOf(RepairProgress repair)
+    {
+        var incident = TestIncidents.Firing("orders") with
+        {
+            Verdict = Proofs.Split().Assessment.Headline,
+            Repair = repair,
+        };
+        return IncidentMessage.Of(TestDeliveries.Of(TestIncidents.FiredEvent(incident)), page: null);
     }
 
     static string FactOf(IncidentMessage message, string name) => message.Facts.Single(fact => fact.Name == name).Text;

@@ -39,7 +39,7 @@ sealed class OutboxHarness : IAsyncDisposable
 
     public FailingDeliveryStore Store { get; }
 
-    public SnapshotFeed Feed { get; } = new();
+    public SnapshotFeed? Feed { get; init; }
 
     public LogLines Log { get; } = new();
 

@@ -19,7 +19,6 @@ internal sealed class FakePostgresServer : IAsyncDisposable
     readonly Task _accepting;
     int _accepted;
     int _open;
-    int _openMax;
     int _queries;
     int _cancelRequests;
 
@@ -35,8 +34,6 @@ internal sealed class FakePostgresServer : IAsyncDisposable
     public int Accepted => Volatile.Read(ref _accepted);
 
     public int Open => Volatile.Read(ref _open);
-
-    public int OpenMax => Volatile.Read(ref _openMax);
 
     /// <summary>Number of queries received on authenticated connections.</summary>
     public int Queries => Volatile.Read(ref _queries);
@@ -77,8 +74,7 @@ internal sealed class FakePostgresServer : IAsyncDisposable
     async Task ServeAsync(TcpClient client)
     {
         Interlocked.Increment(ref _accepted);
-        var open = Interlocked.Increment(ref _open);
-        InterlockedMax(ref _openMax, open);
+        Interlocked.Increment(ref _open);
         try
         {
             using (client)
@@ -92,13 +88,6 @@ internal sealed class FakePostgresServer : IAsyncDisposable
         {
             Interlocked.Decrement(ref _open);
         }
-    }
-
-    static void InterlockedMax(ref int max, int value)
-    {
-        int current;
-        while ((current = Volatile.Read(ref max)) < value)
-            Interlocked.CompareExchange(ref max, value, current);
     }
 }
 

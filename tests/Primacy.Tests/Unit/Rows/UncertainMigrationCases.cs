@@ -7,6 +7,9 @@ internal sealed record UncertainMigration(string Fork, string Lost, string Kept,
     public string Query { get; init; } = "TABLE t";
 
     public string Decisions { get; init; } = "";
+
+    /// <summary>A text that the output must not have.</summary>
+    public string? Unwanted { get; init; }
 }
 
 /// <summary>The cases of <see cref="LostMigrationTests"/> in which the kept side differs from the lost one.</summary>
@@ -17,6 +20,13 @@ internal static class UncertainMigrationCases
     const string Filled = $"{Empty}; INSERT INTO t (n) VALUES (1)";
     const string Insert = "INSERT INTO t VALUES (2, 2)";
     const string Widen = "ALTER TABLE t ALTER n TYPE int8";
+    const string Scale = $"{Widen} USING n * 100";
+    const string Wide = $"{Filled}; ALTER TABLE t ADD m int";
+    const string Work = $"{Insert} | UPDATE t SET m = 5 WHERE id = 1";
+    const string Recorded = $"{Filled}; CREATE TABLE schema_migrations (v text PRIMARY KEY)";
+    const string Multiply = "UPDATE t SET n = n * 100; INSERT INTO schema_migrations VALUES ('a')";
+    const string Raise = "UPDATE t SET n = n + 10 | INSERT INTO schema_migrations VALUES ('a')";
+    const string Sale = "UPDATE t SET stock = stock - 1";
     const string Index = "CREATE INDEX ON t (n)";
     const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
     const string Swap =
@@ -53,6 +63,29 @@ internal static class UncertainMigrationCases
                 "(1,1,5) (2,2,) (3,7,3) (4,4,5)",
                 "5 carried, 1 held back"
             ),
+            ["skipped_drop_of_new_column"] = new(
+                Filled,
+                "ALTER TABLE t ADD m int | INSERT INTO t VALUES (2, 2, 5) | -ALTER TABLE t DROP m",
+                "ALTER TABLE t ADD m int",
+                "(1,1,)",
+                "that the export lacks"
+            ),
+            ["skipped_drop_beside_an_undecodable_column"] = new(
+                $"{Filled}; ALTER TABLE t ADD words tsquery",
+                "INSERT INTO t VALUES (2, 2, 'a') | UPDATE t SET n = 9 WHERE id = 1 | -ALTER TABLE t DROP n",
+                Nothing,
+                "(1,1,)",
+                "0 carried, 3 held back"
+            ),
+            ["label_is_reused"] = new(
+                "CREATE TYPE state AS ENUM ('active'); CREATE TABLE t (one state, many state[])",
+                "INSERT INTO t VALUES ('active') | ALTER TYPE state RENAME VALUE 'active' TO 'former' | "
+                    + "ALTER TYPE state ADD VALUE 'active' | INSERT INTO t VALUES ('active') | "
+                    + "INSERT INTO t VALUES (NULL, '{active}')",
+                Nothing,
+                "(active,)",
+                "renaming of a label"
+            ),
             ["skipped_drop_of_serials"] = new(
                 "CREATE SEQUENCE codes; CREATE DOMAIN size AS int DEFAULT 7; "
                     + "CREATE TABLE t (id int PRIMARY KEY, a serial UNIQUE, b int GENERATED ALWAYS AS IDENTITY, "
@@ -65,6 +98,91 @@ internal static class UncertainMigrationCases
             )
             {
                 Query = "SELECT *, nextval('t_b_seq') > 3 FROM t",
+            },
+            ["converted_here"] = new(Wide, Work, Scale, "(1,100,5)", "altered that column and rewritten its table"),
+            ["widened_here"] = new(Wide, Work, Widen, "(1,1,5) (2,2,)", "may have missed")
+            {
+                Decisions = "verbatim t.n",
+            },
+            // Of the fork, t keeps only a row, u a default, and v its TOAST table.
+            ["compacted_here"] = new(
+                $"{Filled}; ALTER TABLE t ADD m int DEFAULT 3; ALTER TABLE t ALTER m DROP DEFAULT; "
+                    + "CREATE TABLE u (id int PRIMARY KEY); ALTER TABLE u ADD m int DEFAULT 3; "
+                    + "CREATE TABLE v (id text PRIMARY KEY); ALTER TABLE v ADD m int DEFAULT 3; "
+                    + "ALTER TABLE v ALTER m DROP DEFAULT",
+                $"{Work} | INSERT INTO u VALUES (1, 1) | INSERT INTO v VALUES ('a', 1)",
+                "VACUUM FULL t, v | CLUSTER u USING u_pkey",
+                "(1,1,5) (2,2,)",
+                "4 carried, 0 held back"
+            )
+            {
+                Unwanted = "may have missed",
+            },
+            ["converted_and_compacted"] = new(
+                $"{Filled}; ALTER TABLE t ADD m text DEFAULT 'x'; INSERT INTO t VALUES (3, 0), (4, 4)",
+                $"{Work} | DELETE FROM t WHERE id = 3 | DELETE FROM t WHERE id = 4",
+                "ALTER TABLE t ALTER n TYPE int USING n * 100 | ALTER TABLE t ALTER n SET NOT NULL | VACUUM FULL t",
+                "(1,100,5) (4,400,x)",
+                "altered that column and rewritten its table"
+            ),
+            ["migrated_here"] = new(Recorded, Insert, Multiply, "(1,100) (2,2)", "a new migration in public.schema_"),
+            ["replaced_here"] = new(
+                Wide,
+                Work,
+                "ALTER TABLE t ADD c int | UPDATE t SET c = n * 100 | ALTER TABLE t RENAME n TO former | "
+                    + "ALTER TABLE t RENAME c TO n",
+                "(1,1,5,100)",
+                "has given that name to another column"
+            ),
+            ["skipped_conversion"] = new(Wide, $"-{Scale} | {Work}", Nothing, "(1,1,5)", "follow its conversion"),
+            ["skipped_conversion_is_decided"] = new(
+                Wide,
+                $"INSERT INTO t VALUES (3, 3) | -{Scale} | {Work}",
+                Nothing,
+                "(1,1,5) (2,2,)",
+                "has converted them"
+            )
+            {
+                Decisions = "verbatim t.n",
+            },
+            ["data_is_migrated"] = new(Recorded, $"{Insert} | {Multiply}", Multiply, "(1,100) (2,200)", " 0 held")
+            {
+                Unwanted = "may have missed",
+            },
+            ["sum_is_migrated"] = new(Recorded, Multiply, Multiply, "(1,100)", "would count it twice")
+            {
+                Decisions = "add t.n",
+            },
+            ["step_beside_a_sale"] = new(
+                Recorded,
+                $"{Index} | {Raise}",
+                $"UPDATE t SET n = n + 3 | {Index} | {Raise}",
+                "(1,14)",
+                "may be a step of the repeated migration"
+            )
+            {
+                Decisions = "add t.n",
+            },
+            ["step_of_a_total"] = RepeatedInFull(
+                $"{Recorded}; ALTER TABLE t RENAME n TO total",
+                "CREATE INDEX ON t (total) | UPDATE t SET total = 5 | INSERT INTO schema_migrations VALUES ('a')",
+                "(1,5)",
+                "-v kept=public.t.total"
+            ) with
+            {
+                Query = "TABLE t",
+            },
+            // The rewrite ties the sale to the migration.
+            ["sale_before_a_rewrite"] = new(
+                $"{Recorded}; ALTER TABLE t ADD stock int; UPDATE t SET stock = 10; CREATE TABLE orders (who text)",
+                $"{Sale}; INSERT INTO orders VALUES ('ann') | ALTER TABLE t ALTER id TYPE int8; {Multiply}",
+                $"{Sale}; INSERT INTO orders VALUES ('bob') | ALTER TABLE t ALTER id TYPE int8; {Multiply}",
+                "(9,1)",
+                "-v add=public.t.stock"
+            )
+            {
+                Query = "SELECT stock, (SELECT count(*) FROM orders) FROM t",
+                Decisions = "kept t.n",
             },
             ["swapped_in_steps"] = new(Filled, $"{Insert} | {Swap}", Swap, "(1,1)", "1 carried, 3 held back"),
             ["swapped_at_once"] = new(

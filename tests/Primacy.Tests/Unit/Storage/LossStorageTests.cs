@@ -46,6 +46,22 @@ public sealed class LossStorageTests : IDisposable
         Assert.Equal([Saved], Open(Mirror(_second)).LedgerOf("orders").Losses);
     }
 
+    [Theory]
+    [InlineData(5, false)]
+    [InlineData(6, true)]
+    public void Loss_StoredWithoutItsGrowth_IsComparedWithItsFirstNotification(long commits, bool hasGrown)
+    {
+        var opened = Open(_first).Change("orders", ledger => ledger.Add(Saved)).Incidents[0];
+        var firing = opened with { Phase = IncidentPhase.Firing, FiredAt = opened.Since };
+        _first.Append(new LossChange(firing, IncidentEventKind.Fired));
+        _first.Append(new LossChange(firing with { Loss = Saved with { Count = new() { Commits = commits } } }, null));
+        _first.File.Write(journal =>
+            journal.Execute($"UPDATE incident SET body = json_remove(body, '$.loss.has_grown')")
+        );
+
+        Assert.Equal(hasGrown, Assert.Single(_first.LoadLosses()).Loss!.ExceedsFirstNotification());
+    }
+
     [Fact]
     public void Loss_FilesCannotBeListed_IsLoadedFromTheJournal()
     {

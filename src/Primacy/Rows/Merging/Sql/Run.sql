@@ -8,11 +8,13 @@ BEGIN
     CALL check_sums();
     CALL select_sequences();
     CALL find_fork_values();
+    CALL find_record_tables();
     CALL open_gates();
     CALL hold_repeated_merges();
     CALL hold_transactions();
     CALL hold_skipped();
     CALL leave_out_repeated();
+    CALL find_migration_parts();
     CALL hold_definitions();
     CALL hold_waiting();
     CALL follow_skipped_column_drops();
@@ -23,7 +25,13 @@ BEGIN
     CALL hold_troubles();
     CALL fold_migration_steps();
     PERFORM check_columns(t) FROM merge_tables AS t;
+    CALL hold_skipped_conversions();
+    CALL find_rewritten_columns();
+    CALL hold_own_conversions();
     CALL omit_rows_of_repeated_migrations();
+    CALL check_reruns();
+    CALL find_unmigrated_rows();
+    CALL find_new_records();
     CALL find_doubled_seeds();
     INSERT INTO merge_recent SELECT staged, is_written_since_fork(t), is_rewritten_and_new(t) FROM merge_tables AS t;
     CALL open_nets();

@@ -206,7 +206,8 @@ BEGIN
                    'AND NOT EXISTS (SELECT FROM merge_held WHERE g = j.g)', history);
 END $$;
 
--- The service reads the last line of the fullest export of a branch, so that is repeated with the new counts.
+-- The service reads the last line of the fullest export of a branch, so that is repeated with the new counts. That
+-- export may be of another branch with the same fork and timeline, so the line also names the end of the undone one.
 CREATE PROCEDURE publish_undo(undone int8) LANGUAGE sql AS $$
     WITH last AS (
         SELECT field[1]::int8 AS carried, field[2]::int8 AS held, field[3]::int8 AS exported, field[4] AS lsn
@@ -214,7 +215,9 @@ CREATE PROCEDURE publish_undo(undone int8) LANGUAGE sql AS $$
                               || ' time=\d+ carried=(\d+) held=(\d+) exported=(\d+)(?: end=(\S+))?', 'g')
                WITH ORDINALITY AS line (field, number)
          ORDER BY exported DESC, number DESC LIMIT 1)
-    SELECT publish_result(greatest(carried - undone, 0), held + undone, exported, lsn) FROM last
+    SELECT publish_result(greatest(carried - undone, 0), held + undone, exported, lsn, concat(
+               ' undone=', undone, ' of=' || (SELECT facts ->> 'end' FROM merge_journal WHERE entry = 'run')))
+      FROM last
 $$;
 
 -- The journal keeps what was held back, for another undo. The undo gets a journal of its own, by which an export

@@ -16,6 +16,7 @@ namespace Primacy.Tests.Repair.Fencing;
 public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAsyncDisposable
 {
     const string Pod = "db-0";
+    const string Owner = """{ "apiVersion": "test/v1", "kind": "Owner", "name": "a", "uid": "1" }""";
 
     readonly TemporaryDirectory _directory = new();
     readonly CancellationTokenSource _end = new();
@@ -119,11 +120,7 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
     {
         await using var fixture = await FenceLab.StartAsync();
         var order = await FenceLab.OrderAsync(await FenceAsync(fixture), await fixture.GetTargetAsync());
-        await CreatePodAsync(
-            fixture.Loser.Host,
-            "standby",
-            """{ "apiVersion": "test/v1", "kind": "Owner", "name": "a", "uid": "1" }"""
-        );
+        await CreatePodAsync(fixture.Loser.Host, "standby", Owner);
         using var failing = KubernetesConnection.Open(
             new KubernetesOptions { Kubeconfig = _plane.Kubeconfig },
             new LostDeletionHandler()
@@ -138,6 +135,30 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
             StringComparison.Ordinal
         );
         Assert.False(await IsTouchedAsync(fixture));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Fence_ItsStandbyDoesNotAnswer_DeletesOnlyIfThatPodIsNotReady(bool isReady)
+    {
+        await using var fixture = await FenceLab.StartAsync();
+        var fence = await FenceAsync(fixture);
+        var order = await FenceLab.OrderAsync(fence, await fixture.GetTargetAsync());
+        await CreatePodAsync(fixture.Loser.Host, "standby", Owner, isReady);
+        var standby = order.Loser with { Instance = new("standby") };
+
+        var outcome = await fence.FenceAsync(
+            order with
+            {
+                Companions = [standby],
+                Silent = [standby.Instance],
+            },
+            Cancellation
+        );
+
+        Assert.Contains(isReady ? "standby is ready" : "Deleted with it", outcome.ToString(), StringComparison.Ordinal);
+        Assert.Equal(!isReady, await IsTouchedAsync(fixture));
     }
 
     [Fact]
@@ -219,7 +240,7 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
     /// <summary>
     /// Creates a pod that is assigned to a node, so that it only disappears when the kubelet confirms its end.
     /// </summary>
-    Task CreatePodAsync(string address, string name = Pod, string owner = "") =>
+    Task CreatePodAsync(string address, string name = Pod, string owner = "", bool isReady = false) =>
         _plane.CreateAsync(
             _space,
             JsonNode
@@ -231,7 +252,10 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
                         "nodeName": "node-a", "terminationGracePeriodSeconds": 20,
                         "containers": [{ "name": "postgres", "image": "postgres" }]
                       },
-                      "status": { "podIP": "{{address}}", "podIPs": [{ "ip": "{{address}}" }], "phase": "Running" }
+                      "status": {
+                        "podIP": "{{address}}", "podIPs": [{ "ip": "{{address}}" }], "phase": "Running",
+                        "conditions": [{ "type": "Ready", "status": "{{isReady}}" }]
+                      }
                     }
                     """
                 )!

@@ -73,7 +73,7 @@ BEGIN
     RETURN QUERY SELECT unnest(known);
 END $$;
 
--- Further tables that an undo searches for references.
+-- Further tables that are searched: for references by an undo, and for records of migrations by a merge.
 CREATE TEMP TABLE merge_searched (root regclass);
 
 -- The relations that the merge uses, with the rights that it needs. A root's owner also acts for its partitions.

@@ -24,11 +24,11 @@ BEGIN
     result.verb := lower(words[1]);
     IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
                            'sequence', 'into', 'repeated', 'independent', 'consumer', 'skip', 'overwrite',
-                           'interim', 'same', 'distinct', 'redone', 'unrelated') THEN
+                           'interim', 'verbatim', 'same', 'distinct', 'redone', 'unrelated') THEN
         RAISE '%: % is not a decision', place, words[1]
               USING ERRCODE = 'config_file_error',
                     HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
-                           'sequence, repeated, independent, overwrite, interim or consumer.';
+                           'sequence, repeated, independent, overwrite, interim, verbatim or consumer.';
     END IF;
     LOOP
         IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
@@ -47,7 +47,7 @@ BEGIN
         result.parent := words[last];
         last := last - 1;
     END IF;
-    IF result.verb IN ('consumer', 'repeated', 'independent', 'interim',
+    IF result.verb IN ('consumer', 'repeated', 'independent', 'interim', 'verbatim',
                        'skip', 'same', 'distinct', 'redone', 'unrelated')
        AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
@@ -173,8 +173,8 @@ BEGIN
     INSERT INTO merge_lines (place, verb, name)
     SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
     UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
-    DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent', 'interim') AND prefix IS NOT NULL
-       AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
+    DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent', 'interim', 'verbatim')
+       AND prefix IS NOT NULL AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
     CALL read_kept_skips();
     CALL read_pair_answers();
     IF NOT EXISTS (SELECT FROM merge_lines) THEN

@@ -18,7 +18,7 @@ CREATE TEMP TABLE merge_doubts (
 -- The transactions that an answer could bring back.
 CREATE TEMP VIEW merge_open AS
 SELECT g, id, committed FROM merge_transactions JOIN merge_held USING (g)
- WHERE state = 'held' AND id NOT IN (TABLE merge_skipped);
+ WHERE state = 'held' AND code <> 'repeated-merge' AND id NOT IN (TABLE merge_skipped);
 
 -- Describes the changes of transactions to a table, by the first row of each kind.
 CREATE FUNCTION describe_changes(t merge_tables, ids int8[]) RETURNS TABLE (id int8, change "char", content text)
@@ -186,8 +186,10 @@ $$;
 CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[], OUT lines text[]) LANGUAGE sql AS $$
     SELECT array_agg(label ORDER BY place), array_agg(verb || ' ' || name_of(c.root, c.name) ORDER BY place)
       FROM (VALUES
-            (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL WHEN x.is_known AND may_be_added(c)
-                       THEN 'Add both changes, giving ' || x.kept::numeric + x.loser::numeric - x.fork::numeric END),
+            (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL
+                            WHEN x.is_known AND may_be_added(c) AND NOT is_set_by_migration(c)
+                            THEN 'Add both changes, giving ' || x.kept::numeric + x.loser::numeric - x.fork::numeric
+                       END),
             (2, 'kept', 'Keep the value of the current primary, and apply the rest'),
             (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value' END),
             (4, 'greatest', CASE WHEN is_number(c.type) OR c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])

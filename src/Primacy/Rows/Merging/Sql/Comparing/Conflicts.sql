@@ -161,19 +161,30 @@ BEGIN
 END $$;
 
 -- Runs when the rows have their new keys, since the same number may have meant different rows. Equal numbers are a
--- conflict, unless they are references: each side may have taken 5 from a balance.
+-- conflict, unless they are references or come from the same migration: each side may have taken 5 from a balance.
 CREATE FUNCTION hold_conflicts(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     advice text := format(CASE WHEN (SELECT is_psql FROM merge_options) THEN 'decide it, as with -v %s=%s'
                                ELSE 'decide it, as with the decision ''%s %s''' END,
                           propose_rule(c), name_of(c.root, c.name));
+    is_amount bool := is_number(c.type) AND is_reference(c) IS NOT TRUE;
 BEGIN
-    IF NOT is_number(c.type) OR is_reference(c) THEN
+    IF NOT is_amount OR EXISTS (TABLE merge_reruns) THEN
         EXECUTE format('UPDATE merge_conflicts AS x SET rule = ''equal'' FROM %1$I AS b WHERE x.rule IS NULL '
                        'AND (x.staged, x.col, x.r, b."#change") = (%1$L, %2$L, b."#row", ''u'') '
-                       'AND x.kept IS NOT DISTINCT FROM b.%2$I::text', c.staged, c.name);
-        PERFORM extend_agreements(c);
+                       'AND x.kept IS NOT DISTINCT FROM b.%2$I::text '
+                       'AND (NOT $1 OR x.transaction IN (TABLE merge_untied_reruns))', c.staged, c.name)
+          USING is_amount;
+        PERFORM extend_agreements(c) WHERE NOT is_amount;
     END IF;
+    INSERT INTO merge_held
+    SELECT p.g, format('may be a step of the repeated migration; repeat this without the decision ''add %s''',
+                       name_of(c.root, c.name)), 'migration', c.root
+      FROM merge_options, merge_conflicts AS x JOIN merge_migration_parts AS p ON p.id = x.transaction
+     WHERE definitions_applied AND (staged, col, rule) = (c.staged, c.name, 'add') AND NOT is_version(c)
+       -- After clients have changed the row, too, only its form shows such a step: unlike an order, it inserts nothing.
+       AND (loser = kept OR EXISTS (TABLE merge_reruns) AND p.id NOT IN (SELECT find_seeding_parts()))
+        ON CONFLICT DO NOTHING;
     INSERT INTO merge_held
     SELECT g, CASE WHEN is_known THEN format('both sides changed %s.%I; %s', c.root, c.name, advice)
                    ELSE format('the value of %s.%I at the fork is unknown', c.root, c.name) END, 'conflict', c.root
@@ -187,9 +198,9 @@ BEGIN
     FOR d IN SELECT place, c FROM merge_decisions AS m JOIN merge_columns AS c ON (c.root, c.name) = (m.root, m.col)
               WHERE verb = 'add' LOOP
         IF rule_of(d.c) = 'add' AND NOT is_version(d.c) AND NOT may_be_sum(d.c) THEN
-            RAISE '%: % is a key or a reference, not a sum', d.place, name_of((d.c).root, (d.c).name)
+            RAISE '%: % is a key or a reference, or looks like one', d.place, name_of((d.c).root, (d.c).name)
                   USING ERRCODE = 'config_file_error',
-                        HINT = 'Use kept or loser. If it only looks like a reference, also name it in plain.';
+                        HINT = 'If it is a sum, also name it in plain. Otherwise use kept or loser.';
         END IF;
     END LOOP;
 END $$;

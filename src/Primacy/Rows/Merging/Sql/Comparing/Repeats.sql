@@ -35,6 +35,7 @@ SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, colum
 -- If one side has paid an order, and the other has paid and shipped it, only its status shows the common step.
 CREATE TEMP VIEW merge_agreements AS
 SELECT x.*, root, is_known AND fork IS DISTINCT FROM loser
+                  AND (transaction IN (TABLE merge_untied_reruns)) IS NOT TRUE
                   AND (NOT is_time OR is_named_as_event(col) OR fork IS NULL AND NOT is_named_as_stamp(col)) AS is_sign
   FROM merge_conflicts AS x JOIN merge_tables USING (staged)
  WHERE (rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept

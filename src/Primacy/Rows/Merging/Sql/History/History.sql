@@ -117,13 +117,14 @@ END $$;
 
 -- Adds a line to the schema's comment, from which the service learns of the merge. Reading it needs no grant, and runs
 -- no code. The OID distinguishes the database from its copies.
-CREATE FUNCTION publish_result(carried int8, held int8, exported int8, lsn text) RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION publish_result(carried int8, held int8, exported int8, lsn text, undo text DEFAULT NULL)
+RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
         obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'),
-        format('%s time=%s carried=%s held=%s exported=%s%s%s', describe_branch(),
+        format('%s time=%s carried=%s held=%s exported=%s%s%s%s', describe_branch(),
                floor(date_part('epoch', clock_timestamp()))::int8, carried, held, exported, ' end=' || lsn,
-               ' listed=' || (TABLE merge_listed_commits)::text)));
+               ' listed=' || (TABLE merge_listed_commits)::text, undo)));
 END $$;
 
 CREATE FUNCTION describe_branch() RETURNS text LANGUAGE sql AS $$

@@ -10,6 +10,8 @@
 
 -- The transactions whose rows this server has got by the merge "run". "is_indirect" means by way of a lost one.
 CREATE TEMP TABLE merge_received (id int8, committed timestamptz, is_indirect bool, run int8);
+-- The rows that this server's merges have inserted for the originals of a lost merge.
+CREATE TEMP TABLE merge_received_rows (lost_merge int8, root regclass, hash text);
 
 -- The lost undos of merges whose rows this server still has.
 CREATE TEMP VIEW merge_missing_undos AS
@@ -38,6 +40,14 @@ BEGIN
         INSERT INTO merge_received
         SELECT transaction, committed, entry = 'original', (SELECT transaction FROM %1$s WHERE entry = 'run') FROM %1$s
          WHERE entry = 'original' OR entry = 'transaction' AND EXISTS (TABLE merge_lost_runs)
+        $query$, journal);
+    EXECUTE format($query$
+        WITH tables AS MATERIALIZED (SELECT name, root_of((facts ->> 'rel')::oid) FROM %1$s WHERE entry = 'table')
+        INSERT INTO merge_received_rows
+        SELECT o.transaction, root_of, md5(b.after) FROM %1$s AS b JOIN tables USING (name)
+          JOIN %1$s AS m ON m.transaction = b.transaction AND m.entry = 'transaction'
+          JOIN merge_originals AS o ON (o.id, o.committed) = (m.transaction, m.committed)
+         WHERE b.entry = 'row' AND b.change = 'i' AND EXISTS (TABLE merge_originals)
         $query$, journal);
 END $$;
 
@@ -72,7 +82,38 @@ BEGIN
     END LOOP;
 END $$;
 
--- The rows may have other keys here, so those that refer to them must be held back, too.
+-- Returns those of some lost merges that have inserted a row with another key or value than this server's merge.
+CREATE FUNCTION find_differing_merges(t merge_tables, merges int8[]) RETURNS SETOF int8 LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN QUERY EXECUTE format($query$
+        SELECT DISTINCT id FROM (
+            SELECT b."#transaction", md5(%s) FROM %I AS b WHERE b."#change" = 'i' AND b."#transaction" = ANY ($1)
+            EXCEPT ALL SELECT lost_merge, hash FROM merge_received_rows WHERE root = $2) AS others (id)
+        $query$, as_record(t, 'b'), t.staged) USING merges, t.root;
+END $$;
+
+-- A merge that has inserted the same rows here is repeated work, and each row is its own twin (Twins.sql). So later
+-- transactions can build on it.
+CREATE PROCEDURE pass_equal_merges() LANGUAGE plpgsql AS $$
+DECLARE
+    merges int8[] := ARRAY(SELECT id FROM merge_repeated WHERE is_complete
+                           EXCEPT SELECT unnest(ARRAY[transaction, run]) FROM merge_undos);
+    one merge_tables;
+BEGIN
+    IF merges = '{}' THEN
+        RETURN;
+    END IF;
+    merges := ARRAY(SELECT unnest(merges) EXCEPT SELECT find_differing_merges(t, merges) FROM merge_tables AS t);
+    UPDATE merge_held SET code = 'repeated'
+     WHERE code = 'repeated-merge' AND g NOT IN (SELECT g FROM merge_transactions WHERE id <> ALL (merges));
+    FOR one IN TABLE merge_tables LOOP
+        EXECUTE format('INSERT INTO merge_twins SELECT "#row", ''{}'' FROM %I '
+                       'WHERE "#change" = ''i'' AND "#group" IN (TABLE merge_done)', one.staged);
+    END LOOP;
+    ANALYZE merge_twins;
+END $$;
+
+-- If the rows may have other keys here, those that refer to them must be held back, too.
 CREATE PROCEDURE hold_repeated_merges() LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO merge_received
@@ -86,6 +127,7 @@ BEGIN
     SELECT g, 'belongs to a lost merge or undo, or changed its rows, and this server has repeated that',
            'repeated-merge'
       FROM merge_repeated JOIN merge_transactions USING (id) ON CONFLICT DO NOTHING;
+    CALL pass_equal_merges();
     INSERT INTO merge_held
     SELECT g, 'belongs to a lost merge, or changed its rows, and they may have come from this server''s own branch; '
               'if they are missing here, repeat with ' || spell_option('other_branch', '1'), 'own-merge'
@@ -99,6 +141,6 @@ END $$;
 -- When the holds have spread, a group of which nothing is missing counts as carried earlier.
 CREATE PROCEDURE settle_repeated_merges() LANGUAGE sql AS $$
     UPDATE merge_held SET reason = NULL, code = 'carried'
-     WHERE code = 'repeated-merge'
+     WHERE code IN ('repeated-merge', 'repeated') AND EXISTS (TABLE merge_lost_runs)
        AND g NOT IN (SELECT g FROM merge_transactions WHERE id NOT IN (SELECT id FROM merge_repeated WHERE is_complete))
 $$;

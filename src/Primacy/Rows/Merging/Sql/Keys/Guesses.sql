@@ -142,8 +142,18 @@ CREATE FUNCTION may_be_sum(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT NOT is_reference(c) AND (is_decided(c, 'plain') OR is_named_as_sum(c.name) OR NOT is_set_to_new_keys(c))
 $$;
 
+-- Checks whether both runs of a migration explain all conflicts of a column. Their changes must not be added.
+CREATE FUNCTION is_set_by_migration(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    WITH with_other_work AS (
+        SELECT g FROM merge_transactions
+         WHERE id NOT IN (SELECT id FROM merge_migration_parts EXCEPT SELECT find_seeding_parts()))
+    SELECT bool_and(loser IS NOT DISTINCT FROM kept AND g NOT IN (TABLE with_other_work)) IS TRUE
+      FROM merge_conflicts, merge_options
+     WHERE definitions_applied AND (staged, col) = (c.staged, c.name) AND rule IS NULL
+$$;
+
 CREATE FUNCTION propose_rule(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN is_number(c.type) AND is_named_as_sum(c.name) AND NOT is_reference(c)
-                     AND NOT is_decided(c, 'add') THEN 'add'
+                     AND NOT is_decided(c, 'add') AND NOT is_set_by_migration(c) THEN 'add'
                 WHEN c.type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN 'greatest' ELSE 'kept' END
 $$;

@@ -43,6 +43,11 @@ CREATE TEMP TABLE merge_unapplied (change text);
 -- one the highest attnum at the fork. "missing" is the value that it got in existing rows.
 CREATE TEMP TABLE merge_redefined (
     staged text, at_fork oid, name name, change text, number int, missing text, changed_by int8);
+-- Each exported column, by its "place" in the export (Conversions.sql). Empty up to release 0.5.
+--   number        its attnum; null if the loser has added it
+--   file          that of its table at the fork; null if the loser has both altered the column and left that file
+--   converted_by  the transactions that have changed its type
+CREATE TEMP TABLE merge_layouts (staged text, at_fork oid, place int, number int, file oid, converted_by int8[]);
 -- The names that it has given to labels of enums.
 CREATE TEMP TABLE merge_labels (at_fork oid, label text);
 -- Its new tables whose name another table had at the fork.

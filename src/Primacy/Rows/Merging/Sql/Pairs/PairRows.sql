@@ -1,7 +1,8 @@
 -- Reads the rows among which "primacy recover" searches for repeated work. Only its dry run loads this, after its
 -- steps. Each query is limited, so that neither its time nor the client's memory grows with the size of a table.
 
--- The lost transactions that are compared: the latest ones, up to 4 MB, without bulk loads.
+-- The lost transactions that are compared: the latest ones, up to 4 MB, without bulk loads. Those that share a group
+-- are not: their common row is staged with its last writer, so a pair would leave out an edit in place of the insert.
 CREATE TEMP TABLE merge_compared (id int8 PRIMARY KEY);
 -- The tables of which not all lost or newer rows are compared.
 CREATE TEMP TABLE merge_uncompared (root regclass);
@@ -18,14 +19,16 @@ BEGIN
     END LOOP;
     ANALYZE merge_sizes;
     WITH open AS (
-        SELECT id, committed, sum(rows) AS rows, sum(bytes) AS bytes
+        SELECT id, committed, g, sum(rows) AS rows, sum(bytes) AS bytes
           FROM merge_sizes JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
          WHERE state IS DISTINCT FROM 'earlier' AND NOT changes_definitions AND committed IS NOT NULL
            AND code IS DISTINCT FROM 'export'
-         GROUP BY 1, 2),
+         GROUP BY 1, 2, 3),
+    single AS (SELECT g FROM merge_transactions GROUP BY g HAVING count(*) = 1),
     chosen AS (
         INSERT INTO merge_compared
-        SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY committed DESC, id) FROM open WHERE rows <= 1000) AS o
+        SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY committed DESC, id)
+                          FROM open JOIN single USING (g) WHERE rows <= 1000) AS o
          WHERE sum <= 4e6 RETURNING id)
     INSERT INTO merge_uncompared
     SELECT DISTINCT root FROM merge_sizes JOIN (SELECT id FROM open EXCEPT TABLE chosen) AS others USING (id)

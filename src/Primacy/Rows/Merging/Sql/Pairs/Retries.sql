@@ -1,5 +1,6 @@
--- With psql, nothing searches for pairs. So the decision "repeated" on a unique key is followed here, if this server
--- has an equal row for each insert of a transaction, and has also made its other changes.
+-- Nothing searches for pairs with psql, or in a group of several transactions. So the decision "repeated" on a unique
+-- key is followed here, if this server has an equal row for each insert of a transaction, and has also made its other
+-- changes.
 
 -- Numbers other than references are counted, and so clash by chance.
 CREATE FUNCTION is_key_of_retries(t merge_tables, i merge_indexes) RETURNS bool LANGUAGE sql AS $$
@@ -42,16 +43,20 @@ CREATE FUNCTION find_retries() RETURNS SETOF int8 LANGUAGE plpgsql AS $$
 DECLARE
     m record;
     retries int8[] := '{}';
+    unsearched int[] := ARRAY(SELECT g FROM merge_held JOIN merge_transactions USING (g) WHERE code = 'key-taken'
+                               GROUP BY g HAVING count(*) > 1 OR (SELECT is_psql FROM merge_options));
 BEGIN
     FOR m IN
-        SELECT t, i.columns FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel, merge_options
-         WHERE is_psql AND (t).root IN (SELECT root FROM merge_held WHERE code = 'key-taken')
+        SELECT t, i.columns FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
+         WHERE unsearched <> '{}' AND (t).root IN (SELECT root FROM merge_held WHERE code = 'key-taken')
            AND is_key_of_retries(t, i)
     LOOP
         EXECUTE format($query$
             SELECT $1 || ARRAY(SELECT "#transaction" FROM %I WHERE "#row" IN (SELECT unnest($2))
-                                  AND "#group" IN (SELECT g FROM merge_held WHERE (code, root) = ('key-taken', $3)))
-            $query$, (m.t).staged) INTO retries USING retries, find_retried_rows(m.t, m.columns), (m.t).root;
+                                  AND "#group" IN (SELECT g FROM merge_held WHERE (code, root) = ('key-taken', $3))
+                                  AND "#group" IN (SELECT unnest($4)))
+            $query$, (m.t).staged)
+           INTO retries USING retries, find_retried_rows(m.t, m.columns), (m.t).root, unsearched;
     END LOOP;
     RETURN QUERY SELECT unnest(retries) EXCEPT SELECT find_other_work(t) FROM merge_writable WHERE retries <> '{}';
 END $$;

@@ -196,6 +196,9 @@ CREATE PROCEDURE pass_present_steps() LANGUAGE sql AS $$
            ) AS done USING (net, number) WHERE c.r < done.r;
     CALL dispute_passed_steps();
     INSERT INTO merge_rebased SELECT net FROM merge_steps JOIN merge_held USING (g) WHERE state = 'done';
+    -- A repeated merge does not explain a write by the application.
+    DELETE FROM merge_rebased WHERE net IN (
+        SELECT net FROM merge_steps JOIN merge_done USING (g) WHERE transaction IN (TABLE merge_lost_runs));
     DELETE FROM merge_steps WHERE net IN (
         SELECT net FROM merge_steps JOIN merge_held USING (g) WHERE change IN ('d', 'm') AND state <> 'held');
     DELETE FROM merge_steps WHERE g IN (SELECT g FROM merge_held WHERE state <> 'held');

@@ -3,8 +3,11 @@
 --   unfinished  Held transactions have changed a row after applied ones, so it comes back in an earlier state.
 --   tainted     Applied transactions have written a row after a skipped one, and may have read its mistake.
 --   doubled     A repeated migration may have inserted the rows of an earlier run again (Migrations.sql).
+--   unmigrated  This server has run a migration without these rows (Conversions.sql).
 
 CREATE TEMP TABLE merge_doubled (root regclass, transaction int8);
+-- With "is_record", the table is that of the migration's record, and not that of the rows.
+CREATE TEMP TABLE merge_unmigrated (LIKE merge_doubled, is_record bool DEFAULT false);
 
 CREATE TEMP VIEW merge_caveats AS
 WITH real_changes AS (
@@ -27,6 +30,13 @@ SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transaction
            END, root)) AS caveat
   FROM merge_caveats JOIN merge_steps USING (r) JOIN merge_tables USING (staged)
  WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root
+UNION ALL
+SELECT 'unmigrated', root::text, array_agg(DISTINCT transaction),
+       printable(format(CASE WHEN is_record THEN 'wrote rows that a new migration in %s may have missed'
+                             ELSE 'wrote rows of %s that a migration on the current primary may have missed' END
+                        || '; if that has changed values, do the same to these rows', root))
+  FROM merge_unmigrated JOIN merge_transactions ON id = transaction
+ WHERE g NOT IN (SELECT g FROM merge_held WHERE state <> 'earlier') GROUP BY root, is_record
 UNION ALL
 SELECT 'doubled', root::text, array_agg(DISTINCT transaction),
        printable(format('merged earlier, and %s has got equal rows since; compare them, because the migration may '

@@ -8,24 +8,50 @@ CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS 
         OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
 $$;
 
--- Such a tool also commits a migration's inserts on their own, between its definitions and its record.
-CREATE PROCEDURE hold_possible_seeds() LANGUAGE sql AS $$
-    SELECT hold(format($query$
+-- The transactions that may belong to a migration. Such a tool also commits each change of rows on its own, between
+-- the first definitions and the last record. Of a table that only looks like its records, the next write counts.
+CREATE TEMP TABLE merge_migration_parts (g int, id int8, committed timestamptz);
+
+CREATE FUNCTION is_writer_of(tables text[]) RETURNS text LANGUAGE sql AS $$
+    SELECT coalesce('id IN (' || list('SELECT "#transaction" FROM %I', tables, ' UNION ') || ')', 'false')
+$$;
+
+CREATE PROCEDURE find_migration_parts() LANGUAGE plpgsql AS $$
+BEGIN
+    EXECUTE format($query$
         WITH marked AS (
-            SELECT *, id IN (%s) AS is_record FROM merge_transactions WHERE id NOT IN (TABLE merge_left_out)),
+            SELECT *, %s AS may_record, %s AS records FROM merge_transactions
+             WHERE id NOT IN (TABLE merge_left_out EXCEPT SELECT id FROM merge_confirmed)),
         bounded AS (
             SELECT *, max(committed) FILTER (WHERE changes_definitions) OVER earlier AS defined,
-                   max(committed) FILTER (WHERE is_record) OVER earlier AS recorded,
-                   min(committed) FILTER (WHERE is_record) OVER later AS next_recorded
+                   max(committed) FILTER (WHERE may_record) OVER earlier AS recorded,
+                   min(committed) FILTER (WHERE may_record) OVER later AS next_possible,
+                   min(committed) FILTER (WHERE records) OVER later AS next_certain
               FROM marked WINDOW earlier AS (ORDER BY committed), later AS (ORDER BY committed DESC))
-        SELECT g FROM bounded
-         WHERE defined > coalesce(recorded, '-infinity') AND next_recorded IS NOT NULL
-           AND id IN (%s)
-        $query$, string_agg(writers, ' UNION ') FILTER (WHERE records_migrations(t)),
-        string_agg(writers || ' AND "#change" = ''i''', ' UNION ')),
-        'may be a part of a migration; repeat that, then use ' || spell_option('definitions_applied', '1'), 'migration')
-      FROM merge_tables AS t, format('SELECT "#transaction" FROM %I WHERE "#transaction" > 0', staged) AS writers
-    HAVING bool_or(records_migrations(t))
+        INSERT INTO merge_migration_parts
+        SELECT g, id, committed FROM bounded
+         WHERE changes_definitions OR may_record OR defined < next_certain
+            OR defined > coalesce(recorded, '-infinity') AND next_possible IS NOT NULL
+        $query$, is_writer_of(ARRAY(SELECT staged FROM merge_tables AS t WHERE records_migrations(t))),
+        is_writer_of(ARRAY(
+            SELECT staged FROM merge_repeatable_columns WHERE is_record
+            UNION SELECT staged FROM merge_tables WHERE name ~* '([._]|pg)(migrations?|schema_revisions)"?$')));
+END $$;
+
+-- A migration that has updated or deleted rows will do so again, and would then also hit the rows that followed it.
+CREATE PROCEDURE hold_migration_parts() LANGUAGE sql AS $$
+    SELECT hold('SELECT g FROM merge_migration_parts',
+                'may be a part of a migration; repeat that, then use ' || spell_option('definitions_applied', '1'),
+                'migration');
+    SELECT hold(format($query$
+               SELECT g FROM merge_transactions WHERE id IN (SELECT "#transaction" FROM %1$I) AND committed > (
+                   SELECT min(committed) FROM merge_migration_parts JOIN merge_held USING (g)
+                    WHERE state = 'held' AND id NOT IN (TABLE merge_left_out)
+                      AND id IN (SELECT "#transaction" FROM %1$I WHERE "#change" <> 'i'))
+               $query$, staged),
+               format('follows a migration that may change rows of %s; repeat that, then use %s',
+                      name, spell_option('definitions_applied', '1')), 'definitions', root)
+      FROM merge_tables WHERE modifications <> '{}';
 $$;
 
 CREATE PROCEDURE hold_definitions() LANGUAGE plpgsql AS $$
@@ -42,7 +68,7 @@ BEGIN
                      format('may record a migration in %s, whose definitions are held back', name),
                      'migration', root)
            FROM merge_tables AS t WHERE records_migrations(t);
-        CALL hold_possible_seeds();
+        CALL hold_migration_parts();
     END IF;
 END $$;
 

@@ -62,11 +62,18 @@ BEGIN
     END LOOP;
 END $$;
 
--- Gives renamed labels of enums the names that they still have here.
+-- Gives renamed labels of enums the names that they still have here. An export has the last name of each label, so a
+-- value with a former name means another label, which has got that name since.
 CREATE PROCEDURE map_labels() LANGUAGE plpgsql AS $$
 DECLARE
     m record;
 BEGIN
+    PERFORM hold(format(CASE WHEN c.type = typarray THEN 'SELECT "#group" FROM %I WHERE %3$L = ANY (%2$I::text[])'
+                             ELSE 'SELECT "#group" FROM %I WHERE %I = %L' END, staged, c.name, enumlabel),
+                 format('needs the lost renaming of a label of %s; repeat that', y.oid::regtype), 'definitions', c.root)
+       FROM merge_labels JOIN pg_enum AS e ON e.oid = at_fork JOIN pg_type AS y ON y.oid = enumtypid
+       JOIN merge_columns AS c ON c.type::oid IN (y.oid, typarray)
+      WHERE is_same_system() AND label <> enumlabel::text;
     FOR m IN
         SELECT staged, c.name, label, enumlabel::text AS here, c.type = typarray AS is_array
           FROM merge_labels JOIN pg_enum AS e ON e.oid = at_fork JOIN pg_type AS y ON y.oid = enumtypid
@@ -85,14 +92,17 @@ CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unn
 CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
     INSERT INTO merge_held
     SELECT g, CASE WHEN l.id IS NOT NULL AND kind = 'rows'
-                   THEN format('wrote rows that the export lacks, because transaction %s has dropped or truncated '
-                               'their new table; get them from a restore to just before that', cause)
+                   THEN format('wrote values that the export lacks, because transaction %s has removed their '
+                               'table or column; get them from a restore to just before that', cause)
                    WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which stays out', cause)
                    ELSE 'needs a lost change of definitions; repeat that, then use '
                         || spell_option('definitions_applied', '1') END, 'definitions'
       FROM merge_options, merge_waiting AS w JOIN merge_transactions AS m ON m.id = w.transaction
       LEFT JOIN merge_left_out AS l ON l.id = cause
-     WHERE CASE WHEN l.id IS NULL THEN NOT definitions_applied ELSE kind <> 'column' END
+     WHERE CASE WHEN l.id IS NULL THEN NOT definitions_applied
+                -- Conversions.sql holds only the changes that need the converted columns.
+                WHEN kind = 'type' THEN cause NOT IN (SELECT unnest(converted_by) FROM merge_layouts)
+                ELSE kind = 'rows' END
      ORDER BY l.id ON CONFLICT DO NOTHING;
     SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" IN '
                        '(SELECT transaction FROM merge_waiting WHERE cause = %L)', staged, changed_by),
@@ -324,16 +334,21 @@ CREATE TEMP VIEW merge_new_tables AS
 SELECT staged FROM merge_tables JOIN pg_type AS y ON typrelid = rel, first_after_fork() AS first
  WHERE without_epoch(y.xmin::text::int8 - first) < count_ids_from(first);
 
+-- Checks for the table in which a known tool records its migrations, or one that a decision names.
+CREATE FUNCTION is_record_table(name text, rel regclass) RETURNS bool LANGUAGE sql AS $$
+    SELECT $1 ~* ('[.]"?_*(((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_)?migrations|schema_version'
+                  '|flyway_schema_history|alembic_version|goose_db_version|databasechangelog|sequelizemeta'
+                  '|efmigrationshistory|doctrine_migration_versions)"?$')
+        OR $2 IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
+$$;
+
 -- The columns in which two runs of a migration write the same. A tool's record also describes the run itself.
 CREATE TEMP VIEW merge_repeatable_columns AS
 SELECT c.staged, c.name, c.number, is_record,
        ((c.staged, c.name) IN (SELECT staged, col FROM merge_serials)
         OR c.type = ANY ('{uuid,timestamp,timestamptz}'::regtype[])) AND NOT is_record AS is_drawn
   FROM merge_tables AS t JOIN merge_columns AS c USING (staged), LATERAL (
-       SELECT (t.name ~* ('[.]"?_*(((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_)?migrations|schema_version'
-                          '|flyway_schema_history|alembic_version|goose_db_version|databasechangelog|sequelizemeta'
-                          '|efmigrationshistory|doctrine_migration_versions)"?$')
-               OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations'))
+       SELECT is_record_table(t.name, t.root)
               AND NOT EXISTS (SELECT FROM merge_foreign_keys WHERE parent = t.root)) AS r (is_record)
  WHERE c.number > 0 AND NOT is_generated
    AND NOT (c.type = ANY ('{timestamp,timestamptz}'::regtype[]) AND (has_default OR is_record))
@@ -418,6 +433,39 @@ CREATE PROCEDURE find_doubled_seeds() LANGUAGE sql AS $$
                     WHERE definitions_applied AND changes_definitions)
 $$;
 
+-- The lost migrations whose record shows that this server has run them, too. A value that both runs have written is
+-- no conflict, and what remains is their work on the lost rows.
+CREATE TEMP TABLE merge_reruns (id int8);
+-- Those whose changes are certainly their own. A row without versions is staged with its last writer.
+CREATE TEMP VIEW merge_untied_reruns AS
+SELECT id FROM merge_reruns JOIN merge_transactions USING (id)
+ WHERE g NOT IN (SELECT g FROM merge_transactions WHERE id NOT IN (TABLE merge_reruns));
+
+-- Returns the parts of migrations that insert other rows than their records.
+CREATE FUNCTION find_seeding_parts() RETURNS SETOF int8 LANGUAGE plpgsql AS $$
+DECLARE
+    rows text;
+BEGIN
+    FOR rows IN SELECT staged FROM merge_tables EXCEPT SELECT staged FROM merge_repeatable_columns WHERE is_record LOOP
+        RETURN QUERY EXECUTE format('SELECT id FROM merge_migration_parts '
+                                    'WHERE id IN (SELECT "#transaction" FROM %I WHERE "#change" = ''i'')', rows);
+    END LOOP;
+END $$;
+
+-- Inserts and shares of sums are not compared with this server's values, so they would count twice.
+CREATE PROCEDURE check_reruns() LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT EXISTS (TABLE merge_reruns) THEN
+        RETURN;
+    END IF;
+    PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = ''u'' AND %s '
+                        'AND "#transaction" IN (TABLE merge_reruns)', staged, sets(c)),
+                 format('is a migration that both sides have run, and ''add %s'' would count it twice; repeat this '
+                        'without that decision', name_of(root, name)), 'migration', root)
+       FROM merge_columns AS c WHERE rule_of(c) = 'add' AND NOT is_version(c);
+    DELETE FROM merge_reruns WHERE id IN (SELECT find_seeding_parts());
+END $$;
+
 -- A repeated migration has written its rows itself: its record, and rows that it inserts along with its definitions.
 -- Each lost row that has such a twin is left out. A person must compare if the twin has another ID, to which lost rows
 -- do not refer, or if the migration has filled a new table differently.
@@ -429,10 +477,17 @@ DECLARE
     twins int[];
     has_other_ids bool;
     seeded int8;
+    is_stated bool := EXISTS (
+        SELECT FROM merge_options, merge_transactions WHERE definitions_applied AND changes_definitions);
+    excluded int[] := ARRAY(SELECT g FROM merge_held WHERE state = 'earlier' OR NOT is_stated);
 BEGIN
-    IF NOT EXISTS (SELECT FROM merge_options, merge_transactions WHERE definitions_applied AND changes_definitions) THEN
+    IF NOT EXISTS (TABLE merge_migration_parts) THEN
         RETURN;
     END IF;
+    -- A migration without definitions shows only by its record. If it inserts more, a person has to ask for the rest.
+    excluded := excluded || ARRAY(
+        SELECT g FROM merge_migration_parts WHERE NOT is_stated AND id IN (
+            SELECT find_seeding_parts() EXCEPT SELECT id FROM merge_pair_answers WHERE verb = 'unrelated'));
     own := ARRAY(TABLE merge_own_migrations);
     FOR m IN
         SELECT t, c.*, y.xmin::text::int8 AS creator, EXISTS (
@@ -446,15 +501,16 @@ BEGIN
                                      'ELSE b.%2$I END AS %2$I',
                                         number, name), ', ') AS completed
                  FROM merge_repeatable_columns WHERE staged = (t).staged GROUP BY is_record) AS c
+         WHERE is_stated OR is_record
     LOOP
         EXECUTE format($query$
             SELECT array_agg("#row") FROM %I
-             WHERE "#group" NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
+             WHERE "#group" NOT IN (SELECT unnest($4))
                AND CASE WHEN $1 THEN "#change" = 'i' OR "#change" = 'u' AND $3 WHEN "#change" <> 'i' THEN false
                         WHEN $2 THEN "#group" IN (SELECT g FROM merge_transactions WHERE changes_definitions)
                         ELSE "#transaction" IN (SELECT id FROM merge_transactions WHERE changes_definitions) END
             $query$, (m.t).staged) INTO candidates USING m.is_record, m.creator = ANY (own),
-                                                         'id' <> ALL ((m.t).columns);
+                                                         'id' <> ALL ((m.t).columns), excluded;
         CONTINUE WHEN candidates IS NULL;
         SELECT coalesce(array_agg(pair[1]), '{}'), bool_or(pair[2] = 1) INTO twins, has_other_ids
           FROM ask_owner((m.t).rel, format($query$
@@ -482,7 +538,9 @@ BEGIN
                          'migration', (m.t).root);
         ELSE
             PERFORM rebase_inserts(m.t, twins);
-            EXECUTE format('DELETE FROM %I WHERE "#row" IN (SELECT unnest($1))', (m.t).staged) USING twins;
+            EXECUTE format('WITH omitted AS (DELETE FROM %I WHERE "#row" IN (SELECT unnest($1)) RETURNING *) '
+                           'INSERT INTO merge_reruns SELECT "#transaction" FROM omitted WHERE $2', (m.t).staged)
+              USING twins, m.is_record;
         END IF;
     END LOOP;
 END $$;

@@ -110,6 +110,7 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     INSERT INTO merge_journal (entry, name, facts)
     SELECT 'run', origin_of(started),
            jsonb_build_object('fork', (SELECT fork FROM merge_branch), 'timeline', timeline, 'side', side,
+                              'end', (TABLE merge_branch_end),
                               'oldest', without_epoch(txid_snapshot_xmin(txid_current_snapshot())))
       FROM merge_source
     UNION ALL
