@@ -25,13 +25,15 @@ data:
                 - { key: wrapper, path: primacy/pg_rewind, mode: 0555 }
                 - { key: wrapper, path: primacy/postgres, mode: 0555 }
     # After its first directory, this is the PATH of an image that is based on Debian, for any major version.
+    # The last directory is for the sidecar of the Barman Cloud plugin, which gets this variable, too.
     - op: add
       path: /spec/env
       value:
         - name: PATH
           value: "/projected/primacy:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\
             :/usr/lib/postgresql/19/bin:/usr/lib/postgresql/18/bin:/usr/lib/postgresql/17/bin\
-            :/usr/lib/postgresql/16/bin:/usr/lib/postgresql/15/bin:/usr/lib/postgresql/14/bin:/usr/lib/postgresql/13/bin"
+            :/usr/lib/postgresql/16/bin:/usr/lib/postgresql/15/bin:/usr/lib/postgresql/14/bin:/usr/lib/postgresql/13/bin\
+            :/venv/bin"
   wrapper: |
     #!/bin/sh
     # Primacy's hook in database pods. It copies the WAL of a former primary to DATA.rescue, where Primacy reads it by SQL.
@@ -59,6 +61,7 @@ data:
     rewind_seconds=60
     # Neither a liveness probe nor the end of a pod waits much longer.
     restart_seconds=20
+    use_archive='If commits stay missing, get them from the WAL archive: primacy recover CLUSTER --from DIR'
 
     say() { echo "primacy: $*" >&2; }
     to_number() { echo $(((0x${1%/*} << 32) + 0x${1#*/})); }
@@ -73,7 +76,7 @@ data:
         for place in $places; do
             [ -f "$place/$1" ] && [ -x "$place/$1" ] && [ ! "$place/$1" -ef "$0" ] && echo "$place/$1" && return
         done
-        say "$1 is not in $PATH"
+        say "the program $1 was not found in $PATH: add its directory to PATH, or remove the hook"
         return 1
     )
 
@@ -172,12 +175,12 @@ data:
     delete_expired() {
         [ $(($(used_kib "$data.rescue") * 100)) -gt $(($(free_kib "$data.rescue") * kept_percent)) ] || return 0
         find "$data.rescue" -path "$data.rescue/rescue-*/*" -type f -mmin +$((kept_days * 24 * 60)) -print -delete |
-            sed 's/^/primacy: deleted to make room: /'
+            sed 's/^/primacy: deleted an expired copy of WAL to free space: /'
         find "$data.rescue" -path "$data.rescue/rescue-*" -type d -empty -delete
     }
 
     # Prints the segments, the most needed first. Rows are decoded from the position $1 on. The newest segment comes
-    # second, because behind a gap it shows Primacy that a rest is missing. Earlier WAL has page images.
+    # second, so that Primacy can detect missing segments before it. Earlier WAL has page images.
     rank_segments() {
         first='' later='' earlier=''
         for file in $segments; do
@@ -225,7 +228,7 @@ data:
         done
         ranked=$(rank_segments "$1")
         count=$(count_room "$out") || return
-        # What an earlier start has copied gives way to segments that are needed more.
+        # Copies from an earlier start are deleted if more important segments need their space.
         for file in $(echo "$ranked" | tail -n +$((count + 1))); do
             if [ -e "$out/$file" ] || [ -e "$out/$file.outdated" ]; then rm -f "$out/$file" "$out/$file.outdated"; fi
         done
@@ -272,9 +275,10 @@ data:
         remember_answers
         # Before a promotion, the fork will be near the standbys' position.
         if copy_segments "${fork:-$reached}"; then
-            say "the WAL is kept in $out"
+            say "saved the WAL in $out. Primacy reads it after the rejoin, and alerts if commits were lost."
         else
-            say "only a part of the WAL is kept in $out: there is no room for $file and the rest"
+            say "saved only a part of the WAL in $out: $file and later files were not copied." \
+                "Check the free space of this volume. $use_archive"
         fi
     }
 
@@ -288,7 +292,9 @@ data:
         keep_wal "$@" </dev/null >"$log" 2>&1 &
         worker=$!
         while kill -0 $worker 2>/dev/null && [ "$(date +%s)" -lt $deadline ]; do sleep 0.1; done
-        if kill -KILL $worker 2>/dev/null; then say "the copy may be incomplete: there is no time for the rest"; fi
+        if kill -KILL $worker 2>/dev/null; then
+            say "saving the WAL took too long and was stopped, so the copy may be incomplete. $use_archive"
+        fi
         cat "$log" >&2
         rm -f "$data".rescue/rescue-*/pg_wal/.copy
     }
@@ -334,11 +340,12 @@ data:
     # the hook, and PGDATA.
     configure_patroni() (
         case $(timeout $restart_seconds "$(find_real patroni)" --version) in
-            *' '[12].* | *' '3.0.[012]) say "the hook needs Patroni 3.0.3 or later" && return 1 ;;
+            *' '[12].* | *' '3.0.[012]) say "the hook is off: use an image with Patroni 3.0.3 or later" && return 1 ;;
         esac
         data=$(sed -n 's/^  data_dir: \(\/[[:alnum:]/._-]*\)$/\1/p' "$1")
         if [ -z "$data" ] || grep -Eq '^  (bin_name|before_stop):' "$1"; then
-            say "the hook is left out, because $1 sets bin_name or before_stop, or has no plain data_dir"
+            say "the hook is off, so a rewind saves no WAL. Remove bin_name and before_stop from the settings in $1," \
+                "and use a data_dir without quotes or special characters."
             return 1
         fi
         mkdir -p "$scratch" && ln -sf "$1" "$scratch/1.yml" &&
@@ -352,7 +359,8 @@ data:
     case "${0##*/} $1" in
         'pg_rewind '*) before_rewind "$@" ;;
         'postgres '*) mark "$scratch/proof" installed "$0" ;;
-        'patroni /'*.yml) configure_patroni "$1" && set -- "$scratch" ;;
+        # With an option, such as --validate-config, a person runs it beside the pod's own Patroni.
+        'patroni /'*.yml) [ -z "$2" ] && configure_patroni "$1" && set -- "$scratch" ;;
         'keep-wal mark')
             mark "$data/patroni.dynamic.json" "${0%/*}/pg_rewind" "$0"
             exit 0

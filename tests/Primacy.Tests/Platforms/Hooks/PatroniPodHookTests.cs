@@ -1,4 +1,6 @@
 using System.Text.Json.Nodes;
+using CliWrap;
+using CliWrap.Buffered;
 using Primacy.Hooks.Pods;
 using Primacy.Losses.Fetching;
 using Primacy.Peers;
@@ -47,6 +49,31 @@ public sealed class PatroniPodHookTests
 
         async Task<string[]> MarksAsync(string node) =>
             [.. await stack.QueryAsync(node, "SELECT mark FROM commits ORDER BY 1", "orders")];
+    }
+
+    [Fact]
+    public async Task Patroni_RunByHandWithAnOption_GetsItsArguments_AndLeavesTheRunningSettingsAlone()
+    {
+        Assert.SkipWhen(Patroni is null, "PRIMACY_PATRONI names no Patroni (see eng/patroni)");
+        var cancellation = TestContext.Current.CancellationToken;
+        using var home = new TemporaryDirectory();
+        await File.WriteAllTextAsync(home["script"], EmbeddedFiles.ReadText("hooks/keep-wal"), cancellation);
+        await File.WriteAllTextAsync(home["new.yml"], $"postgresql:\n  data_dir: {home["data"]}\n", cancellation);
+
+        var run = await new Command("sh")
+            .WithArguments(["-c", $"install -D script hook/patroni && hook/patroni {home["new.yml"]} --version"])
+            .WithWorkingDirectory(home.Path)
+            .WithEnvironmentVariables(variables =>
+                variables
+                    .Set("TMPDIR", home.Path)
+                    .Set("PYTHONPATH", $"{Patroni}/lib/python3/dist-packages")
+                    .Set("PATH", $"{Patroni}/bin:/usr/bin:/bin")
+            )
+            .WithValidation(CommandResultValidation.None)
+            .ExecuteBufferedAsync(cancellation);
+
+        Assert.False(Path.Exists(home["primacy-hook"]));
+        Assert.StartsWith("patroni 4.", run.StandardOutput, StringComparison.Ordinal);
     }
 
     static async Task CrashAsync(PodStack stack, string lost, string kept)

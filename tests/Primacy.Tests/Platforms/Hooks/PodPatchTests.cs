@@ -81,6 +81,19 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         );
 
     [Fact]
+    public void CloudNativePg_WithThePatchOfAnEarlierRelease_GetsThePathOfTheArchivesPlugin()
+    {
+        var (present, earlier) = (new ResourceSpec([]), new ResourceSpec([]));
+        new CloudNativePgPatch().AddHook(present);
+        earlier["env"] = JsonNode.Parse($"{present["env"]}".Replace(":/venv/bin", "", StringComparison.Ordinal));
+
+        new CloudNativePgPatch().AddHook(earlier);
+
+        Assert.EndsWith(":/venv/bin", $"{earlier["env"]![0]!["value"]}", StringComparison.Ordinal);
+        Assert.Equal($"{present["env"]}", $"{earlier["env"]}");
+    }
+
+    [Fact]
     public async Task Bitnami_GetsTheShippedValues_OrKeepsItsOwnCommand()
     {
         var cluster = OperatorClusters.Bitnami;

@@ -57,6 +57,32 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
     }
 
     [Theory]
+    [InlineData("", true)]
+    [InlineData("absent", false)]
+    public async Task Host_WhileCommitsWaitForAStandby_KeepsOnlyTheWal(string standbys, bool exports)
+    {
+        var before = $$"""
+            mkdir -p data.rescue/hooks && touch data.rescue/hooks/rewind
+            stub primacy 'echo the export runs; exit 1'
+            wait_for() {
+                psql -Xq -d "$PRIMARY" -c "ALTER SYSTEM SET synchronous_standby_names = '$1'" -c 'SELECT pg_reload_conf()'
+            }
+            wait_for '{{standbys}}'
+            waiting="SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+            for attempt in $(seq 100); do
+                [ -n '{{standbys}}' ] && [ -z "$(psql -XAt -d "$PRIMARY" -c "$waiting")" ] || break
+                timeout 1 psql -Xq -d "$PRIMARY" -c "SELECT pg_logical_emit_message(true, 'a', 'b')" || true
+            done
+            """;
+
+        var output = await RunAsync("host", before, after: "wait_for ''");
+
+        Assert.Contains(Continued, output, StringComparison.Ordinal);
+        Assert.Equal(exports, output.Contains("the export runs", StringComparison.Ordinal));
+        Assert.Equal(Enumerable.Range(1, Orders), ListKept());
+    }
+
+    [Theory]
     [MemberData(nameof(InPods))]
     public async Task Pod_WhoseCopyHangs_Continues(string hook)
     {
@@ -65,7 +91,7 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
             sed -i 's/^\(re[a-z]*_seconds\)=.*/\1=2/' pod/*
             """;
 
-        Assert.Matches($"(?s)no time for the rest.*{Continued}", await RunAsync(hook, Hang));
+        Assert.Matches($"(?s)took too long.*primacy recover.*{Continued}", await RunAsync(hook, Hang));
     }
 
     [Fact]
