@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
@@ -115,12 +116,19 @@ internal sealed partial class RepairLog(
         }
     }
 
-    /// <summary>Checks for a complete export in the open split, after which no client has passed the fence.</summary>
+    /// <summary>
+    /// Checks whether the fenced servers of the open split have no rows of their own, or a complete export after which
+    /// no client has passed the fence.
+    /// </summary>
     public bool HasSavedRows(ClusterSnapshot snapshot)
     {
+        if (snapshot.FindSplit() is not { Verdict.Split.Sides: var sides } split)
+            return false;
+        SplitSide[] open = [.. sides.Where(side => side.AcceptsWrites)];
+        if (open is [var kept] && SplitLoss.Of(split.Verdict, kept.Instance) is { Count: 0, IsFinal: true })
+            return true;
         lock (_gate)
-            return snapshot.FindSplit() is { Verdict.Split.Sides: var sides } split
-                && sides.Count(side => side.AcceptsWrites) <= 1
+            return open.Length <= 1
                 && _savedRows.TryGetValue(snapshot.Cluster, out var saved)
                 && saved.Incident == split.Key
                 && saved.Rows.IsComplete;

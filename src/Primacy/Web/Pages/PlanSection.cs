@@ -15,7 +15,7 @@ internal sealed record PlanSection(
 {
     public const int LinesMax = 12;
 
-    /// <summary>True if the rows of the fenced server are exported completely, with or without a run.</summary>
+    /// <summary>True if no row of the fenced server is left to export, with or without a run.</summary>
     public bool HasSavedRows { get; init; }
 
     /// <summary>The reasons why there is no plan, each with a remedy.</summary>

@@ -223,6 +223,8 @@ public sealed class ProtectionTests : IAsyncLifetime
             return await Record.ExceptionAsync(() => RunAsync(2, "INSERT INTO beat DEFAULT VALUES"))
                 is PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction };
         });
+        // Its count of zero was known before the fence, so no export follows.
+        await service.PageShowsAsync("/clusters/orders", "<li class=\"done\">data saved");
     }
 
     [Fact]
