@@ -119,6 +119,31 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
     }
 
     [Theory]
+    [InlineData("/readiness-probe.sh", "7")]
+    [InlineData("/own", null)]
+    public async Task Bitnami_KeepsTheTimingOfItsProbes_AndAProbeOfTheUser(string readiness, string? period)
+    {
+        var cluster = OperatorClusters.Bitnami;
+        await CreateAsync(cluster);
+        var patch = $$"""
+            { "spec": { "template": { "spec": { "containers": [{
+              "name": "postgresql", "image": "postgresql",
+              "livenessProbe": { "exec": { "command": ["/liveness-probe.sh"] }, "initialDelaySeconds": 1800 },
+              "readinessProbe": { "exec": { "command": ["{{readiness}}"] }, "periodSeconds": 7 }
+            }] } } } }
+            """;
+        var path = $"/apis/apps/v1/namespaces/{_ns}/statefulsets/{cluster.Secret}";
+        await _plane.PatchAsync(path, JsonNode.Parse(patch)!.AsObject());
+
+        var values = Parse(await PrintAsync("install", cluster))["postgresql"]!;
+
+        var shipped = ReadManifest("postgresql-ha.probes.yaml")["postgresql"]!;
+        Assert.Equal($"{shipped["customLivenessProbe"]!["exec"]}", $"{values["customLivenessProbe"]!["exec"]}");
+        Assert.Equal("1800", $"{values["customLivenessProbe"]!["initialDelaySeconds"]}");
+        Assert.Equal(period, values["customReadinessProbe"] is { } probe ? $"{probe["periodSeconds"]}" : null);
+    }
+
+    [Theory]
     [InlineData("install orders", "NAMESPACE.NAME")]
     [InlineData("remove shop.orders --purge", "--purge cannot be combined with CLUSTER")]
     [InlineData("install --dry-run --context other", "--context requires CLUSTER")]
