@@ -218,9 +218,14 @@ postgresql:
       # At the next start, no server may answer. The standbys' position holds only until this server writes again.
       remember_answers() {
           [ "$directory/reached" -nt "$newest" ] || rm -f "$directory/reached"
+          [ -z "$fork" ] || echo "$fork" >"$directory/fork"
           fork=${fork:-$(cat "$directory/fork" 2>/dev/null)}
+          # This server was kept after that split: it has written since, and a standby has followed it.
+          if [ -n "$fork" ] && [ "$newest" -nt "$directory/fork" ] && [ "${reached:-0}" -gt "$fork" ]; then
+              fork=''
+              rm -f "$directory/fork"
+          fi
           reached=${reached:-$(cat "$directory/reached" 2>/dev/null)}
-          echo "$fork" >"$directory/fork"
           echo "$reached" >"$directory/reached"
       }
 

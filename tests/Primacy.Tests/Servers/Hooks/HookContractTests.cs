@@ -121,6 +121,29 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
         );
     }
 
+    [Theory]
+    [InlineData("touch $segment $newest", new[] { 3, 4, 5, Orders })]
+    [InlineData("", new[] { 1, 2, 3, Orders })]
+    public async Task Pod_WhoseStandbyIsBeyondAnEarlierFork_ForgetsItOnlyAfterNewWrites(string write, int[] kept)
+    {
+        const string Alone = "REPMGR_PARTNER_NODES= pod/keep-wal run true";
+        var before = $$"""
+            {{TightVolume}}
+            rm stubs/cp
+            pod/keep-wal run true
+            segment=$(grep -rl 'lost order 4' data/pg_wal) newest=$(grep -rl 'lost order {{Orders}}' data/pg_wal)
+            {{write}}
+            {{Alone}}
+            system=$(psql -XAt -d "$PRIMARY" -c 'SELECT system_identifier FROM pg_control_system()')
+            stub psql "echo '$system|1|0/$(echo $segment | tail -c 4)00000|'"
+            sed -i s,/usr/lib/postgresql,/missing, pod/*
+            """;
+
+        await RunAsync("start of a pod", before, after: Alone);
+
+        Assert.Equal(kept, ListKept());
+    }
+
     int[] ListKept() =>
         [.. Enumerable.Range(1, Orders).Where(id => RejoinedServer.Keeps($"{_home}/data.rescue", $"lost order {id}"))];
 
