@@ -119,6 +119,16 @@ data:
     # Runs a command of the replication protocol, which every manager's login may use, also on a standby.
     ask() { timeout 4 "$(find_real psql)" -XAtw -d "$1 dbname=postgres replication=database" -c "$2"; }
 
+    # Prints the number and the start of each later timeline in the history $1 of the timeline $2. A history's own lines
+    # name only the parent, so they are equal after two promotions at one position.
+    list_timelines() (
+        begin=''
+        printf '%s\n' "$1" "$2" | grep '^[0-9]' | while read -r number end _; do
+            [ -z "$begin" ] || echo "$number $begin"
+            begin=$end
+        done
+    )
+
     # Prints "fork POSITION" where a server's history and ours part, "behind POSITION" if only we have left its
     # timeline, or else "reached POSITION" with the end of its WAL.
     compare_history() {
@@ -126,11 +136,11 @@ data:
         timeline=$(echo "$identity" | cut -d '|' -f 2)
         theirs=''
         [ "$timeline" = 1 ] || theirs=$(ask "$1" "TIMELINE_HISTORY $timeline") || return
-        switches=$(printf '%s\n' "${theirs#*|}" "$history" | cut -sf 1,2 | sort | uniq -u | cut -f 2)
-        kind=behind
-        for position in $(echo "$theirs" | cut -sf 2); do
-            case $history in *"$position"*) ;; *) kind=fork ;; esac
-        done
+        theirs=$(list_timelines "${theirs#*|}" "$timeline")
+        ours=$(list_timelines "$history" $((0x${newest%????????????????})))
+        switches=$(printf '%s\n' "$theirs" "$ours" | sort | uniq -u | cut -d ' ' -f 2)
+        only_theirs=$(printf '%s\n' "$theirs" "$ours" "$ours" | sort | uniq -u)
+        if [ -n "$only_theirs" ]; then kind=fork; else kind=behind; fi
         for position in $(echo "$switches" | grep -Ex '[0-9A-F]+/[0-9A-F]+'); do
             echo "$kind $(to_number "$position")"
         done

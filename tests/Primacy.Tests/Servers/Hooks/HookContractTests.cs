@@ -38,6 +38,13 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
 
     public static TheoryData<string> InPods => [.. Calls.Keys.Where(hook => hook is not "host")];
 
+    /// <summary>Gives the WAL the names of timeline 3, which begins where the other server's timeline 2 does.</summary>
+    string SecondPromotion =>
+        $$"""
+            cp {{crash.Server.DirectoryOf(2)}}/pg_wal/00000002.history data/pg_wal/00000003.history
+            for file in data/pg_wal/00000001*; do mv $file data/pg_wal/00000003${file#*/00000001}; done
+            """;
+
     [Theory]
     [MemberData(nameof(All))]
     public async Task Hook_WithRoom_KeepsEveryCommit(string hook)
@@ -142,6 +149,21 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
         await RunAsync("start of a pod", before, after: Alone);
 
         Assert.Equal(kept, ListKept());
+    }
+
+    [Theory]
+    [MemberData(nameof(All))]
+    public async Task Hook_AfterTwoPromotionsAtOnePosition_BeginsThere(string hook)
+    {
+        const string Advance = """
+            for n in 1 2; do
+                psql -Xq -d "$PRIMARY" -c "SELECT pg_logical_emit_message(true, 'a', 'b'), pg_switch_wal()"
+            done
+            """;
+
+        await RunAsync(hook, $"{Advance}\n{SecondPromotion}\n{TightVolume}");
+
+        Assert.Equal([1, 2, 3, hook is "host" ? 4 : Orders], ListKept());
     }
 
     int[] ListKept() =>
