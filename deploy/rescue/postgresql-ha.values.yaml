@@ -113,7 +113,8 @@ postgresql:
           ours=$(list_timelines "$history" $((0x${newest%????????????????})))
           switches=$(printf '%s\n' "$theirs" "$ours" | sort | uniq -u | cut -d ' ' -f 2)
           only_theirs=$(printf '%s\n' "$theirs" "$ours" "$ours" | sort | uniq -u)
-          if [ -n "$only_theirs" ]; then kind=fork; else kind=behind; fi
+          # At a start, a server that is behind may still follow us. A rewind or a reinit makes us follow it.
+          if [ -n "$only_theirs" ] || [ "$occasion" != start ]; then kind=fork; else kind=behind; fi
           for position in $(echo "$switches" | grep -Ex '[0-9A-F]+/[0-9A-F]+'); do
               echo "$kind $(to_number "$position")"
           done

@@ -166,6 +166,21 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
         Assert.Equal([1, 2, 3, hook is "host" ? 4 : Orders], ListKept());
     }
 
+    [Theory]
+    [MemberData(nameof(InPods))]
+    public async Task Pod_ThatAloneHasLeftTheTimeline_BeginsAtItsPromotion(string hook)
+    {
+        const string Upstream = """
+            system=$(psql -XAt -d "$PRIMARY" -c 'SELECT system_identifier FROM pg_control_system()')
+            stub psql "echo '$system|1|1/0|'"
+            sed -i s,/usr/lib/postgresql,/missing, pod/*
+            """;
+
+        await RunAsync(hook, $"{SecondPromotion}\n{Upstream}\n{TightVolume}");
+
+        Assert.Equal([1, 2, 3, Orders], ListKept());
+    }
+
     int[] ListKept() =>
         [.. Enumerable.Range(1, Orders).Where(id => RejoinedServer.Keeps($"{_home}/data.rescue", $"lost order {id}"))];
 
