@@ -45,6 +45,8 @@ postgresql:
       # Prints the path of a program. Spilo has several versions of PostgreSQL, and only the newest one in PATH.
       find_real() (
           places=/usr/lib/postgresql/$(cat "$data/PG_VERSION" 2>/dev/null)/bin:$PATH
+          # CloudNativePG finds all other programs by PATH, which the user may have set.
+          case $0 in */projected/primacy/*) places=$PATH:$places ;; esac
           IFS=:
           for place in $places; do
               [ -f "$place/$1" ] && [ -x "$place/$1" ] && [ ! "$place/$1" -ef "$0" ] && echo "$place/$1" && return

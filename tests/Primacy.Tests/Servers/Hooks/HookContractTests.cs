@@ -181,6 +181,24 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
         Assert.Equal([1, 2, 3, Orders], ListKept());
     }
 
+    [Theory]
+    [InlineData("projected/primacy", "PATH")]
+    [InlineData("tmp/primacy-hook", "the version")]
+    [InlineData("etc/postgres/primacy", "the version")]
+    public async Task Pod_PrefersPathToTheDirectoryOfItsVersion_OnlyUnderCloudNativePg(string mount, string expected)
+    {
+        var after = $"""
+            stub pg_rewind 'echo found by the version'
+            install -D stubs/pg_rewind versions/$(cat data/PG_VERSION)/bin/pg_rewind
+            stub pg_rewind 'echo found by PATH'
+            sed -i s,/usr/lib/postgresql,$PWD/versions, pod/pg_rewind
+            install -D pod/pg_rewind {mount}/pg_rewind
+            PATH=$PWD/{mount}:$PATH pg_rewind --version
+            """;
+
+        Assert.Contains($"found by {expected}", await RunAsync("start of a pod", "", after), StringComparison.Ordinal);
+    }
+
     int[] ListKept() =>
         [.. Enumerable.Range(1, Orders).Where(id => RejoinedServer.Keeps($"{_home}/data.rescue", $"lost order {id}"))];
 
