@@ -17,6 +17,9 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
     const string DynamicScript = "dynamic-pre-promote";
     const string Token = "catch-up.token";
 
+    /// <summary>The file with the command that the installation has put into the hook's line.</summary>
+    const string FormerCommand = "former-pre-promote";
+
     /// <summary>Only a refusal stops the promotion, and not a program that is missing or was killed.</summary>
     const string IsNotRefused = "[ $? != 2 ]";
 
@@ -70,6 +73,9 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                 IsDone = IsExpected(member) || !member.IsRunning,
             },
             member.Set(setting, ValueOf(member, directory, FindFormer(member))),
+            .. member.Manager is HaManagers.Patroni && FindFormer(member) is { } former
+                ? (HookChange[])[member.Write($"{directory}/{FormerCommand}", former, ManagedMember.Private)]
+                : [],
             .. member.Forward(Script),
             .. directory == member.MarkerDirectory
                 ? []
@@ -103,6 +109,10 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             throw new HookException(
                 $"the catch-up hook does not run the inherited {SettingOf(member)} '{inherited}'. "
                     + "Run: primacy hooks install"
+            );
+        if (RunsOutdatedCommand(member))
+            throw new HookException(
+                $"the catch-up hook runs an earlier value of {SettingOf(member)}. Run: primacy hooks install"
             );
         var result = member.IsRunning
             ? $"works. {await AskAsync(member, script, cancellation)}"
@@ -168,11 +178,22 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             member.Manager is HaManagers.Patroni
             && member.Configuration.GetInherited(setting) is not null
             && value == ValueOf(member, directory, former: null);
-        if (!isUnchanged && !lacksInherited)
+        if (!isUnchanged && !lacksInherited && !RunsOutdatedCommand(member))
             throw new HookException(
                 $"{setting} in {member.Configuration.Path} was edited after the installation: set it to your own "
                     + "command alone, without the hook, and repeat this"
             );
+    }
+
+    /// <summary>Checks whether the hook's line is as installed, while an inherited command has changed.</summary>
+    static bool RunsOutdatedCommand(ManagedMember member)
+    {
+        var path = $"{member.HookDirectory}/{FormerCommand}";
+        if (!File.Exists(path))
+            return false;
+        var installed = File.ReadAllText(path);
+        return installed != FindFormer(member)
+            && member.GetSetting(SettingOf(member)) == ValueOf(member, member.HookDirectory, installed);
     }
 
     static string? FindFormer(ManagedMember member) =>

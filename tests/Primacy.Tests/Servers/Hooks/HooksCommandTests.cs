@@ -185,6 +185,26 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task PrePromote_ThatIsInheritedAndChanges_IsRenewedAndRemoved_UnlessTheHooksLineWasEdited()
+    {
+        await UseNewVolumeAsync();
+        await _host.ShellAsync("echo '  <<: { pre_promote: /fence --old }' >>p.yml");
+        await HooksAsync("install --catch-up --token-file token", 0, "The catch-up hook is installed");
+
+        await _host.ShellAsync("sed -i '/<</s, --old,,' p.yml");
+        await HooksAsync("check", 1, "Run: primacy hooks install");
+        await HooksAsync("install", 0, "The catch-up hook is installed");
+        Assert.DoesNotContain("--old", await _host.ShellAsync("cat p.yml"), StringComparison.Ordinal);
+
+        await _host.ShellAsync("sed -i '/^  pre_promote/s,/fence,/edited,' p.yml");
+        await HooksAsync("install", 1, "set it to your own command alone");
+
+        await _host.ShellAsync("sed -i 's,/edited,/fence,; /<</d' p.yml");
+        await HooksAsync("remove", 0, "Restore pre_promote");
+        await _host.ShellAsync("cmp p.yml original.yml && [ ! -e p.yml.hooks ]");
+    }
+
+    [Fact]
     public async Task Check_IfPatroniMayDeleteTheData_Warns()
     {
         await SetVersionAsync("4.1.4");
