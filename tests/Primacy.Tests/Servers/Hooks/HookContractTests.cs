@@ -86,6 +86,7 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
 
         Assert.Contains(Continued, output, StringComparison.Ordinal);
         Assert.Equal(exports, output.Contains("the export runs", StringComparison.Ordinal));
+        Assert.Equal(!exports, output.Contains("primacy recover CLUSTER", StringComparison.Ordinal));
         Assert.Equal(Enumerable.Range(1, Orders), ListKept());
     }
 
