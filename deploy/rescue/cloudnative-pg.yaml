@@ -210,13 +210,30 @@ data:
         for file in $first $newest $later $earlier; do echo "$file"; done
     }
 
-    # Prints how many segments the directory $1 may have. All copies share half of the space that the server does not use.
+    # Prints how many segments a rewind fetches from the server $1.
+    count_incoming() {
+        for file in $(timeout 4 "$(find_real psql)" -XAtw -d "$1" -c "SELECT pg_catalog.pg_ls_dir('pg_wal', true, false)" |
+            grep -Ex '[0-9A-F]{24}'); do
+            [ -e "$file" ] || echo "$file"
+        done | wc -l
+    }
+
+    # Prints how many segments go beyond the position $1.
+    count_beyond() {
+        for file in $segments; do
+            locate "$file"
+            [ $((start + segment_bytes)) -le "$1" ] || echo "$file"
+        done | wc -l
+    }
+
+    # Prints how many segments the directory $1 may have. All copies share half of the space that the server does not use,
+    # after it has got $2 more segments.
     count_room() {
         present=0 kib=$((segment_bytes / 1024))
         for file in $segments; do
             if [ -e "$1/$file" ] || [ -e "$1/$file.outdated" ]; then present=$((present + kib)); fi
         done
-        half=$((($(free_kib "$1") + present) / 2))
+        half=$((($(free_kib "$1") - $2 * kib + present) / 2))
         shared=$((half - ($(used_kib "$data.rescue") - present) / 2))
         assured=$((half < assured_kib ? half : assured_kib))
         room=$((shared > assured ? shared : assured))
@@ -240,7 +257,11 @@ data:
             [ ! -e "$out/$file" ] || [ "$out/$file" -nt "$file" ] || mv "$out/$file" "$out/$file.outdated"
         done
         ranked=$(rank_segments "$1")
-        count=$(count_room "$out") || return
+        room=$(count_room "$out" 0) && spare=$(count_room "$out" "$incoming") || return
+        needed=$(count_beyond "${1:-0}")
+        # WAL from before the fork is optional, so it takes no space that the rewind needs.
+        count=$((needed < room ? needed : room))
+        count=$((spare > count ? spare : count))
         # Copies from an earlier start are deleted if more important segments need their space.
         for file in $(echo "$ranked" | tail -n +$((count + 1))); do
             if [ -e "$out/$file" ] || [ -e "$out/$file.outdated" ]; then rm -f "$out/$file" "$out/$file.outdated"; fi
@@ -248,23 +269,21 @@ data:
         for file in $(ls | grep '[.]history$') $(echo "$ranked" | head -n "$count"); do
             copy "$file" || return
         done
-        file=$(echo "$ranked" | sed -n "$((count + 1))p")
-        [ -n "$file" ] || return 0
-        # WAL from before the fork is optional.
-        locate "$file"
-        [ $((start + segment_bytes)) -le "${1:-0}" ]
+        [ $count -ge "$needed" ]
     }
 
     # At the next start, no server may answer. The standbys' position holds only until this server writes again.
     remember_answers() {
         [ "$directory/reached" -nt "$newest" ] || rm -f "$directory/reached"
-        [ -z "$fork" ] || echo "$fork" >"$directory/fork"
-        fork=${fork:-$(cat "$directory/fork" 2>/dev/null)}
-        # This server was kept after that split: it has written since, and a standby has followed it.
-        if [ -n "$fork" ] && [ "$newest" -nt "$directory/fork" ] && [ "${reached:-0}" -gt "$fork" ]; then
-            fork=''
-            rm -f "$directory/fork"
+        if [ -n "$fork" ]; then
+            locate "$newest"
+            echo $((start + segment_bytes)) >"$directory/end"
+            echo "$fork" >"$directory/fork"
+        elif [ -s "$directory/end" ] && [ "${reached:-0}" -ge "$(cat "$directory/end")" ]; then
+            # This server was kept after that split: a standby has followed it beyond all of its WAL of that time.
+            rm -f "$directory/fork" "$directory/end"
         fi
+        fork=${fork:-$(cat "$directory/fork" 2>/dev/null)}
         reached=${reached:-$(cat "$directory/reached" 2>/dev/null)}
         echo "$reached" >"$directory/reached"
     }
@@ -291,12 +310,13 @@ data:
         out=$directory/pg_wal
         mkdir -p "$out" && sync "$directory" "$data.rescue" || return
         remember_answers
+        incoming=0
+        if [ "$occasion" = rewind ]; then incoming=$(count_incoming "$1"); fi
         # Before a promotion, the fork will be near the standbys' position.
         if copy_segments "${fork:-$reached}"; then
             say "saved the WAL in $out. Primacy reads it after the rejoin, and alerts if commits were lost."
         else
-            say "saved only a part of the WAL in $out: $file and later files were not copied." \
-                "Check the free space of this volume. $use_archive"
+            say "not all WAL could be saved in $out. Check the free space of this volume. $use_archive"
         fi
     }
 

@@ -64,6 +64,29 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
     }
 
     [Theory]
+    [InlineData("host", 0)]
+    [InlineData("host", 100)]
+    [InlineData("rewind in a pod", 0)]
+    [InlineData("rewind in a pod", 100)]
+    public async Task Hook_BeforeARewindThatFillsTheVolume_KeepsNoWalFromBeforeTheFork(string hook, int fetched)
+    {
+        // Recycled segments have the names of future ones, and a rewind fetches them, too.
+        var recycled = $"{crash.Server.DirectoryOf(2)}/pg_wal/000000020000000F";
+        var before = $"""
+            stub df 'echo volume 0 0 102400'
+            stub stat '[ $1 != -f ] || exec echo 104857600; exec /bin/stat "$@"'
+            for number in $(seq {fetched}); do touch {recycled}$(printf %08X $number); done
+            """;
+
+        var output = await RunAsync(hook, before, after: $"rm -f {recycled}*");
+
+        Assert.Contains(Continued, output, StringComparison.Ordinal);
+        Assert.Equal(Enumerable.Range(1, Orders), ListKept());
+        var segments = Directory.GetFiles($"{_home}/data.rescue", "00000001*", SearchOption.AllDirectories);
+        Assert.Equal(fetched == 0, segments.Length > Orders);
+    }
+
+    [Theory]
     [InlineData("", true)]
     [InlineData("absent", false)]
     public async Task Host_WhileCommitsWaitForAStandby_KeepsOnlyTheWal(string standbys, bool exports)
@@ -130,17 +153,18 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
     }
 
     [Theory]
-    [InlineData("touch $segment $newest", new[] { 3, 4, 5, Orders })]
-    [InlineData("", new[] { 1, 2, 3, Orders })]
-    public async Task Pod_WhoseStandbyIsBeyondAnEarlierFork_ForgetsItOnlyAfterNewWrites(string write, int[] kept)
+    [InlineData("456", new[] { 3, 4, 5, Orders })]
+    [InlineData("6", new[] { 1, 2, 3, Orders })]
+    public async Task Pod_WhoseStandbyIsBeyondAnEarlierFork_ForgetsItOnlyIfThatHasLaterWrites(string later, int[] kept)
     {
         const string Alone = "REPMGR_PARTNER_NODES= pod/keep-wal run true";
         var before = $$"""
             {{TightVolume}}
             rm stubs/cp
+            mkdir later && mv $(grep -rl 'lost order [{{later}}]' data/pg_wal) later
             pod/keep-wal run true
-            segment=$(grep -rl 'lost order 4' data/pg_wal) newest=$(grep -rl 'lost order {{Orders}}' data/pg_wal)
-            {{write}}
+            mv later/* data/pg_wal
+            segment=$(grep -rl 'lost order 4' data/pg_wal)
             {{Alone}}
             system=$(psql -XAt -d "$PRIMARY" -c 'SELECT system_identifier FROM pg_control_system()')
             stub psql "echo '$system|1|0/$(echo $segment | tail -c 4)00000|'"
