@@ -207,9 +207,7 @@ internal static class LossDescription
             ? "Look for archived WAL"
             : PlatformAdvice.FindWal(loss.Platform, WriterOf(loss));
 
-    /// <summary>A branch that only a history shows is named after its timeline.</summary>
-    static string WriterOf(Loss loss) =>
-        loss is { Branch.Reached: null, Branch.Lineage: not null } ? "the members" : loss.Instance.Name;
+    static string WriterOf(Loss loss) => loss.HasUnknownWriter ? "the members" : loss.Instance.Name;
 
     static bool IsSaved(Loss loss) =>
         loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Count.Commits;
@@ -263,6 +261,9 @@ internal static class LossDescription
     static string LastCheckOf(Loss loss) =>
         loss switch
         {
+            { HasOnlyUnknownRest: true, IsCutOff: true } =>
+                "Merge its later WAL from the archive, or compare with the records of the application, "
+                    + "and then close this warning",
             { HasOnlyUnknownRest: true } =>
                 "Compare the last moments with the records of the application, and then close this warning",
             { UnmergedHolders: [var holder, ..] } =>

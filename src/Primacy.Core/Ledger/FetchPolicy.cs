@@ -29,11 +29,15 @@ internal static class FetchPolicy
             && !(loss.Count.ReachesEnd && (hasRows || loss.Outcome is not null));
     }
 
-    /// <summary>Checks whether a member works again. A standby that was ahead has a part of the branch.</summary>
+    /// <summary>Checks whether a member works again, and may have kept WAL of a branch.</summary>
     public static bool MayAsk(Loss loss, Member member) =>
         member.State is { Upstream.IsStreaming: true } or { Role: ServerRole.Primary }
         && loss.IsOfSystem(member.State.System)
-        && (member.Id == loss.Instance || (member.Id != loss.Kept && loss.Outcome?.Kind is not LossEnding.NothingLost));
+        && (member.Id == loss.Instance || MayHaveAnotherCopy(loss, member.Id));
+
+    /// <summary>A standby that was ahead has a part of the branch. An unknown writer may be the primary now.</summary>
+    static bool MayHaveAnotherCopy(Loss loss, InstanceId member) =>
+        (member != loss.Kept || loss.HasUnknownWriter) && loss.Outcome?.Kind is not LossEnding.NothingLost;
 
     /// <summary>
     /// Checks the history that lies beside some segments. Two histories can have one number, and the primary's own WAL

@@ -117,6 +117,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if only a rescue has shown it, so that it may be named after a host.</summary>
     public bool IsOnlyReported => Branch is { Reached: null, Lineage: null, SeenAt: null };
 
+    /// <summary>True if only a history shows it, so that it is named after its timeline.</summary>
+    public bool HasUnknownWriter => Branch is { Reached: null, Lineage: not null };
+
     /// <summary>True if only the label of pg_rewind shows it, on a member that was last seen as a standby.</summary>
     public bool IsOnlyRewound => Timeline is null && Branch is { Reached: null, SeenAt: not null };
 

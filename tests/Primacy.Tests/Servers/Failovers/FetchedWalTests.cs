@@ -115,6 +115,33 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Copy_OfAnUnseenPrimaryThatIsThePrimaryAgain_IsFetched()
+    {
+        var second = _server.DirectoryOf(2);
+        await InitAsync();
+        await CrashAsync();
+        await _lab.RejoinAsync(1, 2, Cancellation);
+        await _server.WaitForReplayAsync(1, 2);
+        await _lab.DetachAsync(1, Cancellation);
+        await _server.SqlAsync(2, Insert);
+        await _lab.KillAsync(2, Cancellation);
+        await _lab.PromoteAsync(1, Cancellation);
+        await _server.ShellAsync(
+            $"mkdir -p {second}.rescue/rescue-1 && cp -r {second}/pg_wal {second}.rescue/rescue-1"
+        );
+        await _lab.RejoinAsync(2, 1, Cancellation);
+        await _server.WaitForReplayAsync(2, 1);
+        await _lab.KillAsync(1, Cancellation);
+        await _lab.PromoteAsync(2, Cancellation);
+
+        await Service.RestartAsync();
+
+        await Service.PageShowsAsync(Losses, "1 transaction of timeline 2");
+        await Service.CommandAsync("recover", "--yes", "--primary", Primary);
+        Assert.Equal("lost\n", await _server.ShellAsync(_server.Psql(2, "SELECT note FROM orders WHERE id = 3")));
+    }
+
+    [Fact]
     public async Task Leftovers_OfACleanShutdownWithArchiving_AreOneAlertThatTheirMergeResolves()
     {
         await ArchiveAsync();
