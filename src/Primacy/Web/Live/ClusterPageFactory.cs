@@ -65,8 +65,9 @@ internal sealed class ClusterPageFactory(
         if (snapshot is not null)
         {
             var (status, split, run) = states.Read(snapshot);
-            // A loss has a card of its own.
-            if (split is null)
+            // A loss has a card of its own once it fires. Until then, its next step stands here.
+            var isLossWithoutCard = status.Action is NextAction.Recover && snapshot.Losses is [];
+            if (split is null && !isLossWithoutCard)
                 status = IncidentStatus.Of(cluster, snapshot.Assessment.Headline);
             var state = new StateSection(snapshot, status, split, run) { Plan = repair.PlanOf(snapshot, run) };
             var incidents = Incidents(snapshot, policy, verdict.Shown);

@@ -1,4 +1,3 @@
-using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Api;
@@ -18,7 +17,7 @@ internal sealed class LossFragments(ActiveMutes mutes, TimeProvider time, LossRe
     {
         var now = time.GetUtcNow();
         var all = losses?.Of(cluster) ?? [];
-        var open = all.Where(one => one.Phase is IncidentPhase.Firing).Reverse();
+        var open = (losses?.FiringOf(cluster) ?? []).Reverse();
         var ended = all.Where(one => one.FiredAt is not null && now - one.ResolvedAt < OutcomeKept)
             .MaxBy(one => one.ResolvedAt);
         return

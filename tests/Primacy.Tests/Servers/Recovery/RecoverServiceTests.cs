@@ -42,6 +42,7 @@ public sealed class RecoverServiceTests
         Expect(await terminal.RecoverAsync(Orders(), "1", "y"), 0, "back on node-2", "The alert is resolved");
         Assert.True(Assert.Single(await service.ReadMergedAsync()));
         await Eventually.Holds(ShowsWarningAsync, "the status shows the warning");
+        await service.PageShowsAsync("/clusters/orders", "<code>primacy rescue ");
         Expect(
             await terminal.RecoverAsync(Orders("--yes")),
             2,
