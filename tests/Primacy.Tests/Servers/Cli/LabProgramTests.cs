@@ -69,7 +69,7 @@ public sealed class LabProgramTests
         var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits --catch-up");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
-        Assert.Matches(@"(?s)received \d+ transactions.*Alice.*Bob.*Carol.*nothing to merge", run.Out);
+        Assert.Matches(@"(?s)received ([3-9]|\d\d+) transactions.*Alice.*Bob.*Carol.*nothing to merge", run.Out);
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.RegularExpressions;
 using Primacy.Lab;
 using Primacy.Tests.Cli;
@@ -10,6 +11,8 @@ using static Primacy.Tests.Recovery.Terminal;
 namespace Primacy.Tests.Upgrades;
 
 /// <summary>What users have scripted against earlier releases, run without a terminal.</summary>
+/// <remarks>The first alert has the count only if the WAL is decoded within its real deadline.</remarks>
+[Collection(nameof(Alone))]
 public sealed partial class ReleasedScriptTests : IAsyncLifetime
 {
     const string Keys = "SELECT count(*) FROM primacy_merge.keys";
@@ -43,9 +46,11 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
         await RunAsync("silence add cluster=orders --for 2h --comment 'the switch is replaced'");
         await RunAsync("silence list", "the switch is replaced");
         await RunAsync("silence expire orders -m 'done'");
+        Assert.DoesNotContain("the switch", await RunAsync("silence list"), StringComparison.Ordinal);
         await RunAsync("maintenance add orders --for 2h --comment 'minor upgrade'");
         await RunAsync("maintenance list", "minor upgrade");
         await RunAsync("maintenance end orders");
+        Assert.DoesNotContain("minor upgrade", await RunAsync("maintenance list"), StringComparison.Ordinal);
         await RunAsync("dismiss orders --comment 'the clients have sent their orders again'", "loss of 1 transaction");
         Assert.Equal("[]", await service.GetAsync("/api/v1/losses"));
         Expect(await service.CommandAsync("recover", "--yes", "--primary", PrimaryOf(2)), 2, "dismiss", " --undo");
@@ -55,11 +60,22 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
         Expect(await service.CommandAsync("recover", "--undo", "--yes", "--primary", PrimaryOf(2)), 0);
         Assert.Equal("", await QueryAsync(2, "postgres", "TABLE orders"));
 
-        async Task RunAsync(string example, params string[] texts)
+        // Pruning spares the rows that the undo has made missing again.
+        await RunAsync("prune");
+        var merge = await service.CommandAsync("recover", "--yes", "--output", "json", "--primary", PrimaryOf(2));
+        Expect(merge, 0);
+        AssertFieldsOfReleases(JsonElement.Parse(merge.Out));
+        Expect(await service.CommandAsync("recover", "--prune", "30d", "--primary", PrimaryOf(2)), 0);
+        await RunAsync("prune orders --force");
+        Assert.Equal("7", await QueryAsync(2, "postgres", "TABLE orders"));
+
+        async Task<string> RunAsync(string example, params string[] texts)
         {
             var help = Directory.GetFiles($"{Repository.Root}/tests/released", "help-*", SearchOption.AllDirectories);
             Assert.Contains($"  primacy {example}", help.SelectMany(File.ReadLines));
-            Expect(await service.RunAsync([.. Word().Matches(example).Select(one => one.Value.Trim('\''))]), 0, texts);
+            var run = await service.RunAsync([.. Word().Matches(example).Select(one => one.Value.Trim('\''))]);
+            Expect(run, 0, texts);
+            return run.Out;
         }
     }
 
@@ -99,6 +115,31 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
             Assert.Equal("0", await QueryAsync(1, "shop", Keys));
         }
     }
+
+    static void AssertFieldsOfReleases(JsonElement report)
+    {
+        foreach (var release in (string[])["9a9e75f", "d6a9583"])
+        {
+            var released = ReleaseSample.Read(new ReleaseSample($"{release}/merge")["recover.json"]);
+            Assert.Empty(FindMissingFields(released, report));
+        }
+    }
+
+    /// <summary>Compares the items of arrays as far as both have them.</summary>
+    static IEnumerable<string> FindMissingFields(JsonElement released, JsonElement current) =>
+        (released.ValueKind, current.ValueKind) switch
+        {
+            (JsonValueKind.Object, JsonValueKind.Object) => released
+                .EnumerateObject()
+                .SelectMany(one =>
+                    current.TryGetProperty(one.Name, out var value) ? FindMissingFields(one.Value, value) : [one.Name]
+                ),
+            (JsonValueKind.Array, JsonValueKind.Array) => released
+                .EnumerateArray()
+                .Zip(current.EnumerateArray(), FindMissingFields)
+                .SelectMany(names => names),
+            _ => [],
+        };
 
     async Task LoseOrderAsync()
     {
