@@ -253,7 +253,7 @@ internal sealed class PrimarySelection(
             );
         // Without a count of its own transactions, connected clients are the only sign of use.
         if (!rivals.All(r => r.IsCounted) && FindUsedRival(keep) is { } other)
-            return ClientsElsewhere($"nothing would be lost with {other.Id} so far", other);
+            return ClientsElsewhere($"{other.Id} has no client work so far", other);
         if (!rivals.All(r => r.IsNothingLost))
             return new PrimaryRecommendation.Undecidable(
                 DescribeVotes("the newest WAL of the other side is not counted yet"),

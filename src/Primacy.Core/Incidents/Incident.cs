@@ -55,8 +55,11 @@ internal sealed record Incident
     /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
     public InstanceId? Kept { get; init; }
 
-    /// <summary>The transactions of a split that were merged into <see cref="Kept"/> before its end.</summary>
+    /// <summary>The transactions of a split that merges have applied or left out for good before its end.</summary>
     public long MergedCommits { get; init; }
+
+    /// <summary>The part of <see cref="MergedCommits"/> that was left out.</summary>
+    public long SkippedCommits { get; init; }
 
     /// <summary>True if the ledger had an open entry for a side of a split at its end.</summary>
     public bool HasOpenLoss { get; init; }
@@ -99,17 +102,20 @@ internal sealed record Incident
 /// <param name="Next">What the operator does next, in sentences.</param>
 /// <param name="Subject">The server that is or gets fenced, or a failure in a few words: "Rejoin failed."</param>
 /// <param name="IsRetried">True for a failure that automation follows with another attempt.</param>
+/// <param name="NextAfterMerge">The rest of the next steps if they begin with a merge; otherwise null.</param>
 internal sealed record RepairProgress(
     string Summary,
     string Next,
     RepairPhase Phase = default,
     string? Subject = null,
-    bool IsRetried = false
+    bool IsRetried = false,
+    string? NextAfterMerge = null
 )
 {
     /// <summary>Checks whether Primacy takes no further step by itself.</summary>
     public bool NeedsPerson() =>
-        Phase is RepairPhase.Declined or RepairPhase.Suspended || (Phase is RepairPhase.Failed && !IsRetried);
+        Phase is RepairPhase.Declined or RepairPhase.Suspended or RepairPhase.ByHand
+        || (Phase is RepairPhase.Failed && !IsRetried);
 }
 
 /// <summary>The phases of a repair that change the state of its incident.</summary>
@@ -127,6 +133,9 @@ internal enum RepairPhase
 
     /// <summary>The journal cannot be written, so neither automation nor an approved plan acts.</summary>
     Suspended,
+
+    /// <summary>A step outside of a plan has failed, such as lifting a fence, and a person has to take it.</summary>
+    ByHand,
 }
 
 /// <summary>A change of an incident. It is stored before receivers are notified.</summary>

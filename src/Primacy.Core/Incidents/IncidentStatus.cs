@@ -49,8 +49,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             return Of(cluster, verdict);
         var loss = Of(losses[^1]);
         var others = losses.Count > 1 ? $" {losses.Count} losses are open." : "";
+        // A summary that ends with a command has no period.
         if (!YieldsToLoss(verdict))
-            return Of(cluster, verdict) with { Headline = $"{verdict.Summary} {loss.Headline}{others}" };
+            return Of(cluster, verdict) with { Headline = $"{verdict.Summary.TrimEnd('.')}. {loss.Headline}{others}" };
         var fault = verdict.Code is VerdictCode.Healthy ? "" : $" {verdict.Summary}";
         return loss with { Headline = $"{loss.Headline}{others}{fault}" };
     }
@@ -107,10 +108,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         return status with { Headline = headline, IsContained = open.Count == 1 };
     }
 
-    /// <summary>
-    /// Returns the amount of work behind the fences of a decided split; null if none is counted. A notification may be
-    /// repeated after a merge, so it does not state that this work is still missing.
-    /// </summary>
+    /// <summary>Returns the amount of work behind the fences of a decided split; null if none is counted.</summary>
     static string? DescribeFencedWork(Verdict split, EquatableArray<InstanceId> open, long merged)
     {
         if (open is not [var kept] || (split.Recommendation as PrimaryRecommendation.Keep)?.Instance != kept)
@@ -186,7 +184,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var loss =
             incident.Kept is not { } kept ? "Writes may be missing."
             : isLossless ? $"Nothing was lost with {names}."
-            : DescribeMissing(count, incident.MergedCommits, isFinal, names, kept);
+            : DescribeMissing(incident, count, isFinal, names, kept);
         var headline = $"{(incident.Kept is null ? "The split is over." : "One primary again.")} {loss}";
         var failure = incident.Repair is { Phase: RepairPhase.Failed } failed ? failed : null;
         var recover = $"primacy recover {incident.Cluster}";
@@ -200,10 +198,13 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         return status with { Detail = failure?.Summary, IsContained = true, RulesOutLoss = isLossless };
     }
 
-    static string DescribeMissing(long count, long merged, bool isFinal, string losers, InstanceId kept)
+    static string DescribeMissing(Incident split, long count, bool isFinal, string losers, InstanceId kept)
     {
+        var (merged, skipped) = (split.MergedCommits, split.SkippedCommits);
         var missing = count - merged;
-        var back = $"The merge has brought back {HumanReadable.Count(merged, "transaction")} of {losers}.";
+        var applied = HumanReadable.Count(merged - skipped, "transaction");
+        var back =
+            $"The merge has brought back {applied} of {losers}{(skipped > 0 ? $", and left out {skipped}" : "")}.";
         if (missing <= 0)
             return merged == 0 ? $"Writes of {losers} may be missing on {kept}."
                 : isFinal ? back

@@ -58,30 +58,46 @@ internal static class FencedSplit
         return ledger;
     }
 
-    /// <summary>Counts the transactions of a split's losers that a merge has applied, or left out for good.</summary>
-    public static long CountSettled(this LossLedger ledger, Incident split) =>
-        ledger
-            .Losses.Where(loss =>
-                loss.Branch.Split == split.Key && loss.Kept == split.Verdict.Recommendation?.Favourite
-            )
-            .Where(loss => loss.Outcome is not { Kind: LossEnding.Restored })
-            .Sum(loss => (loss.Transactions ?? 0) - (loss.IsCountMerged ? 0 : loss.Missing));
+    /// <summary>Adds the merges behind its fence to a firing split, and drops the advice for a finished one.</summary>
+    public static Incident WithMergesSoFar(this LossLedger ledger, Incident split)
+    {
+        if (!split.IsFiringSplit)
+            return split;
+        var isFinished =
+            ledger.Losses.Where(loss => loss.Branch.Split == split.Key).ToArray() is [_, ..] own
+            && own.All(loss => loss.IsMerged || loss.Outcome is not null);
+        if (isFinished && split.Repair is { NextAfterMerge: { } next } repair)
+            split = split with { Repair = repair with { Next = next } };
+        return ledger.CountMerges(split, split.Verdict.Recommendation?.Favourite);
+    }
 
     /// <summary>Adds to the resolution of a split what the ledger has: merged transactions, and open entries.</summary>
     public static IncidentEvent WithMerges(this LossLedger ledger, IncidentEvent change)
     {
-        if (change.Incident is not { Phase: IncidentPhase.Resolved, Verdict.Split: { } details, Kept: { } kept } split)
+        if (change.Incident is not { Phase: IncidentPhase.Resolved, Verdict.Split: { }, Kept: { } kept } split)
             return change;
-        var merged =
-            from side in details.Sides
-            from loss in ledger.Losses
-            where loss.Branch.Split == split.Key && (loss.Instance, loss.Kept) == (side.Instance, kept)
-            where loss.Outcome is null or { Kind: not LossEnding.Restored }
-            let applied = loss.IsCountMerged ? loss.Count.Commits ?? 0 : loss.Merges.Sum(merge => merge.Carried)
-            select Math.Min(applied, side.ClientCommits ?? applied);
         var hasOpenLoss = ledger.Losses.Any(loss =>
             loss.Outcome is null && loss.Branch.Split == split.Key && loss.Instance != kept
         );
-        return change with { Incident = split with { MergedCommits = merged.Sum(), HasOpenLoss = hasOpenLoss } };
+        return change with { Incident = ledger.CountMerges(split, kept) with { HasOpenLoss = hasOpenLoss } };
+    }
+
+    static Incident CountMerges(this LossLedger ledger, Incident split, InstanceId? kept)
+    {
+        (long Settled, long Skipped)[] counts =
+        [
+            .. from side in split.Verdict.Split?.Sides ?? []
+            from loss in ledger.Losses
+            where loss.Branch.Split == split.Key && loss.Instance == side.Instance && loss.Kept == kept
+            where loss.Outcome is not { Kind: LossEnding.Restored }
+            let settled = (loss.IsCountMerged ? loss.Count.Commits : loss.Transactions - loss.Missing) ?? 0
+            let counted = Math.Min(settled, side.ClientCommits ?? settled)
+            select (counted, Math.Min(counted, loss.Merges.Sum(merge => merge.Skipped))),
+        ];
+        return split with
+        {
+            MergedCommits = counts.Sum(one => one.Settled),
+            SkippedCommits = counts.Sum(one => one.Skipped),
+        };
     }
 }

@@ -67,7 +67,8 @@ internal static class RepairMessages
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
-            RepairAction.MoveRouter => new(FenceAction, result.Text, isDone ? null : "Move pgpool by hand."),
+            RepairAction.MoveRouter when isDone => new(FenceAction, result.Text),
+            RepairAction.MoveRouter => new(FenceAction, result.Text, "Move pgpool by hand.", RepairPhase.ByHand),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
             _ => null,
         };
@@ -127,7 +128,7 @@ internal static class RepairMessages
     /// <summary>A suspended Patroni continues its old cycle, in which it may overwrite the leader key.</summary>
     public static string RestartPatroni(InstanceId loser) =>
         $"Once the rows of {loser} are saved, kill that Patroni with SIGKILL and start it again: it then rewinds "
-        + $"{loser}. Do not let the old process continue, because it may take the leader key back.";
+        + $"{loser}. Do not let the old process continue, because it may take the leader lock back.";
 
     public static string Recover(string cluster, InstanceId loser) =>
         $"Get back any rows that only {loser} has: primacy recover {cluster}";
@@ -169,7 +170,12 @@ internal static class RepairMessages
     {
         var (cluster, loser) = (result.Effect.Server.Cluster, result.Effect.Server.Instance);
         if (result.Status is not EffectStatus.Done)
-            return new(OrderAction, $"Closing {loser} failed, will retry: {result.Text}", "Stop it by other means.");
+            return new(
+                OrderAction,
+                $"Closing {loser} failed, will retry: {result.Text}",
+                "Stop it by other means.",
+                RepairPhase.ByHand
+            );
         var text = $"{loser} is closed {result.Effect.Reason} {result.Text}";
         return new(OrderAction, text, $"Complete the repair: primacy plan {cluster}", RepairPhase.Fenced, loser.Name)
         {
@@ -201,7 +207,7 @@ internal static class RepairMessages
             EffectStatus.Done => isPrimary ? "Check that clients can commit." : null,
             _ => "Lift it by hand.",
         };
-        var phase = result.Status is EffectStatus.Done ? RepairPhase.Lifted : RepairPhase.None;
+        var phase = result.Status is EffectStatus.Done ? RepairPhase.Lifted : RepairPhase.ByHand;
         return new(
             ReopenAction,
             $"{result.Effect.Reason} {result.Text}",

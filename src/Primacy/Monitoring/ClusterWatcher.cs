@@ -76,6 +76,7 @@ internal sealed partial class ClusterWatcher(
                     Incidents = state.Incidents,
                     Losses = journal.Losses?.FiringOf(cluster.Name) ?? default,
                     HeldLosses = journal.Losses?.HeldOf(cluster.Name) ?? default,
+                    Ledger = state.Incidents.Count == 0 ? null : journal.Losses?.LedgerOf(cluster.Name),
                     IsStarting = observer.IsStarting,
                     IsComplete = observer.IsComplete,
                     AttentionInterval = isFast ? step.FastInterval : null,

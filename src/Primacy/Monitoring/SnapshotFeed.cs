@@ -130,6 +130,9 @@ internal sealed record ClusterSnapshot
     /// <summary>The known losses whose alerts wait for a fetch. Pages and commands show them already.</summary>
     public EquatableArray<Incident> HeldLosses { get; init; }
 
+    /// <summary>The ledger while an incident is open, for the merges behind a fence; otherwise null.</summary>
+    public LossLedger? Ledger { get; init; }
+
     /// <summary>The losses that people see. The newest of the most severe ones is the last.</summary>
     public EquatableArray<Incident> ShownLosses =>
         HeldLosses.Count == 0 ? Losses : [.. HeldLosses.Concat(Losses).OrderBy(one => one.Verdict.Severity)];

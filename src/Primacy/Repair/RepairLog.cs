@@ -164,6 +164,9 @@ internal sealed partial class RepairLog(
 
     public RepairRun? GetLatestAutomaticRun(string cluster) => store.GetLatestAutomatic(cluster);
 
+    /// <inheritdoc cref="IRepairStore.HasLaterSplit"/>
+    public bool HasLaterSplit(Incident split) => store.HasLaterSplit(split);
+
     /// <inheritdoc cref="IRepairStore.GetUnfinished"/>
     public IReadOnlyList<RepairRun> GetUnfinishedRuns() => store.GetUnfinished();
 

@@ -115,17 +115,21 @@ internal static class RepairDescription
             ),
             { FenceOutcomes: not "" } => new(
                 $"{run.Loser} is fenced.{run.FenceOutcomes}",
-                run is { IsVerifying: true, RemainingWork.Count: > 0 }
-                    ? CommandText.Join(run.RemainingWork)
-                    : "Wait for the repair",
+                DescribeNext(run.IsVerifying ? run.RemainingWork : []),
                 RepairPhase.Fenced,
-                run.Loser
+                run.Loser,
+                NextAfterMerge: run is { IsVerifying: true, LeavesMerge: true }
+                    ? DescribeNext([.. run.RemainingWork.Skip(1)])
+                    : null
             ),
             _ => new(
                 $"{run.Actor.Name} approved a repair: keep {run.Keep}, stop {run.Loser}. Reason: {run.Reason}",
-                "Wait for the repair",
+                DescribeNext([]),
                 RepairPhase.Fencing,
                 run.Loser
             ),
         };
+
+    static string DescribeNext(EquatableArray<string> work) =>
+        work.Count > 0 ? CommandText.Join(work) : "Wait for the repair";
 }

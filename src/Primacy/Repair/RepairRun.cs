@@ -149,6 +149,9 @@ internal interface IRepairStore
     /// <summary>Returns the newest automatic run of a cluster; null if there is none.</summary>
     RepairRun? GetLatestAutomatic(string cluster);
 
+    /// <summary>Checks whether the cluster has had another split since this one, with or without a run.</summary>
+    bool HasLaterSplit(Incident split);
+
     /// <summary>Adds an entry to the audit log, together with the instructions that it changes, if any.</summary>
     /// <param name="vetoed">Stored with its veto: a full disk may have kept it out, and its key would be lost.</param>
     void Save(AuditEntry entry, RepairInstructions? instructions, Incident? vetoed = null);

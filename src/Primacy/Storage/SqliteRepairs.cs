@@ -32,6 +32,9 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
 
     public IReadOnlyList<RepairRun> GetUnfinished() => Read("WHERE ended_at IS NULL");
 
+    public bool HasLaterSplit(Incident split) =>
+        file.Read(connection => IncidentRows.NextDetectedAt(connection, split)) is not null;
+
     public RepairRun? GetLatestAutomatic(string cluster)
     {
         var how = RepairRun.Automation.AuthenticatedBy;

@@ -26,7 +26,8 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasOpenLoss = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long SkippedCommits = 0
 )
 {
     public static string Write(Incident incident) =>
@@ -42,7 +43,8 @@ internal sealed record StoredRepairProgress(
     string Next,
     [property: JsonIgnore(Condition = WhenWritingDefault)] RepairPhase Phase = default,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Subject = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsRetried = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsRetried = false,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? NextAfterMerge = null
 );
 
 /// <summary>Stored form of a divergence: LSNs in PostgreSQL's notation, bytes as decimal text.</summary>

@@ -55,6 +55,41 @@ public sealed class FencedSplitTests
     }
 
     [Fact]
+    public void SkippedTransactions_AreNeitherMissingNorBack_DuringTheSplitAndAtItsEnd()
+    {
+        Decide($"{Loser} fenced", Kept);
+        var ledger = LedgerWith(loss => loss.WithMerges([new("shop", default, 2, Held: 1, 5, "0/5200", Skipped: 2)]));
+        var ended = _split! with { Phase = IncidentPhase.Resolved, Kept = new("b") };
+
+        var during = IncidentStatus.Of(ledger.WithMergesSoFar(_split));
+        var after = IncidentStatus.Of(ledger.WithMerges(new(IncidentEventKind.Resolved, default, ended)).Incident);
+
+        Assert.EndsWith("Still missing after the merge: 1.", during.Headline, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "1 transaction is not on b. The merge has brought back 2 transactions of a, and left out 2.",
+            after.Headline,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData(3, false, "Merge, and rejoin.")]
+    [InlineData(3, true, "Rejoin.")]
+    [InlineData(5, false, "Rejoin.")]
+    public void Advice_BehindTheFence_NamesTheMergeUntilNothingIsOpen(int applied, bool isDismissed, string expected)
+    {
+        Decide($"{Loser} fenced", Kept);
+        LossMerge merge = new("shop", default, applied, Held: 5 - applied, Exported: 5, End: "0/5200");
+        LossOutcome? outcome = isDismissed ? new(LossEnding.Accepted, "Dismissed.") : null;
+        var ledger = LedgerWith(loss => loss.WithMerges([merge]) with { Outcome = outcome });
+        var repair = new RepairProgress("", "Merge, and rejoin.", RepairPhase.Fenced, "a", NextAfterMerge: "Rejoin.");
+
+        var status = IncidentStatus.Of(ledger.WithMergesSoFar(_split! with { Repair = repair }));
+
+        Assert.Equal(expected, status.Next);
+    }
+
+    [Fact]
     public void Entry_IsNotNotifiedDuringTheSplit_AndIsTheSameAfterIt()
     {
         Decide($"{Loser} fenced", Kept);
@@ -84,6 +119,8 @@ public sealed class FencedSplitTests
         };
         _cluster.Apply(_cluster.Ledger.AddLosers(_split, _cluster.View, _cluster.Branches));
     }
+
+    LossLedger LedgerWith(Func<Loss, Loss> change) => _cluster.Ledger.Update(_cluster.Ledger.Incidents[0].Key, change);
 
     void Wait()
     {

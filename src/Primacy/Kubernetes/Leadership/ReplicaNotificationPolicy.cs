@@ -29,7 +29,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
     static readonly TimeSpan ReevaluationInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Longer than the default timeout of a delivery attempt (10 s), so its result has been recorded by then, unless
+    /// Longer than the default timeout of a delivery attempt, so its result has been recorded by then, unless
     /// the replica has failed.
     /// </summary>
     static readonly TimeSpan AttemptDuration = TimeSpan.FromSeconds(12);

@@ -28,7 +28,8 @@ internal static class GroupMessage
         var summary = $"{Counted(group.Deliveries, one => one.Event.Incident.Code.Slug)}. Most severe first.";
         return worst with
         {
-            Status = StatusOf(group.Deliveries),
+            Status = StatusOf(group.Deliveries, IncidentMessage.StatusOf),
+            Heading = StatusOf(group.Deliveries, IncidentMessage.HeadingOf),
             Subject = $"{count} incidents at {at}{Group(group)}",
             Summary = summary,
             ProblemLine = summary,
@@ -40,10 +41,8 @@ internal static class GroupMessage
     }
 
     /// <summary>Returns the status, such as "FIRING", or the number of each: "3 FIRING, 2 RESOLVED".</summary>
-    static string StatusOf(IReadOnlyList<Delivery> deliveries) =>
-        deliveries.Select(IncidentMessage.StatusOf).Distinct().ToArray() is [var one]
-            ? one
-            : Counted(deliveries, IncidentMessage.StatusOf);
+    static string StatusOf(IReadOnlyList<Delivery> deliveries, Func<Delivery, string> of) =>
+        deliveries.Select(of).Distinct().ToArray() is [var one] ? one : Counted(deliveries, of);
 
     static string ClusterOf(Delivery delivery) => delivery.Event.Incident.Cluster;
 

@@ -22,8 +22,7 @@ internal sealed record IncidentMessage
     public required string Status { get; init; }
 
     /// <summary>The status for people: REPAIR must not head a message that leaves the repair to them.</summary>
-    public string Heading =>
-        Status is RepairStatus && Incident.Repair?.NeedsPerson() is true ? "ACTION NEEDED" : Status;
+    public required string Heading { get; init; }
 
     /// <summary>Title from the user's template; null for the default.</summary>
     public string? CustomTitle { get; init; }
@@ -127,6 +126,7 @@ internal sealed record IncidentMessage
         return new IncidentMessage
         {
             Status = StatusOf(delivery),
+            Heading = HeadingOf(delivery),
             Subject = $"{incident.Cluster}: {Headline.Of(incident)}",
             Summary = AdviceText.ToSingleLine(news ?? incident.Verdict.Summary, LineMax),
             ProblemLine = AdviceText.ToSingleLine(
@@ -166,6 +166,13 @@ internal sealed record IncidentMessage
             _ => "FIRING",
         };
 
+    internal static string HeadingOf(Delivery delivery) =>
+        StatusOf(delivery) switch
+        {
+            RepairStatus when delivery.Event.Incident.Repair?.NeedsPerson() is true => "ACTION NEEDED",
+            var status => status,
+        };
+
     static IEnumerable<MessageFact> FactsOf(Incident incident, Uri? page)
     {
         yield return new("Since", HumanReadable.Utc(incident.Since));
@@ -178,8 +185,9 @@ internal sealed record IncidentMessage
         {
             if (KeepOf(incident.Verdict) is { } keep)
                 yield return new("Keep", keep, FactKind.Keep);
+            var merged = incident.MergedCommits > 0 ? $", less {incident.MergedCommits} merged or left out" : "";
             if (LossOf(incident.Verdict) is { } loss)
-                yield return new("Would be lost", loss);
+                yield return new("Would be lost", loss + merged);
             if (incident.Cluster != TestIncident.Cluster && RunbookOf(incident.Code, page) is { } runbook)
                 yield return new("Runbook", runbook.AbsoluteUri, FactKind.Runbook);
         }

@@ -1,5 +1,6 @@
 using System.Numerics;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Monitoring;
 
 namespace Primacy.Notifications.Pipeline;
@@ -74,10 +75,8 @@ internal sealed partial class SendStage(
         if (feed?.Newest.GetValueOrDefault(change.Incident.Cluster) is not { } snapshot)
             return message;
         var current = CurrentAdvice.Restate(change, snapshot.Incidents, snapshot.View);
-        return message with
-        {
-            Event = current with { Incident = current.Incident with { Key = message.Event.Incident.Key } },
-        };
+        var incident = snapshot.Ledger?.WithMergesSoFar(current.Incident) ?? current.Incident;
+        return message with { Event = current with { Incident = incident with { Key = message.Event.Incident.Key } } };
     }
 
     async Task<DeliveryOutcome> AttemptAsync(GroupKey key, Delivery[] messages)

@@ -47,30 +47,16 @@ internal sealed class ClusterStatusReader(
                 return (IncidentStatus.WhileFencing(headline, loser), open, run);
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
             {
-                split = WithMerges(split);
-                var status = IncidentStatus.Of(split with { Repair = ProgressOf(snapshot, run) });
-                return (WithOutcome(status, split), split, run);
+                split = losses
+                    .LedgerOf(split.Cluster)
+                    .WithMergesSoFar(split with { Repair = ProgressOf(snapshot, run) });
+                return (WithOutcome(IncidentStatus.Of(split), split), split, run);
             }
         }
         // Pages and metrics report errors of the journal elsewhere.
         catch (JournalException) { }
         return (IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot)), null, null);
     }
-
-    /// <summary>Until a split is resolved, only the ledger has the merges behind its fence.</summary>
-    Incident WithMerges(Incident split) =>
-        split.IsFiringSplit ? split with { MergedCommits = losses.LedgerOf(split.Cluster).CountSettled(split) } : split;
-
-    RepairRun WithoutFinishedMerge(RepairRun run) =>
-        run.LeavesMerge
-        && losses.Of(run.Cluster).Where(one => one.Loss?.Branch.Split == run.Incident).ToList() is [_, ..] own
-        && own.TrueForAll(one => one.Loss!.IsMerged)
-            ? run with
-            {
-                RemainingWork = [.. run.RemainingWork.Skip(1)],
-                LeavesMerge = false,
-            }
-            : run;
 
     /// <summary>The warning after a merge shows before it is notified: a rewind may destroy the rest.</summary>
     EquatableArray<Incident> LossesOf(ClusterSnapshot snapshot) =>
@@ -97,7 +83,7 @@ internal sealed class ClusterStatusReader(
     }
 
     /// <summary>Another critical verdict hides a split. One that has just ended is not resolved yet.</summary>
-    static Incident? FindSplit(ClusterSnapshot snapshot, Incident? split, RepairRun? run) =>
+    Incident? FindSplit(ClusterSnapshot snapshot, Incident? split, RepairRun? run) =>
         snapshot.Assessment.Headline switch
         {
             { Code: VerdictCode.MultiplePrimaries } => snapshot.FindSplit(),
@@ -113,6 +99,7 @@ internal sealed class ClusterStatusReader(
                     && (
                         snapshot.Incidents.Any(one => one.Since > end && one.Since > run.EndedAt)
                         || snapshot.ShownLosses.Any(one => one.Loss?.Branch.Split != split.Key)
+                        || log.HasLaterSplit(split)
                     ) => null,
             _ => run is null ? null : split,
         };
@@ -131,7 +118,7 @@ internal sealed class ClusterStatusReader(
             if (run is null && status is { NeedsPerson: true })
                 return new(status.Summary, "", RepairPhase.Declined);
         }
-        if (run is null || RepairDescription.Of(WithoutFinishedMerge(run)) is not { } progress)
+        if (run is null || RepairDescription.Of(run) is not { } progress)
             return null;
         return progress with { Summary = run.FailedStep?.Outcome ?? progress.Summary };
     }

@@ -155,7 +155,7 @@ internal sealed class RepairControls(
             RepairMessages.ReopenAction,
             $"{result.Text} Requested by {by}. Reason: {request.Reason.Trim()}",
             endsSplit ? null : SeePage,
-            result.Status is EffectStatus.Done ? RepairPhase.Lifted : RepairPhase.None,
+            result.Status is EffectStatus.Done ? RepairPhase.Lifted : RepairPhase.ByHand,
             member.Id.Name
         );
         log.Write(snapshot, outcome, actor: request.Actor);

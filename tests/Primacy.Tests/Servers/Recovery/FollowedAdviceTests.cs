@@ -68,6 +68,48 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Reminder_AfterAMergeBehindTheFence_StatesThatNothingIsLeft()
+    {
+        _service.Configure(
+            "mode: propose",
+            $$"""
+
+            receivers: [{ name: reminded, webhook: { url: "{{_service.Receiver.Url}}" } }]
+            routes: [{ receivers: reminded, repeat: 10s }]
+            """
+        );
+        var repair = await FenceAsync();
+
+        Expect(await RunAsync(["recover", "--yes"]), 0);
+
+        await _service.NotifiedAsync("None of them is left to merge.");
+        Assert.Equal("kept,stranded", await QueryAsync(2, Marks));
+        await Lab.RejoinAsync(1, 2, Cancellation);
+        await repair;
+    }
+
+    [Fact]
+    public async Task Status_AfterASecondSplitWithoutAPlan_OmitsTheOutcomeOfTheFirst()
+    {
+        const string State = "/api/v1/clusters/orders";
+        const string Outcome = "brought back 1 transaction of node-1";
+        var repair = await FenceAsync();
+        Expect(await RunAsync(["recover", "--yes"]), 0);
+        await Lab.RejoinAsync(1, 2, Cancellation);
+        await repair;
+        await _service.HealthyAsync();
+        await _service.PageShowsAsync(State, Outcome);
+
+        await Lab.PromoteAsync(3, Cancellation);
+        await _service.PlanShowsAsync("stop node-3", "--keep", "node-2");
+        await Lab.RejoinAsync(3, 2, Cancellation);
+        await _service.HealthyAsync();
+
+        Assert.DoesNotContain(Outcome, await _service.GetAsync(State), StringComparison.Ordinal);
+        Assert.Equal("kept,stranded", await QueryAsync(2, Marks));
+    }
+
+    [Fact]
     public async Task Dismissal_OfSavedCommits_IsConfirmed_AndIsTakenBack()
     {
         var repair = await FenceAsync();

@@ -100,6 +100,37 @@ public sealed class IncidentMessageTests
         Assert.Equal(message.Problem, Primacy.Web.Api.StateReport.From(IncidentStatus.Of(message.Incident)).Detail);
     }
 
+    [Fact]
+    public void Group_WithARefusalAfterAFence_AsksForAnAction()
+    {
+        var deliveries =
+            from phase in (RepairPhase[])[RepairPhase.Fenced, RepairPhase.Declined]
+            let incident = MessageOf(new RepairProgress("It happened.", "Review it.", phase)).Incident
+            select TestDeliveries.Of(TestIncidents.FiredEvent(incident));
+
+        var group = IncidentMessage.Of(
+            new DeliveryGroup([], [.. deliveries]),
+            new("on-call", null, TimeProvider.System)
+        );
+
+        Assert.Equal(("REPAIR", "1 REPAIR, 1 ACTION NEEDED"), (group.Status, group.Heading));
+    }
+
+    [Theory]
+    [InlineData("MoveRouter", "Automation")]
+    [InlineData("Lift", "Automation")]
+    [InlineData("UrgentFence", "StandingOrder")]
+    public void Effect_ThatAPersonHasToComplete_AsksForAnAction(string action, string authority)
+    {
+        var view = Proofs.Split().View;
+        var server = RepairCaseFinder.TargetOnAnyTimeline(view, view.Primaries[0]);
+        var effect = new RepairEffect(Enum.Parse<RepairAction>(action), Enum.Parse<RepairAuthority>(authority), server);
+
+        var entry = RepairMessages.Outcome(new(effect, EffectStatus.Failed, "It was refused."), null, view, null)!;
+
+        Assert.Equal("ACTION NEEDED", MessageOf(new RepairProgress(entry.Text, entry.Next!, entry.Phase)).Heading);
+    }
+
     static IncidentMessage MessageOf(RepairProgress repair)
     {
         var incident = TestIncidents.Firing("orders") with
