@@ -79,6 +79,8 @@ public sealed class RecordedRowExportTests : IDisposable
     {
         await using var servers = await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1);
         await servers.RunAsync(1, Schema);
+        // Version 13 has no pg_read_all_data, so the lab's role reads new tables by default privileges.
+        await servers.RunAsync(1, $"ALTER DEFAULT PRIVILEGES REVOKE SELECT ON TABLES FROM {LabCluster.MonitorRole}");
         await servers.SplitAsync(2);
         await using var service = await SplitRecorderTests.WatchAsync(
             servers,
