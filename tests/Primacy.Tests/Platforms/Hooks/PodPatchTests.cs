@@ -121,7 +121,7 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
     [Theory]
     [InlineData("/readiness-probe.sh", "7")]
     [InlineData("/own", null)]
-    public async Task Bitnami_KeepsTheTimingOfItsProbes_AndAProbeOfTheUser(string readiness, string? period)
+    public async Task Bitnami_ReplacesAndRestoresOnlyTheProbesOfTheChart(string readiness, string? period)
     {
         var cluster = OperatorClusters.Bitnami;
         await CreateAsync(cluster);
@@ -135,12 +135,47 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         var path = $"/apis/apps/v1/namespaces/{_ns}/statefulsets/{cluster.Secret}";
         await _plane.PatchAsync(path, JsonNode.Parse(patch)!.AsObject());
 
-        var values = Parse(await PrintAsync("install", cluster))["postgresql"]!;
+        var printed = await PrintAsync("install", cluster);
 
+        var values = Parse(printed)["postgresql"]!;
         var shipped = ReadManifest("postgresql-ha.probes.yaml")["postgresql"]!;
         Assert.Equal($"{shipped["customLivenessProbe"]!["exec"]}", $"{values["customLivenessProbe"]!["exec"]}");
         Assert.Equal("1800", $"{values["customLivenessProbe"]!["initialDelaySeconds"]}");
         Assert.Equal(period, values["customReadinessProbe"] is { } probe ? $"{probe["periodSeconds"]}" : null);
+
+        var installed = JsonNode.Parse(patch)!.AsObject();
+        var container = installed["spec"]!["template"]!["spec"]!["containers"]![0]!;
+        (container["command"], container["args"]) = (values["command"]!.DeepClone(), values["args"]!.DeepClone());
+        container["livenessProbe"]!["exec"] = values["customLivenessProbe"]!["exec"]!.DeepClone();
+        if (values["customReadinessProbe"] is { } replaced)
+            container["readinessProbe"]!["exec"] = replaced["exec"]!.DeepClone();
+        await _plane.PatchAsync(path, installed);
+
+        Assert.Equal(printed, await PrintAsync("install", cluster));
+        var removal = await PrintAsync("remove", cluster);
+        // With --reuse-values, Helm keeps the former probe in place of null or an empty map.
+        Assert.Contains("customLivenessProbe: \"\"", removal, StringComparison.Ordinal);
+        Assert.Equal(period is not null, removal.Contains("customReadinessProbe", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Bitnami_CommandsOfTheRemoval_DeleteTheCopies_AndKeepTheNote()
+    {
+        var cluster = OperatorClusters.Bitnami;
+        await CreateAsync(cluster);
+        await _plane.PatchAsync(
+            $"/apis/apps/v1/namespaces/{_ns}/statefulsets/{cluster.Secret}",
+            Parse("spec: { template: { spec: { containers: [{ name: postgresql, image: postgresql }] } } }")
+        );
+        foreach (var pod in cluster.Instances)
+            Directory.CreateDirectory(_files[$"{pod}.rescue/rescue-0123/pg_wal"]);
+        var lines = (await PrintAsync("remove", cluster)).Split('\n');
+        var comments = lines.Where(line => line.StartsWith("#   kubectl", StringComparison.Ordinal));
+
+        await ShellAsync(string.Join('\n', comments.Select(line => line[1..])));
+
+        foreach (var directory in cluster.Instances.Select(pod => _files[$"{pod}.rescue"]))
+            Assert.Equal([$"{directory}/rescue-hook-removed-rewind"], Directory.GetFileSystemEntries(directory));
     }
 
     [Theory]
