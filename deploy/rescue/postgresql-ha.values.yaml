@@ -25,8 +25,8 @@ postgresql:
       data=$PGDATA
       # This directory ends with the pod.
       scratch=${TMPDIR:-/tmp}/primacy-hook
-      # The pod cannot know whether Primacy has fetched a copy. It deletes one only before it makes a new one, after this
-      # time, and if all copies are larger than this share of the free space.
+      # The pod cannot know whether Primacy has fetched a copy. It deletes one that may have lost commits only before it
+      # makes a new one, after this time, and if all copies are larger than this share of the free space.
       kept_days=7
       kept_percent=25
       # Old copies must not keep out a new one, which gets half of the free space up to this size.
@@ -93,6 +93,13 @@ postgresql:
 
       # Runs a command of the replication protocol, which every manager's login may use, also on a standby.
       ask() { timeout 4 "$(find_real psql)" -XAtw -d "$1 dbname=postgres replication=database" -c "$2"; }
+
+      # Runs the query $1 on the servers in the other arguments, at the same time.
+      ask_all() (
+          query=$1
+          shift
+          for server; do ask "$server" "$query" 2>/dev/null & done
+      )
 
       # Prints the number and the start of each later timeline in the history $1 of the timeline $2. A history's own lines
       # name only the parent, so they are equal after two promotions at one position.
@@ -163,6 +170,56 @@ postgresql:
           find "$data.rescue" -path "$data.rescue/rescue-*/*" -type f -mmin +$((kept_days * 24 * 60)) -print -delete |
               sed 's/^/primacy: deleted an expired copy of WAL to free space: /'
           find "$data.rescue" -path "$data.rescue/rescue-*" -type d -empty -delete
+      }
+
+      # Fails if the copy has files from before a clone or a rewind. Two servers can write different WAL on one timeline.
+      is_own_copy() { ! $is_repeated && older=$(find "$out" -type f ! -newer "$data/PG_VERSION") && [ -z "$older" ]; }
+
+      # Deletes the copy of earlier starts if all other members are standbys that have passed its end. The arguments are the
+      # members, including this one. Segments that the server still has belong to the new copy, too.
+      delete_replicated() {
+          copied=$(ls "$out" | grep -E '^[0-9A-F]{24}') && [ -z "$fork" ] && is_own_copy || return
+          positions=$(echo "$answers" | sed -n 's/^reached //p')
+          [ -n "$positions" ] && [ "$(echo "$positions" | wc -l)" -eq $(($# - 1)) ] || return
+          locate "$(echo "$copied" | tail -n 1 | cut -c 1-24)"
+          [ "$(echo "$positions" | head -n 1)" -ge $((start + segment_bytes)) ] || return
+          [ "$(ask_all 'SELECT pg_catalog.pg_is_in_recovery()' "$@" | grep -cx t)" -eq $(($# - 1)) ] || return
+          for file in $copied; do
+              [ -e "${file%.outdated}" ] || rm -f "$out/$file"
+          done
+      }
+
+      # Succeeds if no transaction has ended since the fork, and one of some servers has our bytes before it.
+      is_lossless() {
+          [ -n "$fork" ] && [ $((fork % segment_bytes)) -gt 0 ] && is_own_copy || return
+          file=$(printf %.8s%08X%08X "$newest" $((fork >> 32)) $(((fork & 0xFFFFFFFF) / segment_bytes)))
+          # pg_waldump reports the end of the WAL as an error, with the position of the last record.
+          ending=$(timeout 2 "$(find_real pg_waldump)" --rmgr=Transaction "$file" "$newest" 2>&1 | tail -n 2)
+          last_record=$(echo "$ending" | sed -n 's/^pg_waldump: .* error in WAL record at \([0-9A-F/]*\): .*/\1/p')
+          last_commit=$(echo "$ending" | sed -n 's/^rmgr: .* lsn: \([0-9A-F/]*\), prev .*/\1/p')
+          # Without any transaction, the error is the only line.
+          [ "$(echo "$ending" | wc -l)" -gt 1 ] || last_commit=0/0
+          [ -n "$last_record" ] && [ -n "$last_commit" ] || return
+          locate "$newest"
+          [ "$(to_number "$last_record")" -ge $start ] && [ "$(to_number "$last_commit")" -lt "$fork" ] || return
+          digest=$(head -c $((fork % segment_bytes)) "$file" | sha256sum | cut -c 1-64)
+          ask_all "SET search_path = pg_catalog;
+              SELECT encode(sha256(pg_read_binary_file('pg_wal/' || name, 0, $((fork % segment_bytes)))), 'hex')
+              FROM pg_ls_waldir() WHERE substr(name, 9) = '${file#????????}' AND name > '$file'" "$@" | grep -qx "$digest"
+      }
+
+      # Deletes the copies of earlier failovers that lost nothing, if the cluster has continued from their forks. Such a copy
+      # stays until the next one, because Primacy reads it to rule out a loss.
+      delete_lossless() {
+          for position in $(echo "$history" | cut -f 2 | grep -Ex '[0-9A-F]+/[0-9A-F]+'); do
+              position=$(to_number "$position")
+              [ "$position" -lt "${fork:-${reached:-0}}" ] || continue
+              for note in "$data".rescue/rescue-*/lossless; do
+                  [ "$(cat "$note" 2>/dev/null)" = "$system $position" ] || continue
+                  # After a rollback, an older script may have added to the copy.
+                  newer=$(find "${note%/*}" -type f -newer "$note") && [ -z "$newer" ] && rm -rf "${note%/*}"
+              done
+          done
       }
 
       # Prints the segments, the most needed first. Rows are decoded from the position $1 on. The newest segment comes
@@ -282,12 +339,18 @@ postgresql:
           if is_sealed "$directory"; then directory=$directory-again; fi
           out=$directory/pg_wal
           mkdir -p "$out" && sync "$directory" "$data.rescue" || return
+          rm -f "$directory/lossless"
           remember_answers
+          delete_lossless
+          if [ "$occasion" = start ]; then delete_replicated "$@"; fi
           incoming=0
           if [ "$occasion" = rewind ]; then incoming=$(count_incoming "$1"); fi
           # Before a promotion, the fork will be near the standbys' position.
           if copy_segments "${fork:-$reached}"; then
               say "saved the WAL in $out. Primacy reads it after the rejoin, and alerts if commits were lost."
+              if [ "$occasion" = start ] && is_lossless "$@" 2>/dev/null; then
+                  echo "$system $fork" >"$directory/lossless"
+              fi
           else
               say "not all WAL could be saved in $out. Check the free space of this volume. $use_archive"
           fi
