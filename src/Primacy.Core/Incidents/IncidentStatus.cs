@@ -33,6 +33,13 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     public static IncidentStatus WhileFencing(Verdict split, InstanceId loser) =>
         new($"{CountPrimaries(split)} Fencing {loser}.", NextAction.None, "Wait a few seconds") { Fencing = loser };
 
+    public static IncidentStatus WhileRejoining(InstanceId loser) =>
+        new(
+            $"{loser} was fenced, and does not answer while the repair restarts it.",
+            NextAction.None,
+            "Wait for the repair"
+        );
+
     public static IncidentStatus Of(Incident incident) =>
         incident.Loss is { } loss ? LossDescription.StatusOf(incident.Cluster, incident.Key, loss)
         : incident is { Code: VerdictCode.MultiplePrimaries, Phase: IncidentPhase.Resolved } ? AfterSplit(incident)

@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Notifications.Muting;
 
@@ -96,6 +97,17 @@ internal sealed record RepairRun
 
     public IEnumerable<RepairRunStep> Fences =>
         Steps.Where(step => step is { Slug: "fence", State: RepairStepState.Done });
+
+    /// <summary>Checks whether a verdict only suspects the fenced server that this run is restarting.</summary>
+    public bool Explains(Verdict verdict) =>
+        State is RepairRunState.Running
+        && verdict is { Code: VerdictCode.IsolatedPrimarySuspected, Subjects: [var silent] }
+        && silent.Name == Loser
+        && (WasFenced || Fences.Any())
+        && Steps.Any(step =>
+            step.State is RepairStepState.Begun or RepairStepState.Done
+            && step is { Slug: "rejoin" } or { Slug: "fence", Method: Fencing.PodFence.Slug }
+        );
 
     public RepairRun WithStep(int step, Func<RepairRunStep, RepairRunStep> change) =>
         this with

@@ -45,6 +45,8 @@ internal sealed class ClusterStatusReader(
                 : automation.FindFencing(snapshot.Cluster);
             if (open is not null && headline.Split is not null && fencing is { } loser)
                 return (IncidentStatus.WhileFencing(headline, loser), open, run);
+            if (run is not null && run.Explains(headline))
+                return (IncidentStatus.WhileRejoining(new(run.Loser)), open, run);
             if (FindSplit(snapshot, open ?? (run is null ? null : incidents(run.Incident)), run) is { } split)
             {
                 split = losses
@@ -93,16 +95,27 @@ internal sealed class ClusterStatusReader(
                 {
                     Phase = IncidentPhase.Resolved,
                 },
-            // A later incident, or another loss, matters more than the outcome of a repair.
-            _ when split is { ResolvedAt: { } end }
-                    && run is { State: not RepairRunState.Running }
-                    && (
-                        snapshot.Incidents.Any(one => one.Since > end && one.Since > run.EndedAt)
-                        || snapshot.ShownLosses.Any(one => one.Loss?.Branch.Split != split.Key)
-                        || log.HasLaterSplit(split)
-                    ) => null,
+            _ when split is not null && run is not null && IsOutdated(snapshot, split, run) => null,
             _ => run is null ? null : split,
         };
+
+    /// <summary>A later incident, failover or loss matters more than the outcome of a repair.</summary>
+    bool IsOutdated(ClusterSnapshot snapshot, Incident split, RepairRun run)
+    {
+        if (split.ResolvedAt is null || run.State is RepairRunState.Running)
+            return false;
+        return snapshot.Incidents.Any(one => IsLater(one.Since))
+            || snapshot.View.Primaries.Any(one =>
+                one.LastKnown is { RoleChanged: true } known && IsLater(known.RoleSince)
+            )
+            || snapshot.ShownLosses.Any(IsOtherLoss)
+            || losses.Of(split.Cluster).Any(one => IsOtherLoss(one) && IsLater(one.Since))
+            || log.HasLaterSplit(split);
+
+        bool IsLater(DateTimeOffset at) => at > split.ResolvedAt && at > run.EndedAt;
+
+        bool IsOtherLoss(Incident loss) => loss.Loss?.Branch.Split != split.Key;
+    }
 
     RepairProgress? ProgressOf(ClusterSnapshot snapshot, RepairRun? run)
     {

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Npgsql;
 using Primacy.Lab;
 using Primacy.Tests.Cli;
@@ -73,6 +74,16 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
             "(?s)would now.*anna vetoed.*re.?-armed.*Primacy will.*step 2, fence.*step 5, rejoin.*only primary",
             timeline
         );
+
+        await Lab.StopAsync(1, Cancellation);
+        await Lab.PromoteAsync(2, Cancellation);
+        await Lab.RejoinAsync(1, 2, cancellationToken: Cancellation);
+        await LabPolling.UntilAsync(async () =>
+        {
+            var cluster = JsonNode.Parse(await service.GetAsync("/api/v1/clusters/orders"))!;
+            return $"{cluster["verdict"]}" is "healthy"
+                && !$"{cluster["state"]!["headline"]}".Contains("One primary again", StringComparison.Ordinal);
+        });
     }
 
     [Theory]
