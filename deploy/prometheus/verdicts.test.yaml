@@ -228,8 +228,8 @@ tests:
             exp_annotations:
               summary: Clients cannot write to the primary of orders.
               description: >-
-                The primary of orders is running, but its commits wait for a standby that is gone, or it accepts no
-                connections. Primacy shows the reason and what to do.
+                The primary of orders is running, but its commits wait for a standby that is gone, it accepts no
+                connections, or clients go to a fenced server. Primacy shows the reason and what to do.
               runbook_url: http://primacy:9432/docs/paged#writes-blocked
       - eval_time: 5m45s
         alertname: ConfigurationFault

@@ -23,6 +23,9 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// </summary>
     public EquatableArray<ObservedFence> Fences { get; init; }
 
+    /// <summary>The failures of clients at a fence. It is not persisted, because the split keeps the result.</summary>
+    public FenceOutage? FenceOutage { get; init; }
+
     /// <summary>The fences that repairs have set. They are not persisted, because the incident keeps them.</summary>
     public EquatableArray<ReportedFence> ReportedFences { get; init; }
 

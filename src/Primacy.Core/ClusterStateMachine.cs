@@ -91,7 +91,11 @@ internal static class ClusterStateMachine
             ContainedSplit.Apply(assessment, state.Incidents, view),
             state.Incidents
         );
-        return new(next, view, ObservedFence.Apply(assessment, next.Fences, view), [], [], EvidenceRequests.Of(view))
+        assessment = ObservedFence.Apply(assessment, next.Fences, view);
+        var outage = FenceOutage.Update(state.FenceOutage, assessment, state.Incidents, view);
+        if (outage != next.FenceOutage)
+            next = next with { FenceOutage = outage };
+        return new(next, view, outage?.Apply(assessment, view) ?? assessment, [], [], EvidenceRequests.Of(view))
         {
             Sites = sites,
         };

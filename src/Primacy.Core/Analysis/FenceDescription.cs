@@ -9,6 +9,19 @@ internal static class FenceDescription
     public static string Of(ServerState state) =>
         state.ClosedDatabases is { } names ? $"is fenced: connections to {names} are refused" : "is fenced";
 
+    /// <summary>Returns the step that brings clients to the open primary, to continue a sentence.</summary>
+    public static string Reroute(IEnumerable<InstanceId> fenced, InstanceId open) =>
+        $"take {HumanReadable.List(fenced)} out of the routing (virtual address, load balancer, pooler or DNS), "
+        + $"and send the clients to {open}";
+
+    /// <summary>Returns that step for a split with one open primary, as a sentence without a full stop.</summary>
+    public static string Reroute(Verdict split)
+    {
+        var open = split.Split!.OnlyWriter!.Instance;
+        var isKept = (split.Recommendation as PrimaryRecommendation.Keep)?.Instance == open;
+        return $"{(isKept ? "First" : $"If you keep {open}, first")} {Reroute(split.Split.Fenced, open)}";
+    }
+
     /// <summary>Returns the statements that lift a fence without a running service.</summary>
     public static string ManualRemedy(ServerState state) =>
         $"To lift the fence by hand, run there: {Statements(state)}";

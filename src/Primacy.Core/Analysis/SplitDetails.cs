@@ -25,6 +25,15 @@ internal sealed record SplitDetails
 
     /// <summary>True if a primary that may have had client work was a side earlier in this incident.</summary>
     public bool HasFormerSides { get; init; }
+
+    /// <summary>True if clients keep failing on a fenced side, and none commits on the open one.</summary>
+    public bool AreClientsCutOff { get; init; }
+
+    /// <summary>The only side that accepts writes; null if there are several, or none.</summary>
+    internal SplitSide? OnlyWriter => Sides.Where(side => side.AcceptsWrites).ToArray() is [var only] ? only : null;
+
+    /// <summary>The primaries whose fence holds.</summary>
+    internal IEnumerable<InstanceId> Fenced => Sides.Where(side => !side.AcceptsWrites).Select(side => side.Instance);
 }
 
 /// <summary>One of the conflicting primaries, with the data that exists only there.</summary>

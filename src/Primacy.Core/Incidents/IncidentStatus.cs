@@ -85,7 +85,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             open.Count > 1
                 ? CountPrimaries(verdict)
                 : $"{HumanReadable.List(fenced)} {(fenced.Count == 1 ? "is" : "are")} fenced.";
-        var usual = DuringSplit(verdict.Recommendation, open, fenced, plan);
+        var usual = DuringSplit(verdict, open, fenced, plan);
         var status = repair?.Phase switch
         {
             RepairPhase.Failed => new(repair.Subject!, NextAction.Plan, "Retry", usual.Command ?? plan)
@@ -112,7 +112,26 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             _ => usual,
         };
         var headline = $"{situation} {status.Headline} {DescribeFencedWork(verdict, open, merged)}".TrimEnd();
-        return status with { Headline = headline, IsContained = open.Count == 1 };
+        return WithRouting(status with { Headline = headline, IsContained = open.Count == 1 }, verdict);
+    }
+
+    /// <summary>Puts the routing first during an outage. A choice, a veto and a retry stay on offer.</summary>
+    static IncidentStatus WithRouting(IncidentStatus status, Verdict split)
+    {
+        if (split.Split is not { AreClientsCutOff: true, OnlyWriter: not null })
+            return status;
+        var step = FenceDescription.Reroute(split);
+        return status is { Action: not NextAction.Choose, Detail: null }
+            ? status with
+            {
+                Action = NextAction.None,
+                Next = $"{step}.",
+                Command = null,
+            }
+            : status with
+            {
+                Detail = $"{step}. {status.Detail}".TrimEnd(),
+            };
     }
 
     /// <summary>Returns the amount of work behind the fences of a decided split; null if none is counted.</summary>
@@ -148,25 +167,27 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         || split.Split?.Sides.Any(side => side.Instance == instance && side.IsFenced) is true;
 
     static IncidentStatus DuringSplit(
-        PrimaryRecommendation? recommendation,
+        Verdict split,
         EquatableArray<InstanceId> open,
         EquatableArray<InstanceId> fenced,
         string plan
     )
     {
-        const string Contained = "No more writes are lost.";
+        var effect = split.Split is { AreClientsCutOff: true }
+            ? "Clients still go there, and their writes fail."
+            : "No more writes are lost.";
         const string Choose = "Choose the primary to keep";
-        return (open.Count, recommendation) switch
+        return (open.Count, split.Recommendation) switch
         {
             (0, _) => new("No primary accepts writes.", NextAction.Choose, Choose, $"{plan} --reopen --keep NAME"),
             (1, PrimaryRecommendation.Keep keep) when keep.Instance == open[0] => new(
-                Contained,
+                effect,
                 NextAction.Plan,
                 $"See how to rejoin {HumanReadable.List(fenced)}",
                 plan
             ),
-            (1, { IsPending: true }) => new(Contained, NextAction.None, "Wait a few seconds"),
-            (1, _) => new(Contained, NextAction.Choose, Choose, $"{plan} --keep NAME"),
+            (1, { IsPending: true }) => new(effect, NextAction.None, "Wait a few seconds"),
+            (1, _) => new(effect, NextAction.Choose, Choose, $"{plan} --keep NAME"),
             (_, PrimaryRecommendation.Keep { Instance: var keep }) => new(
                 $"Keep {keep}.",
                 NextAction.Plan,

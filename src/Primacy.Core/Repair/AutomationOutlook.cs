@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -37,7 +38,11 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 false,
                 "This does not apply: no HA manager with a leader lock is configured."
             ),
-            (RepairAction.UrgentFence, _, _) => new(name, true, $"{Stops} at once. {DescribeRejoin()}"),
+            (RepairAction.UrgentFence, _, _) => new(
+                name,
+                true,
+                $"{Stops} at once.{UrgentCondition} {DescribeRejoin()}"
+            ),
             _ => new(
                 name,
                 true,
@@ -61,11 +66,32 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 ? " If that is the new primary, clients must first stay with the old one for "
                     + $"{HumanReadable.Elapsed(options.RouterTime)}."
                 : "";
-        return $".{wait} "
+        return $".{wait} {DescribeIncumbent()} "
             + (
                 context.Managers.InPods ? DescribeRejoin() : "If a standby follows it, you have to complete the repair."
             );
     }
+
+    /// <summary>A promotion beside a running primary may be a drill. One of two members is never a majority.</summary>
+    string DescribeIncumbent()
+    {
+        const string Subject = "An old primary that never failed is";
+        const string Remedy = "If you use pgpool, add it under 'managers'.";
+        return (context.Managers.InPods || Incumbent.HasRouter(view), view.Members.Count > 2) switch
+        {
+            (true, true) => $"{Subject} fenced only once the router or most members have left it.",
+            (true, false) => $"{Subject} fenced only once the router has left it.",
+            (false, true) => $"{Subject} fenced only once most members have left it. {Remedy}",
+            (false, false) =>
+                $"{Subject} not fenced without your approval, because the promotion may be a drill. {Remedy}",
+        };
+    }
+
+    /// <summary>Without a router, only the clients show that the fence leaves them a server.</summary>
+    string UrgentCondition =>
+        HasQuorum || context.Managers.InPods || Incumbent.HasRouter(view)
+            ? ""
+            : " Clients must have reached the new primary first.";
 
     string Limit => $"if it has at most {HumanReadable.ClientCommits(context.Options.MaxLostTransactions)}";
 

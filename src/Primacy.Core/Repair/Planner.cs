@@ -54,6 +54,7 @@ internal static class Planner
             new RepairPlan
             {
                 Case = repairCase,
+                Preparation = description.Preparation(),
                 Steps = steps,
                 Loss = [.. description.Loss(isRecorded: actions.DiskShortage is null), .. description.Replaced()],
                 RemainingWork =
@@ -255,6 +256,15 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
 /// <summary>Creates the descriptions of a plan.</summary>
 internal sealed class PlanDescription(RepairCase repairCase)
 {
+    /// <summary>Asks for the routing if clients fail at the fence, or if nothing shows where they are sent.</summary>
+    public string? Preparation()
+    {
+        var step = FenceDescription.Reroute([repairCase.Loser.Instance], repairCase.Keep.Instance);
+        if (repairCase.AreClientsCutOff)
+            return $"Writes fail until you {step}.";
+        return repairCase.IsRoutingKnown ? null : $"Unless that is done, {step}.";
+    }
+
     /// <summary>Starts with a warning if the operator made the decision.</summary>
     public IEnumerable<string> Loss(bool isRecorded)
     {

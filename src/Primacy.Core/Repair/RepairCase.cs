@@ -45,6 +45,12 @@ internal sealed record RepairCase
     /// <summary>True if a router that Primacy may move does not send writes to the primary to keep.</summary>
     public bool NeedsRouterMove { get; init; }
 
+    /// <summary>True if Primacy knows a router or a quorum that clients follow.</summary>
+    public bool IsRoutingKnown { get; init; }
+
+    /// <inheritdoc cref="SplitDetails.AreClientsCutOff"/>
+    public bool AreClientsCutOff { get; init; }
+
     /// <summary>
     /// True if Patroni runs on a member. It rejoins servers itself, and <c>primacy rejoin</c> refuses them.
     /// </summary>

@@ -81,6 +81,9 @@ internal static class RepairCaseFinder
                 LockManager = view.FindLockManager(kept.Id),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
+                IsRoutingKnown =
+                    Incumbent.HasRouter(view) || view.Evidence.ManagerReports.Any(one => one.CanHaveQuorum),
+                AreClientsCutOff = split.Split.AreClientsCutOff,
                 LoserSide = SplitImpact.Against(
                     split.Split.Sides.First(side => side.Instance == loser.Id),
                     kept.Id,

@@ -5,6 +5,9 @@ internal sealed record RepairPlan
 {
     public required RepairCase Case { get; init; }
 
+    /// <summary>Manual work before the steps, as sentences; null if there is none.</summary>
+    public string? Preparation { get; init; }
+
     public required EquatableArray<PlanStep> Steps { get; init; }
 
     public bool Rejoins => Steps.Any(step => step.Kind is PlanStepKind.Rejoin);

@@ -206,6 +206,11 @@ internal sealed record ConnectionUsage(
 
     /// <summary>The last transactions that were seen to wait for long, and no longer do. They are not stored.</summary>
     public EquatableArray<uint> EndedWaits { get; init; }
+
+    /// <summary>
+    /// Rollbacks in the databases of applications; null unless a split has a fence. They are not stored.
+    /// </summary>
+    public long? Rollbacks { get; init; }
 }
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>

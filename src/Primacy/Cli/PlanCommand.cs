@@ -237,6 +237,7 @@ internal static class PlanOutput
         var plan = report.Plan;
         screen.Paragraph($"{report.Cluster}: {report.State?.Headline}");
         screen.Paragraph(plan is null ? "There is no plan." : $"Plan: keep {plan.Keep}, stop {plan.Stop}");
+        screen.Section("First", plan?.Preparation is { } preparation ? [preparation] : []);
         screen.Section(
             "Why",
             plan is null ? [.. report.Refusals.Select(one => $"{one.Code}: {one.Why}")] : [plan.Decision]

@@ -90,6 +90,14 @@ internal sealed class ClusterProbes(
         }
     }
 
+    ProbeScope ChooseScope()
+    {
+        if (_isSteady)
+            return ProbeScope.Position;
+        var hasFence = Array.Exists(_newest, one => one?.State is { Role: ServerRole.Primary, IsFenced: true });
+        return hasFence ? ProbeScope.Rollbacks : ProbeScope.Details;
+    }
+
     /// <summary>
     /// Starts the probes, and completes when the check can continue. If all members are late, the process itself may be
     /// overloaded: it then waits for the first result, instead of analysing the former ones again and again.
@@ -98,11 +106,12 @@ internal sealed class ClusterProbes(
     {
         var awaited = new List<Task>(_probes.Length);
         List<Task>? late = null;
+        var scope = ChooseScope();
         for (var i = 0; i < _probes.Length; i++)
         {
             if (_probes[i].IsBackingOff)
                 continue;
-            var probe = _probes[i].ProbeAsync(_isSteady ? ProbeScope.Position : ProbeScope.Details);
+            var probe = _probes[i].ProbeAsync(scope);
             // The answer of a returning primary must not wait for the next check, because its clients commit already.
             if (!_isLate[i] || _probes[i].IsPrimaryReturning)
                 awaited.Add(probe);

@@ -98,6 +98,8 @@ internal sealed class ProbeConnection(
 
     ClosedDatabaseCheck Databases => field ??= new(ReadOneAsync);
 
+    RollbackCounter Rollbacks => field ??= new(sql => ReadOneAsync(sql, row => row.GetInt64(0)), time);
+
     ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, new(ReadOptionalAsync), time);
 
     /// <summary>True if it takes the slot of a WAL sender although the server is no longer full.</summary>
@@ -107,7 +109,8 @@ internal sealed class ProbeConnection(
     {
         await Shutdown.CheckAsync();
         // The position does not show that databases were opened again.
-        _areDetailsRequested |= scope is ProbeScope.Details || _state?.ClosedDatabases is not null;
+        _areDetailsRequested |=
+            scope is ProbeScope.Details or ProbeScope.Rollbacks || _state?.ClosedDatabases is not null;
         if (_state is { } known && !AreDetailsDue(scope))
         {
             // The most frequent statement runs alone, and so saves the allocations of the queue.
@@ -153,6 +156,7 @@ internal sealed class ProbeConnection(
         var (usage, slow) = (await usageReading, await slowReading);
         var isPausedByLimit = state.IsReplayPaused ? await ReadOptionalAsync(ProbeQuery.PausedByLimit) : null;
         var missorted = await ReadMissortedAsync(state);
+        var rollbacks = await ReadRollbacksAsync(scope, state);
         (_usage, _position, _detailsReadAt) = (usage, position, time.GetTimestamp());
         _areDetailsRequested = false;
         if (_state is null)
@@ -166,6 +170,7 @@ internal sealed class ProbeConnection(
                 {
                     WrappedDatabase = slow.WrappedDatabase,
                     ReadOnlyDatabases = slow.ReadOnlyDatabases,
+                    Rollbacks = rollbacks,
                 },
             ReplayWait = usage.ReplayWait,
             IsPausedByLimit = isPausedByLimit is null ? null : isPausedByLimit == "true",
@@ -280,6 +285,12 @@ internal sealed class ProbeConnection(
         await QueryQueue.WhenAllAsync(wrapped, readOnly, overdue);
         return _slow = new(_slow.ReadAt, await wrapped, await readOnly, await overdue);
     }
+
+    /// <summary>The first answer on a connection does not wait for them, because a fence may be due.</summary>
+    async ValueTask<long?> ReadRollbacksAsync(ProbeScope scope, ServerState state) =>
+        scope is ProbeScope.Rollbacks && state.Role is ServerRole.Primary && _state is not null
+            ? await Rollbacks.ReadAsync()
+            : null;
 
     /// <summary>Reads it on a standby, whose libraries change only with a restart.</summary>
     async ValueTask<string?> ReadMissortedAsync(ServerState state)

@@ -15,5 +15,8 @@ internal enum ProbeScope
     /// </summary>
     Details,
 
+    /// <summary>The details, and on a primary the rollbacks, which show clients that fail at a fence.</summary>
+    Rollbacks,
+
     Everything,
 }

@@ -90,7 +90,8 @@ internal sealed record StoredSplit(
     IReadOnlyList<StoredSplitSide> Sides,
     IReadOnlyList<StoredVote> Votes,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? ClosedStandbys = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasFormerSides = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HasFormerSides = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool AreClientsCutOff = false
 );
 
 /// <summary>Stored form of the recommendation which primary to keep; without an instance it is undecidable.</summary>

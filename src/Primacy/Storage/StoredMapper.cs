@@ -125,6 +125,7 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(ConnectionUsage.WaitingTransactions))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.EndedWaits))]
+    [MapperIgnoreTarget(nameof(ConnectionUsage.Rollbacks))]
     private static partial ConnectionUsage ToUsage(StoredConnectionUsage stored);
 
     [MapNestedProperties(nameof(Member.Instance))]

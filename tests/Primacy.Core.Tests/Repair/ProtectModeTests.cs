@@ -387,6 +387,20 @@ public sealed class ProtectModeTests
         Assert.Equal(expected, Outcome(fenced, Protect with { Memory = new() { HasRouterStayed = true } }));
     }
 
+    [Theory]
+    [InlineData(2, false, "is not fenced without your approval")]
+    [InlineData(2, true, "only once the router has left it")]
+    [InlineData(3, false, "only once most members have left it. If you use pgpool")]
+    [InlineData(3, true, "only once the router or most members have left it")]
+    public void Outlook_IdleIncumbent_NamesTheConditionOfItsFence(int members, bool hasPgpool, string expected)
+    {
+        var cluster = (members == 2 ? Both : Both.With(Standby("c", "b"))) with { Claims = hasPgpool ? [Pgpool] : [] };
+
+        var outlook = new AutomationOutlook(Protect, cluster.View, []).Describe();
+
+        Assert.Contains(expected, outlook.Single(one => one.Kind == "unused-primary").Detail, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void IdleIncumbent_IsFencedOnlyOnceTheMajorityOrARouterHasLeftIt()
     {

@@ -76,6 +76,9 @@ sealed record MemberLine
 
     public int? Clients { get; init; } = 0;
 
+    /// <summary>The rollbacks that each poll adds; "rollbacks=".</summary>
+    public int Rollbacks { get; init; }
+
     /// <summary>The age of a delayed observation; "age=".</summary>
     public TimeSpan Age { get; init; }
 
@@ -222,6 +225,7 @@ sealed record MemberLine
             "waits" => this with { ReplayWait = Enum.Parse<ReplayWait>(value, ignoreCase: true) },
             "conninfo" => this with { HasConninfo = true },
             "major" => this with { Major = int.Parse(value, CultureInfo.InvariantCulture) },
+            "rollbacks" => this with { Rollbacks = int.Parse(value, CultureInfo.InvariantCulture) },
             "fenced" => this with { IsFenced = true },
             "local" => this with { CommitsLocally = true },
             "receiver" => this with { Receiver = int.Parse(value, CultureInfo.InvariantCulture) },

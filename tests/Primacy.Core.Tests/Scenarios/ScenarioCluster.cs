@@ -5,6 +5,7 @@ namespace Primacy.Scenarios;
 /// <summary>The current state of all members of a scenario, and the observations that probes would return.</summary>
 sealed class ScenarioCluster(EquatableArray<Instance> declared)
 {
+    readonly Dictionary<string, int> _rollbacks = [];
     readonly Dictionary<string, MemberLine> _lines = [];
 
     public EquatableArray<Instance> Declared { get; } = declared;
@@ -26,7 +27,7 @@ sealed class ScenarioCluster(EquatableArray<Instance> declared)
                 .Select(i => _lines.GetValueOrDefault(i.Id.Name))
                 .OfType<MemberLine>()
                 .Where(line => line.Kind != MemberLine.Silent)
-                .Select(line => ObservationBuilder.By(line, StandbysOf(line), now - line.Age)),
+                .Select(line => ObservationBuilder.By(WithTotals(line), StandbysOf(line), now - line.Age)),
         ];
 
     /// <summary>
@@ -40,6 +41,12 @@ sealed class ScenarioCluster(EquatableArray<Instance> declared)
             Timeline = line.Timeline ?? upstream?.Timeline,
             Lsn = line.Lsn ?? upstream?.Lsn ?? _lines.GetValueOrDefault(line.Name)?.Lsn,
         };
+    }
+
+    MemberLine WithTotals(MemberLine line)
+    {
+        _rollbacks[line.Name] = _rollbacks.GetValueOrDefault(line.Name) + line.Rollbacks;
+        return line with { Rollbacks = _rollbacks[line.Name] };
     }
 
     EquatableArray<StandbyLink> StandbysOf(MemberLine upstream)
@@ -112,6 +119,7 @@ static class ObservationBuilder
                 : new(line.Free, line.Waiting, line.Waited.TotalSeconds, line.IsDiskFull)
                 {
                     WaitingTransactions = [.. Enumerable.Range(1, line.Waiting).Select(id => (uint)id)],
+                    Rollbacks = line.Rollbacks,
                 },
             Sessions = Sessions(line),
             NameAddresses = line.Addresses,

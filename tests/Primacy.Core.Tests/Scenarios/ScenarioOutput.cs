@@ -116,6 +116,7 @@ static class PlanLines
         return
         [
             $"stop {known.Loser.Instance}. {known.Decision}",
+            .. plan.Preparation is { } first ? [$"  first: {first}"] : Array.Empty<string>(),
             .. plan.Loss.Select(line => $"  loss: {line}"),
             .. plan.Steps.Select(s => $"  {s.Slug}{(s.Method is { } fence ? $" ({fence})" : "")}: {s.Effect}"),
             .. plan.RemainingWork.Select(line => $"  then: {line}"),

@@ -55,7 +55,7 @@ sealed class ScenarioRunner
                 Plan(keep["keep=".Length..]);
                 break;
             case ["restart"]:
-                _state = JournalRoundTrip.Of(_state);
+                _state = JournalRoundTrip.Of(_state with { FenceOutage = null });
                 _output.Add("restarted with what the journal kept");
                 break;
             default:

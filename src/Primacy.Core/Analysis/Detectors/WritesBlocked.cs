@@ -43,6 +43,16 @@ internal static class WritesBlocked
             _ => null,
         };
 
+    /// <summary>Describes a split whose clients go to a fenced primary, which only several polls can show.</summary>
+    internal static Verdict DescribeCutOff(ClusterView view, Verdict split)
+    {
+        EquatableArray<InstanceId> fenced = [.. split.Split!.Fenced];
+        var text =
+            $"Writes fail: clients still arrive at the fence of {HumanReadable.List(fenced)}, and none commits on "
+            + $"{split.Split.OnlyWriter!.Instance}. {FenceDescription.Reroute(split)}.";
+        return Describe(view, new(fenced[0], text)) with { Subjects = fenced };
+    }
+
     /// <summary>The usual case allocates nothing, because every poll asks.</summary>
     static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
         view.Primaries is [{ State.IsFenced: false }]

@@ -50,6 +50,10 @@ internal static class Incumbent
             && view[new(report.Source)] is null
         );
 
+    /// <summary>Checks whether a router is configured, also if it does not answer now.</summary>
+    public static bool HasRouter(ClusterView view) =>
+        view.Evidence.ManagerReports.Any(report => report.IsRouter) || FindRouters(view).Any();
+
     static bool IsOpen(Member member) => member.State is { Role: ServerRole.Primary, IsFenced: false };
 
     static bool WasStandbyOf(Member member, Member primary) =>

@@ -93,6 +93,9 @@ internal sealed record PlanContentReport
     /// <summary>Work that is left to the operator.</summary>
     public required IReadOnlyList<string> Remains { get; init; }
 
+    /// <summary>Manual work before the steps; null if there is none.</summary>
+    public string? Preparation { get; init; }
+
     /// <summary>The facts that the hash covers.</summary>
     public required IReadOnlyList<string> Basis { get; init; }
 
@@ -112,6 +115,7 @@ internal sealed record PlanContentReport
             LostClientCommits = plan.Case.LoserSide.ClientCommits,
             Steps = [.. plan.Steps.Select(PlanStepReport.From)],
             Remains = plan.RemainingWork,
+            Preparation = plan.Preparation,
             Basis = plan.Basis,
         };
 }

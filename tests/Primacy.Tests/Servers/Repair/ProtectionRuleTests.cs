@@ -77,6 +77,40 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'kept')");
     }
 
+    [Theory]
+    [InlineData("on", PostgresErrorCodes.ReadOnlySqlTransaction)]
+    [InlineData("local", PostgresErrorCodes.ObjectNotInPrerequisiteState)]
+    public async Task Clients_ReconnectToTheFencedPrimary_IsAnOutageUntilTheyAreRouted(string commit, string refusal)
+    {
+        const string Step = "take node-1 out of the routing";
+        // With local commits, the fence closes the database.
+        await _lab.ExecuteAsync(1, $"ALTER SYSTEM SET synchronous_commit = '{commit}'", Cancellation);
+        await using var service = await StartAsync("vetoTime: 30s");
+        await FailOverAsync();
+        await _lab.StartAsync(1, Cancellation);
+        await service.NotifiedAsync("Primacy has fenced node-1.");
+        await service.PlanShowsAsync("No more writes are lost.");
+
+        await FailUntilAsync(async () => (await StatusAsync()).Contains(Step, StringComparison.Ordinal));
+        await FailUntilAsync(() => Task.FromResult(IsNotified(service, "WritesBlocked")));
+
+        await service.NotifiedAsync($"none commits on node-2. First {Step}");
+        Assert.DoesNotContain("No more writes", await StatusAsync(), StringComparison.Ordinal);
+        await service.PlanShowsAsync($"Writes fail until you {Step}");
+        await service.PageShowsAsync($"/clusters/{service.Cluster}", $"First {Step}");
+        await SellAsync(2, "routed");
+        await service.PlanShowsAsync("No more writes are lost.");
+
+        async Task<string> StatusAsync() => (await service.RunAsync(["status"])).Out;
+
+        Task FailUntilAsync(Func<Task<bool>> condition) =>
+            LabPolling.UntilAsync(async () =>
+            {
+                var error = await Assert.ThrowsAnyAsync<NpgsqlException>(() => SellAsync(1, "refused"));
+                return error.SqlState == refusal && await condition();
+            });
+    }
+
     [Fact]
     public async Task Journal_RejectsTheFence_AlertStatusAndPlanGiveAFenceByHand()
     {
