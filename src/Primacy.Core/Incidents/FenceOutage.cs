@@ -20,13 +20,10 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
 
     static readonly TimeSpan Window = TimeSpan.FromMinutes(1);
 
-    /// <summary>The counts before the first failure; null until they are read.</summary>
-    public RollbackCounts? Baseline { get; init; }
-
-    /// <summary>The counts at the last failure, or the baseline.</summary>
+    /// <summary>The counts when those of the fenced primaries last changed; null until they are read.</summary>
     public RollbackCounts? Last { get; init; }
 
-    /// <summary>The number of times at which the fenced primaries had new rollbacks.</summary>
+    /// <summary>Rises when mainly the fenced primaries have new rollbacks, and falls when all have.</summary>
     public int Failures { get; init; }
 
     public bool IsConfirmed { get; init; }
@@ -76,14 +73,14 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
 
     FenceOutage After(RollbackCounts now)
     {
-        // A crash resets the statistics of a server.
-        if (Baseline is null || Last is null || now.Fenced < Last.Fenced || now.Open < Last.Open)
-            return this with { Baseline = now, Last = now };
+        // A count starts again after a crash or on a new connection.
+        if (Last is null || now.Fenced < Last.Fenced || now.Open < Last.Open)
+            return this with { Last = now };
         if (now.Fenced == Last.Fenced || (now.At - Last.At).Duration() < FailureDistance)
             return this;
-        var next = this with { Last = now, Failures = Failures + 1 };
-        var isOneSided = now.Fenced - Baseline.Fenced > 2 * (now.Open - Baseline.Open);
-        return isOneSided && next.Failures >= FailuresMin ? next with { IsConfirmed = true, Since = now.At } : next;
+        var isOneSided = now.Fenced - Last.Fenced > 1.5 * (now.Open - Last.Open);
+        var next = this with { Last = now, Failures = Math.Clamp(Failures + (isOneSided ? 1 : -1), 0, FailuresMin) };
+        return next.Failures == FailuresMin ? next with { IsConfirmed = true, Since = now.At } : next;
     }
 }
 

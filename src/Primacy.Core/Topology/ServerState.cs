@@ -208,7 +208,7 @@ internal sealed record ConnectionUsage(
     public EquatableArray<uint> EndedWaits { get; init; }
 
     /// <summary>
-    /// Rollbacks in the databases of applications; null unless a split has a fence. They are not stored.
+    /// An estimate of the rollbacks of applications; null unless a primary has a fence. It is not stored.
     /// </summary>
     public long? Rollbacks { get; init; }
 }

@@ -98,7 +98,7 @@ internal sealed class ProbeConnection(
 
     ClosedDatabaseCheck Databases => field ??= new(ReadOneAsync);
 
-    RollbackCounter Rollbacks => field ??= new(sql => ReadOneAsync(sql, row => row.GetInt64(0)), time);
+    RollbackCounter Rollbacks => field ??= new(ReadOneAsync, time);
 
     ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, new(ReadOptionalAsync), time);
 

@@ -80,10 +80,10 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
     [Theory]
     [InlineData("on", PostgresErrorCodes.ReadOnlySqlTransaction)]
     [InlineData("local", PostgresErrorCodes.ObjectNotInPrerequisiteState)]
-    public async Task Clients_ReconnectToTheFencedPrimary_IsAnOutageUntilTheyAreRouted(string commit, string refusal)
+    public async Task Clients_GoToTheFencedPrimary_IsAnOutageUntilTheyAreRouted(string commit, string refusal)
     {
         const string Step = "take node-1 out of the routing";
-        // With local commits, the fence closes the database.
+        // With local commits, the fence closes the database. Otherwise the client keeps one session.
         await _lab.ExecuteAsync(1, $"ALTER SYSTEM SET synchronous_commit = '{commit}'", Cancellation);
         await using var service = await StartAsync("vetoTime: 30s");
         await FailOverAsync();
@@ -91,6 +91,9 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await service.NotifiedAsync("Primacy has fenced node-1.");
         await service.PlanShowsAsync("No more writes are lost.");
 
+        await using var client = new NpgsqlConnection(
+            _lab.ConnectionString(1, LabCluster.ShopRole, LabCluster.ShopDatabase) + ";Pooling=false"
+        );
         await FailUntilAsync(async () => (await StatusAsync()).Contains(Step, StringComparison.Ordinal));
         await FailUntilAsync(() => Task.FromResult(IsNotified(service, "WritesBlocked")));
 
@@ -106,7 +109,12 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         Task FailUntilAsync(Func<Task<bool>> condition) =>
             LabPolling.UntilAsync(async () =>
             {
-                var error = await Assert.ThrowsAnyAsync<NpgsqlException>(() => SellAsync(1, "refused"));
+                var error = await Assert.ThrowsAnyAsync<NpgsqlException>(async () =>
+                {
+                    if (client.State is not System.Data.ConnectionState.Open)
+                        await client.OpenAsync(Cancellation);
+                    await WalEvidenceLab.RunAsync(client, "INSERT INTO sold VALUES ('refused')");
+                });
                 return error.SqlState == refusal && await condition();
             });
     }
