@@ -5,6 +5,9 @@ namespace Primacy.Repair;
 /// <summary>The commands and limits for repairs of a cluster.</summary>
 internal sealed record RepairOptions
 {
+    /// <summary>The value of <see cref="MaxLostTransactions"/> for "unlimited".</summary>
+    public const long Unlimited = long.MaxValue;
+
     /// <summary>From a promotion until DNS has dropped the losing pods, without the veto time.</summary>
     static readonly TimeSpan ReplacementTime = TimeSpan.FromSeconds(40);
 

@@ -86,7 +86,8 @@ subjects:
 {{- $_ := set $kubernetes "secret" "preset" -}}
 {{- end -}}
 {{- with .Values.repair.mode -}}
-{{- $repair := dict "mode" . "maxLostTransactions" (int64 $.Values.repair.maxLostTransactions) -}}
+{{- $limit := $.Values.repair.maxLostTransactions -}}
+{{- $repair := dict "mode" . "maxLostTransactions" (ternary $limit (int64 $limit) (kindIs "string" $limit)) -}}
 {{- with $.Values.repair.sequenceGap -}}
 {{- $_ := set $repair "sequenceGap" (ternary . (int64 .) (kindIs "string" .)) -}}
 {{- end -}}

@@ -69,8 +69,7 @@ internal static class RepairSettings
             RouterTime = keys.TakeDuration("routerTime", TimeSpan.Zero, TimeSpan.FromHours(1)) ?? defaults.RouterTime,
             HasRouterTime = keys.Has("routerTime") || defaults.HasRouterTime,
             Bookkeeping = ReadTables(keys, "bookkeeping") ?? defaults.Bookkeeping,
-            MaxLostTransactions =
-                keys.TakeNumber("maxLostTransactions", 0L, "a whole number from 0 on") ?? defaults.MaxLostTransactions,
+            MaxLostTransactions = ReadLossLimit(keys) ?? defaults.MaxLostTransactions,
             FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
             MovesSequences = keys.TakeFlag("moveSequences") ?? defaults.MovesSequences,
@@ -85,6 +84,16 @@ internal static class RepairSettings
                 ?? defaults.RejoinTimeout,
         };
     }
+
+    static long? ReadLossLimit(MappingReader keys) =>
+        keys.TakeValue<long>(
+            "maxLostTransactions",
+            "unlimited, or a whole number from 0 on",
+            text =>
+                text is "unlimited" ? RepairOptions.Unlimited
+                : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) ? limit
+                : null
+        );
 
     static (long Size, bool IsAuto)? ReadGap(MappingReader keys) =>
         keys.TakeValue<(long, bool)>(
