@@ -70,8 +70,9 @@ internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions option
             );
         var (collection, resourceName) = platform.Locate(cluster);
         var resource = await ReadAsync(collection, resourceName);
+        var router = await platform.WriteRouterAsync(cluster, ReadAsync, removes);
         if (removes)
-            return platform.WriteRemoval(cluster, resource);
+            return platform.WriteRemoval(cluster, resource).Concat(router);
         if (resource is null)
             throw new HookException(
                 $"{collection} has no {resourceName}, so another tool manages these pods. "
@@ -80,7 +81,7 @@ internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions option
         var isInChart = SingleDiscovery.FindChartFile(call.Services.Environment) is not null;
         var usesOperatorSecret = options.Secret is { Reference: null };
         var hasOwnLogin = isInChart && !usesOperatorSecret;
-        return platform.WriteInstallation(cluster, resource, addsLogin: !hasOwnLogin);
+        return platform.WriteInstallation(cluster, resource, addsLogin: !hasOwnLogin).Concat(router);
     }
 
     async Task<DiscoveredCluster> FindAsync(string name)

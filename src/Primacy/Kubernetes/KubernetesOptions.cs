@@ -59,6 +59,9 @@ internal sealed record SecretReference(string Name, string? UserKey, EquatableAr
 
     /// <summary>True if pgpool knows this login.</summary>
     public bool IsForPgpool { get; init; }
+
+    /// <summary>True for the login at pgpool's pcp port, which is not a role of PostgreSQL.</summary>
+    public bool IsForPcp { get; init; }
 }
 
 /// <summary>Selects the Secret with the credentials of a cluster.</summary>

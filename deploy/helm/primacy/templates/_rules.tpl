@@ -22,6 +22,9 @@
 - apiGroups: [postgres-operator.crunchydata.com]
   resources: [postgresclusters]
   verbs: [list]
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [list]
 {{- if .Values.discovery.readSecrets }}
 - apiGroups: ['']
   resources: [secrets]

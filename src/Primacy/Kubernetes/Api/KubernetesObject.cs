@@ -169,6 +169,16 @@ internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
     public bool IsCompleted { get; init; }
 
     public EquatableArray<NamedPort> Ports { get; init; }
+
+    /// <summary>Set for a pgpool whose pcp port Primacy's values have opened.</summary>
+    public PcpAccess? Pcp { get; init; }
+}
+
+/// <summary>The administrator of a pgpool in Bitnami's chart, and the name of the Secret with its password.</summary>
+internal sealed record PcpAccess(string User, string Secret)
+{
+    /// <summary>The name of the script that opens the port, among the arguments of the container.</summary>
+    public const string ScriptName = "open-pcp";
 }
 
 /// <summary>A Secret with its values in Base64. Only its name is printed.</summary>

@@ -67,7 +67,20 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
                 : raw.Status?.Phase is "Pending" && raw.Status.PodIp is null,
             IsCompleted = raw.Status?.Phase is "Succeeded" or "Failed",
             Ports = Ports(raw.Spec),
+            Pcp = ReadPcp(raw.Spec),
         };
+
+    /// <summary>The password is in a variable, or in a volume whose name depends on the chart's version.</summary>
+    static PcpAccess? ReadPcp(RawObject.SpecPart? pod)
+    {
+        if (pod?.Containers?.Find(one => one.Args?.Contains(PcpAccess.ScriptName) is true)?.Env is not { } variables)
+            return null;
+        var user = variables.Find(one => one.Name is "PGPOOL_ADMIN_USERNAME")?.Value;
+        var secret =
+            variables.Find(one => one.Name is "PGPOOL_ADMIN_PASSWORD")?.ValueFrom?.SecretKeyRef?.Name
+            ?? pod.Volumes?.Find(one => one.Name is "pgpool-creds" or "pgpool-password")?.Secret?.SecretName;
+        return user is null || secret is null ? null : new(user, secret);
+    }
 
     static StatefulSet ReadStatefulSet(ObjectMeta meta, RawObject.SpecPart? spec) =>
         new(meta)

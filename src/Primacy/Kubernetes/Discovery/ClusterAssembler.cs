@@ -141,6 +141,9 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                 },
             ],
             Secrets = preset.GetSecrets(key.Name, StatefulSets),
+            PcpSecret = Pgpools.Where(pod => pod.Pcp is not null).MaxBy(pod => pod.Meta.CreatedAt)?.Pcp is { } pcp
+                ? new(pcp.Secret, null, ["admin-password"]) { User = pcp.User, IsForPcp = true }
+                : null,
             CreatedAtIfNotReady =
                 Pods.Count < (DeclaredCount ?? 1) || Pods.Concat(Pgpools).Any(pod => pod.IsNotReady) ? CreatedAt : null,
             CreatedAt = IsDeclared ? CreatedAt : null,

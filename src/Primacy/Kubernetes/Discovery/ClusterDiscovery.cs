@@ -156,11 +156,14 @@ internal sealed partial class ClusterDiscovery(
     ClusterTarget? WithCredentials(ClusterTarget cluster, SecretWatches secrets)
     {
         var (ns, references) = (cluster.Key.Namespace, _secretReferences.GetValueOrDefault(cluster.Key));
-        if (!references.All(reference => secrets.IsReady(ns, reference.Name)))
+        // pgpool's Secret may be added later, which must not interrupt the monitoring.
+        var logins = references.Where(reference => !reference.IsForPcp).ToArray();
+        if (!logins.All(reference => secrets.IsReady(ns, reference.Name)))
             return null;
         return cluster with
         {
-            Credentials = FindFirst(references),
+            Credentials = FindFirst(logins),
+            PcpCredentials = FindFirst(references.Where(reference => reference.IsForPcp)),
             PgpoolCredentials = FindFirst(references.Where(reference => reference.IsForPgpool)),
         };
 
@@ -255,13 +258,14 @@ internal sealed partial class ClusterDiscovery(
             return;
         foreach (var cluster in found.Clusters)
         {
+            SecretReference[] pcp = cluster.PcpSecret is { } secret ? [secret] : [];
             if (source.Reference is { } own)
             {
                 var name = own.Name.Replace("{cluster}", cluster.Key.Name, StringComparison.Ordinal);
-                _secretReferences[cluster.Key] = [own with { Name = name }];
+                _secretReferences[cluster.Key] = [own with { Name = name }, .. pcp];
             }
             else if (cluster.Secrets.Count > 0)
-                _secretReferences[cluster.Key] = cluster.Secrets;
+                _secretReferences[cluster.Key] = [.. cluster.Secrets, .. pcp];
         }
         var expected = known.Select(cluster => cluster.Key).ToHashSet();
         foreach (var removed in _secretReferences.Keys.Where(key => !expected.Contains(key)).ToArray())
@@ -337,6 +341,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <summary>The login that pgpool knows; null if it is the same as for the instances.</summary>
     public SecretCredentials? PgpoolCredentials { get; init; }
+
+    /// <summary>The login at pgpool's pcp port; null if that is closed, or its Secret cannot be read.</summary>
+    public SecretCredentials? PcpCredentials { get; init; }
 
     /// <summary>True if the servers have rejected the preferred one of the Secret's and the configured login.</summary>
     public bool UsesOtherLogin { get; init; }

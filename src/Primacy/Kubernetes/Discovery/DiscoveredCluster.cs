@@ -26,6 +26,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>Ordered by pod name.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
 
+    /// <summary>The login at the pcp port of the pgpools; null while that port is closed to other pods.</summary>
+    public SecretReference? PcpSecret { get; init; }
+
     /// <inheritdoc cref="Presets.IPreset.GetSplitTolerance"/>
     public TimeSpan? SplitTolerance { get; init; }
 
