@@ -80,6 +80,13 @@ internal sealed class PgpoolServer : IAsyncDisposable
         return RestartDiscardingAsync(cancellation);
     }
 
+    /// <summary>Restarts it with a failover_command that only prints a line, as in Bitnami's image.</summary>
+    public Task RestartWithoutFailoverScriptAsync(CancellationToken cancellation)
+    {
+        File.AppendAllLines(_environment["pgpool.conf"], ["""failover_command = 'echo ">>> failover"'"""]);
+        return RestartDiscardingAsync(cancellation);
+    }
+
     /// <summary>Restarts it with the option -D, which discards the saved state of the servers.</summary>
     public async Task RestartDiscardingAsync(CancellationToken cancellation)
     {

@@ -58,7 +58,7 @@ internal sealed record AutomationCountdown
     /// <summary>Returns the fence or the plan if it is to begin now.</summary>
     public RepairEffect? FindDue(TimeSpan vetoTime) =>
         Decision is { Effect: { } effect } decision
-        && (decision.IsUrgent || IsDue(vetoTime))
+        && (decision.IsUrgent || (decision.IsPrompt ? SteadyFor >= SteadyTime : IsDue(vetoTime)))
         // The first client transaction may be in the newest WAL, which is counted a moment later.
         && effect.Plan is null or { Case.LoserSide: { NothingLost: true } or { ClientCommits: > 0 } }
             ? effect

@@ -19,20 +19,10 @@ internal sealed class AutomationPolicy(
 
     bool FencesFirst => context.Rules.FencesFirst;
 
-    public AutomationDecision Decide()
-    {
-        if (!FencesFirst || DecideFence() is not { } fencing)
-            return DecidePlan();
-        if (!context.Managers.InPods || !fencing.IsOnlyAboutRouter)
-            return fencing;
-        // A pgpool in a pod leaves the loser only when that is replaced, so the fence has to be part of such a plan.
-        var whole = DecidePlan();
-        if (whole is { Effect.Action: RepairAction.Rejoin })
-            return whole;
-        if (fencing.IsWaiting)
-            return fencing;
-        return whole.IsWaiting ? whole : Decline([.. fencing.Objections, .. whole.Objections]);
-    }
+    /// <summary>The client transactions that a rejoin may discard: none, if it follows a recent repair.</summary>
+    long LossLimit => RepairGate.CheckHistory(context, view.At) is null ? context.Options.MaxLostTransactions : 0;
+
+    public AutomationDecision Decide() => (FencesFirst ? DecideFence() : null) ?? DecidePlan();
 
     /// <summary>
     /// Keeps the least invasive fence that leaves the data as it is, or the reasons why there is none.
@@ -75,7 +65,7 @@ internal sealed class AutomationPolicy(
         var decision = Decline([.. RepairGate.Check(fence, context, view), CheckSwitchover(), evidence.Check()]);
         if (decision.Objections.Count == 0 || !context.Managers.InPods)
             decision = Decline([.. decision.Objections, .. evidence.CheckRouters()]);
-        return decision.Objections.Count > 0 ? decision : new(fence, []);
+        return decision.Objections.Count > 0 ? decision : new(fence, []) { IsPrompt = evidence.IsBehindRouter };
     }
 
     AutomationDecision DecidePlan()
@@ -86,9 +76,10 @@ internal sealed class AutomationPolicy(
         var split = assessment.Split!;
         var keep = (PrimaryRecommendation.Keep)split.Recommendation!;
         var evidence = new LoserEvidence(context, view, split, keep, repairCase.Loser.Instance);
+        var isLossless = repairCase.LoserSide.ClientCommits is null or 0;
         var declined = Decline([
             // Checking the actions is work for the servers, so the brakes of a plan come first.
-            .. RepairGate.Check(RepairAction.Stop, RepairAuthority.Automation, context, view),
+            .. RepairGate.Check(RepairAction.Stop, RepairAuthority.Automation, context, view, isLossless),
             evidence.Check(),
             HasFurtherPrimary(repairCase)
                 ? new(ObjectionCodes.MorePrimaries, "There may be more than two primaries.")
@@ -196,11 +187,7 @@ internal sealed class AutomationPolicy(
         if (result is not PlanResult.Ready { Plan: var plan })
             return Decline(((PlanResult.Refused)result).Refusals.Select(Objection.Of));
         if (plan.Rejoins)
-            plan = plan with
-            {
-                LossLimit = plan.LossLimit ?? context.Options.MaxLostTransactions,
-                NeedsRows = FencesFirst,
-            };
+            plan = plan with { LossLimit = plan.LossLimit ?? LossLimit, NeedsRows = FencesFirst };
         return new(RepairEffect.Of(plan, stops: actions.Fences is not [{ Effect: FenceEffect.BlocksWrites }]), []);
     }
 
@@ -231,7 +218,10 @@ internal sealed record AutomationDecision(RepairEffect? Effect, EquatableArray<O
     /// <summary>True if all objections are expected to pass without an operator.</summary>
     public bool IsWaiting => Objections.Count > 0 && Objections.All(one => one.IsTransient);
 
-    public bool IsOnlyAboutRouter => Objections.Count > 0 && Objections.All(one => one.Code is ObjectionCodes.Router);
+    /// <summary>True for a fence that begins as soon as the decision is steady, without a veto time.</summary>
+    public bool IsPrompt { get; init; }
+
+    public bool AwaitsVeto => !IsUrgent && !IsPrompt;
 
     /// <summary>
     /// The subject of an announcement: a loser and the primary to keep, whether the next action is a fence or a rejoin.

@@ -30,14 +30,18 @@ internal sealed record AutomationStatus(
                 }
             )
                 is not null;
+        var nextSplit = context with { Incident = null };
+        var allowsLossless = RepairGate.CheckHistory(nextSplit, view.At, isLossless: true) is null;
+        var rejoins = allowsLossless ? "and rejoins only a server without commits of its own" : "but does not rejoin";
         if (
             !isRetried
             && countdown.Decision is not { Effect: not null, Plan: null }
-            && RepairGate.CheckHistory(context with { Incident = null }, view.At) is { } block
+            && !(allowsLossless && countdown.Decision is { } open && !open.Objections.Any(IsRecentRepair))
+            && RepairGate.CheckHistory(nextSplit, view.At) is { } block
         )
             return new(
                 block.Code is ObjectionCodes.Disarmed ? AutomationState.Disarmed : AutomationState.Blocked,
-                context.Rules.FencesFirst ? $"{block.Reason} Until then it fences, but does not rejoin." : block.Reason,
+                context.Rules.FencesFirst ? $"{block.Reason} Until then it fences, {rejoins}." : block.Reason,
                 [block]
             );
         return countdown.Decision switch
@@ -46,7 +50,7 @@ internal sealed record AutomationStatus(
             null => context.Managers.Check(view, context.Mode) is { } unknown
                 ? new(AutomationState.Declined, $"Automation is off. {unknown.Reason}", [unknown])
                 : new(AutomationState.Armed, "A split is repaired automatically if the evidence is conclusive."),
-            { Effect: { } effect, IsUrgent: true } => new(
+            { Effect: { } effect, AwaitsVeto: false } => new(
                 AutomationState.Running,
                 $"Primacy will {RepairMessages.Describe(effect)} now."
             ),
@@ -66,6 +70,8 @@ internal sealed record AutomationStatus(
             ),
         };
     }
+
+    static bool IsRecentRepair(Objection objection) => objection.Code is ObjectionCodes.RecentRepair;
 
     static string DescribeWait(AutomationCountdown countdown, RepairOptions options) =>
         countdown.NotifiedFor is { } passed

@@ -27,6 +27,15 @@ internal sealed class LoserEvidence(
     /// <summary>True if a restart has removed its fence. Routers and people have had their time before.</summary>
     public bool HasLostFence => context.Memory.RestartedSinceFence.Contains(loser);
 
+    /// <summary>
+    /// True if pgpool reads outdated rows there, and may send writes there at any moment. In pods, every start of
+    /// pgpool attaches all servers again.
+    /// </summary>
+    public bool IsBehindRouter =>
+        view.Evidence.ManagerReports.Any(report =>
+            context.Managers.InPods ? report.IsRouter : RouterCorrection.IsAttached(view, report, loser)
+        );
+
     /// <summary>A recommendation stands while its manager does not answer, which is not enough to act.</summary>
     bool HasQuorum => ManagerVotes.QuorumChoice(split.Split?.Votes ?? [])?.Instance == keep.Instance;
 
@@ -90,7 +99,7 @@ internal sealed class LoserEvidence(
                 ? null
                 : AwaitClients(),
             SplitKind.UnusedPrimary when !HasClientWork => AwaitClients(),
-            // A pgpool in a pod that has gone to a fenced loser stays there until the repair ends.
+            // A pgpool in a pod that has gone to a fenced loser may stay there until the repair ends.
             SplitKind.UnusedPrimary => context.Managers.InPods && HasRepairBegun ? null : AwaitRouter(),
             _ => Inconclusive(),
         };
@@ -109,10 +118,11 @@ internal sealed class LoserEvidence(
                 .Select(CheckRouter)
                 .OfType<Objection>(),
         ];
-        // The next commit through pgpool may make the loser the primary to keep.
-        return objections.Count > 0 && context.Managers.InPods && !HasClientWork && !IsStalled
-            ? [AwaitClients()]
-            : objections;
+        if (objections.Count == 0 || !context.Managers.InPods)
+            return objections;
+        // A pgpool in a pod can be made to leave without pcp. But until clients have committed on the primary to keep,
+        // their next commit may decide for the loser.
+        return HasClientWork || IsStalled ? [] : [AwaitClients()];
     }
 
     /// <summary>A copy of the past may have the only version of what was deleted since, which no count shows.</summary>
@@ -143,13 +153,11 @@ internal sealed class LoserEvidence(
     Objection? CheckRouter(ManagerReport report)
     {
         var usesLoser = report.IsFresh(view.At) && view.IsNamedPrimary(report, loser);
-        var remedy = context.Managers.InPods
-            ? "It is only moved by a plan that replaces that pod."
-            : "To let Primacy move it, set 'pcp' under 'managers'.";
         if (report.IsRouter && (usesLoser || !report.IsFresh(view.At)))
             return new(
                 ObjectionCodes.Router,
-                $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. {remedy}",
+                $"{report.DisplayName} {(usesLoser ? "sends" : "may send")} clients to {loser}. "
+                    + "To let Primacy move it, set 'pcp' under 'managers'.",
                 IsTransient: !usesLoser && context.Memory.HasRecentRouterAnswer
             );
         return usesLoser && !HasQuorum

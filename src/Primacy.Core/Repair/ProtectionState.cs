@@ -158,6 +158,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfHooks(),
             .. OfSenders(),
             .. OfProbes(),
+            .. OfPodRouters(),
             .. OfFetch(),
             .. OfMissingCheck(),
         ];
@@ -320,6 +321,18 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 "probes",
                 "In a split, the database pods' probes may restart the primary to keep, which can erase its data. "
                     + "Upgrade their Helm release with Primacy's deploy/rescue/postgresql-ha.probes.yaml."
+            );
+    }
+
+    IEnumerable<ProtectionGap> OfPodRouters()
+    {
+        var lacksPcp = View.Evidence.ManagerReports.Any(one => one is { IsRouter: true, CanBeMoved: false });
+        if (facts.Context.Managers.InPods && lacksPcp)
+            yield return new(
+                "router",
+                "Primacy has no login at pgpool's pcp port, so pgpool may keep sending clients to a fenced server. "
+                    + "Let Primacy read pgpool's Secret, and apply the values that this command prints: "
+                    + $"primacy hooks install {View.Cluster}"
             );
     }
 

@@ -81,6 +81,9 @@ internal sealed record AutomaticRun(string Incident, DateTimeOffset StartedAt, b
 {
     /// <summary>The time at which it ended without success; null while it runs, and after a success.</summary>
     public DateTimeOffset? GaveUpAt { get; init; }
+
+    /// <summary>The starts of the last repairs of other splits, since automation was re-armed.</summary>
+    public EquatableArray<DateTimeOffset> EarlierRepairs { get; init; }
 }
 
 /// <summary>The person who has approved a plan, and the server that it stops.</summary>

@@ -26,7 +26,14 @@ internal sealed record RepairEffect(
 
     /// <summary>True if it sets, keeps or lifts a fence directly. A server gets one such change at a time.</summary>
     public bool IsChangeOfFence =>
-        Plan is null && Action is not (RepairAction.Export or RepairAction.MoveSequences or RepairAction.LeaveGap);
+        Plan is null
+        && Action
+            is not (
+                RepairAction.Export
+                or RepairAction.MoveSequences
+                or RepairAction.LeaveGap
+                or RepairAction.CorrectRouter
+            );
 
     /// <summary>True if it ends with the proof that clients no longer commit.</summary>
     public bool IsVerified => IsChangeOfFence && Action is not (RepairAction.Hold or RepairAction.Lift);
@@ -54,7 +61,7 @@ internal enum RepairAction
     /// <summary>A fence by SQL without an announcement.</summary>
     UrgentFence,
 
-    /// <summary>A fence after an announcement and the veto time.</summary>
+    /// <summary>A fence after a steady decision. Unless pgpool uses the server, it waits for the veto time.</summary>
     Fence,
 
     /// <summary>Completing and verifying a fence that was found on a server: it may have been interrupted.</summary>
@@ -62,6 +69,9 @@ internal enum RepairAction
 
     /// <summary>Moving a router that still sends clients to a fenced server.</summary>
     MoveRouter,
+
+    /// <summary>Making the pgpools in pods leave a fenced side, or follow a failover that they have missed.</summary>
+    CorrectRouter,
 
     /// <summary>Ending the sessions whose commits a fence holds back.</summary>
     Hold,

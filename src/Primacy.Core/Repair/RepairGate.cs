@@ -8,26 +8,32 @@ namespace Primacy.Repair;
 /// </summary>
 internal static class RepairGate
 {
+    /// <summary>The most splits that are repaired within <see cref="BlockTime"/>, even if no commit is lost.</summary>
+    public const int RepairsMax = 3;
+
     /// <summary>Repeated splits have a cause that repairs do not remove.</summary>
     static readonly TimeSpan BlockTime = TimeSpan.FromHours(1);
 
     /// <summary>Returns why an action may not begin, whatever server it is for.</summary>
+    /// <param name="isLossless">True if it discards no commit of a client.</param>
     public static IEnumerable<Objection> Check(
         RepairAction action,
         RepairAuthority authority,
         RepairContext context,
-        ClusterView view
+        ClusterView view,
+        bool isLossless = false
     )
     {
         var objections = CheckAlways(action, authority, context, view);
         return authority is RepairAuthority.Automation && IsDecision(action)
-            ? objections.Concat(CheckBeginning(action, context, view)).Concat(CheckManagers(context, view))
+            ? objections.Concat(CheckBeginning(action, context, view, isLossless)).Concat(CheckManagers(context, view))
             : objections;
     }
 
     /// <summary>Returns why an effect may not begin.</summary>
     public static IEnumerable<Objection> Check(RepairEffect effect, RepairContext context, ClusterView view) =>
-        Check(effect.Action, effect.Authority, context, view).Concat(CheckServers(effect, context, view));
+        Check(effect.Action, effect.Authority, context, view, effect.Plan?.Case.LoserSide.ClientCommits == 0)
+            .Concat(CheckServers(effect, context, view));
 
     /// <summary>Returns why an effect that has begun may not make its next change; null if it may.</summary>
     public static Objection? Recheck(RepairEffect effect, RepairContext context, ClusterView view) =>
@@ -51,7 +57,7 @@ internal static class RepairGate
     }
 
     /// <summary>Returns why an earlier automatic repair prevents another one; null if none does.</summary>
-    public static Objection? CheckHistory(RepairContext context, DateTimeOffset now) =>
+    public static Objection? CheckHistory(RepairContext context, DateTimeOffset now, bool isLossless = false) =>
         context.LastRun switch
         {
             _ when PlanRetry.FindTime(context) is { } retryAt => now >= retryAt
@@ -68,12 +74,16 @@ internal static class RepairGate
                 ObjectionCodes.RecentRepair,
                 "An automatic repair was already started for this incident."
             ),
+            { } last when isLossless && context.Rules.FencesFirst && !IsLoop(last, now) => null,
             { } last when now - last.StartedAt < BlockTime => new(
                 ObjectionCodes.RecentRepair,
                 $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC, unless it is re-armed."
             ),
             _ => null,
         };
+
+    static bool IsLoop(AutomaticRun last, DateTimeOffset now) =>
+        last.EarlierRepairs.Append(last.StartedAt).Count(start => now - start < BlockTime) >= RepairsMax;
 
     /// <summary>
     /// Returns why a primary must not be fenced in favour of another one at the moment; null if it may.
@@ -145,7 +155,12 @@ internal static class RepairGate
     }
 
     /// <summary>A repair that is under way is not stopped by an acknowledgement, or by its own record.</summary>
-    static IEnumerable<Objection> CheckBeginning(RepairAction action, RepairContext context, ClusterView view)
+    static IEnumerable<Objection> CheckBeginning(
+        RepairAction action,
+        RepairContext context,
+        ClusterView view,
+        bool isLossless
+    )
     {
         var isUrgent = action is RepairAction.UrgentFence;
         // An urgent fence is not announced in advance, so a silence does not hold it back.
@@ -157,7 +172,7 @@ internal static class RepairGate
                 ObjectionCodes.NotAllowed,
                 "This replica was not allowed to act during a part of the incident."
             );
-        if (HasBrakes(action, context) && CheckHistory(context, view.At) is { } history)
+        if (HasBrakes(action, context) && CheckHistory(context, view.At, isLossless) is { } history)
             yield return history;
         var (least, all) = (context.Rules.MembersMin, view.Members.Count);
         var seen = view.Primaries.Concat(view.Standbys).Count(one => RepairCaseFinder.HasRecentAnswer(view, one));
@@ -216,9 +231,11 @@ internal static class RepairGate
             return effect.IsRequested || FenceRelease.FindReason(view, server, context) is not null
                 ? null
                 : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
-        if (!effect.IsChangeOfFence)
+        if (action is RepairAction.CorrectRouter && view.Primaries.Count(one => !one.State!.IsFenced) > 1)
+            return Objection.Waiting(ObjectionCodes.Checking, "Another primary accepts writes.");
+        if (!effect.IsChangeOfFence && action is not RepairAction.CorrectRouter)
             return null;
-        if (!IsDecision(action) && view[server]?.State is not { IsFenced: true })
+        if (effect.IsChangeOfFence && !IsDecision(action) && view[server]?.State is not { IsFenced: true })
             return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");
         return effect.Keep is { } keep ? CheckPair(view, keep.Instance, keep.Timeline, server, effect.Authority) : null;
     }

@@ -12,6 +12,7 @@ internal static class RepairMessages
     public const string ReopenAction = "repair.reopen";
     const string FenceAction = "repair.fence";
     const string OrderAction = "repair.order";
+    const string RouterAction = "repair.router";
     const string SequencesAction = "repair.sequences";
     const string ShadowAction = "repair.shadow";
 
@@ -35,6 +36,7 @@ internal static class RepairMessages
             _ when last is not null => null,
             RepairAction.Confirm => new(FenceAction, $"Verifying the fence that was found on {server}."),
             RepairAction.MoveRouter => new(FenceAction, $"pgpool still sends clients to {server}. Moving it."),
+            RepairAction.CorrectRouter => new(RouterAction, $"{effect.Reason} Moving it to {effect.Keep?.Instance}."),
             RepairAction.Tighten => new(FenceAction, $"Clients still commit on {server}. Closing its databases."),
             RepairAction.MoveSequences => new(
                 SequencesAction,
@@ -69,6 +71,7 @@ internal static class RepairMessages
             RepairAction.Tighten => Tightened(result),
             RepairAction.MoveRouter when isDone => new(FenceAction, result.Text),
             RepairAction.MoveRouter => new(FenceAction, result.Text, "Move pgpool by hand.", RepairPhase.ByHand),
+            RepairAction.CorrectRouter => new(RouterAction, result.Text),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
             _ => null,
         };
@@ -94,6 +97,8 @@ internal static class RepairMessages
             context.Rules.Rejoins && decision.Effect is { Action: RepairAction.Fence }
                 ? " A rejoin may follow without another announcement."
                 : "";
+        if (decision.Effect is { Action: RepairAction.Fence, Plan: null })
+            sequel += " The fence comes sooner if new evidence makes it urgent.";
         var note = rows is null ? "" : $" {rows}";
         var entry = decision.Effect is { } effect
             ? Announce(

@@ -40,11 +40,17 @@ internal sealed class RepairStateMachine
         new RepairStateMachine(state, inputs, now).Step();
 
     /// <summary>
-    /// Checks for a fence or a recent promotion. Without them, a split and an order, a step does nothing.
+    /// Checks for a fence, a recent promotion, or a router that has missed one. Without them, a split and an order, a
+    /// step does nothing.
     /// </summary>
     public static bool HasWork(ClusterView view, RepairOptions options) =>
         view.Members.Any(one =>
-            one.State is { } state && (FenceRelease.IsOwned(state) || NeedsGap(view, one, options))
+            one.State is { } state
+            && (
+                FenceRelease.IsOwned(state)
+                || NeedsGap(view, one, options)
+                || view.Evidence.ManagerReports.Any(report => RouterCorrection.HasMissedFailover(view, report, one))
+            )
         );
 
     static bool NeedsGap(ClusterView view, Member member, RepairOptions options) =>
@@ -72,6 +78,8 @@ internal sealed class RepairStateMachine
             if (member.State is { IsFenced: false })
                 server = server.WithoutSavedRows();
             Advance(member, server.Server, PhaseOf(member, server));
+            if (Context.Managers.InPods && PhaseOf(member, server) is not (LoserPhase.Fencing or LoserPhase.Lifting))
+                CorrectRouters(member, server);
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
         return new(new(_split, [.. _servers]) { Pending = [.. _pending] }, [.. _entries], [.. _effects]);
@@ -167,6 +175,28 @@ internal sealed class RepairStateMachine
             Begin(hold with { Action = RepairAction.Tighten, Keep = keep });
         if (state.FenceSettings is not null)
             Begin(hold);
+    }
+
+    /// <summary>Makes the pgpools in pods leave a member. A report from before their last move does not count.</summary>
+    void CorrectRouters(Member member, ServerRepair server)
+    {
+        if (FindOpenPrimary() is not { } keep)
+            return;
+        var movedAt = (server.Last(RepairAction.CorrectRouter) ?? server.LastFence)?.EndedAt;
+        var reports = View.Evidence.ManagerReports.Where(report => !(report.At <= movedAt));
+        var reason = member.State switch
+        {
+            { Role: ServerRole.Primary, IsFenced: true } state
+                when FenceRelease.IsOwned(state)
+                    && reports.Any(one => RouterCorrection.UsesFencedSide(View, one, member, keep.Instance)) =>
+                $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
+            _ when Context.Rules.FencesFirst
+                    && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
+                $"pgpool has missed a failover, and sends writes to the standby {member.Id}.",
+            _ => null,
+        };
+        if (reason is not null)
+            Begin(new(RepairAction.CorrectRouter, AuthorityOver(member), server.Server, keep) { Reason = reason });
     }
 
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
@@ -274,10 +304,10 @@ internal sealed class RepairStateMachine
         if (split.Countdown.Decision is not { } decision)
             return split;
         // A loser that comes back from its plan as a primary is fenced again.
-        var isPressing = decision is { IsUrgent: true, Effect: { } fence } && !IsInPlan(fence.Server.Instance);
+        var isPressing = decision is { AwaitsVeto: false, Effect: { } fence } && !IsInPlan(fence.Server.Instance);
         if ((split.IsClosed || Context.Running is not null) && (split.IsShadow || !isPressing))
             return split;
-        if (split.Countdown.NeedsAnnouncement && !decision.IsUrgent)
+        if (split.Countdown.NeedsAnnouncement && decision.AwaitsVeto)
         {
             // The incident stays open for some seconds after the split has ended. That is not announced.
             if (_inputs.Assessment.Split is { } verdict)
@@ -379,9 +409,14 @@ internal sealed class RepairStateMachine
         server.Last(RepairAction.Hold) is { Status: EffectStatus.Overridden } hold
         && !(server.Last(RepairAction.Tighten)?.EndedAt >= hold.EndedAt);
 
-    /// <summary>A report from before the last move of the router does not count.</summary>
+    /// <summary>
+    /// Checks for a pgpool on a host; those in pods are left to <see cref="CorrectRouters"/>. A
+    /// report from before the last move of the router does not count.
+    /// </summary>
     bool IsUsedByRouter(RepairTarget server)
     {
+        if (Context.Managers.InPods)
+            return false;
         Attempt?[] moves = [Find(server).LastFence, Find(server).Last(RepairAction.MoveRouter)];
         var movedAt = moves.Max(one => one is { Status: EffectStatus.Done } ? one.EndedAt : DateTimeOffset.MinValue);
         return View.Evidence.ManagerReports.Any(report =>

@@ -12,6 +12,9 @@ internal sealed record RouterRecovery(DateTimeOffset Since)
     /// <summary>Only some of its processes may be stuck, so a single login proves little.</summary>
     static readonly TimeSpan ServingMin = TimeSpan.FromSeconds(10);
 
+    /// <summary>The time for a move through pcp, which is quicker than a restart.</summary>
+    static readonly TimeSpan MoveMax = TimeSpan.FromSeconds(15);
+
     /// <summary>What is missing, as the end of a sentence that starts with the router; null if nothing is.</summary>
     public string? Missing { get; private init; }
 
@@ -31,7 +34,10 @@ internal sealed record RouterRecovery(DateTimeOffset Since)
             return Lacking(report?.Error ?? "has not answered", isDead);
         }
         if (!view.IsNamedPrimary(report, keep))
-            return Lacking($"does not send writes to {keep}", needsRestart: true);
+            return Lacking(
+                $"does not send writes to {keep}",
+                needsRestart: !report.CanBeMoved || view.At - Since > MoveMax
+            );
         // It may get stuck at the moment when that backend returns.
         if (report.MissesBackend)
             return Lacking("does not reach all of its backends yet");

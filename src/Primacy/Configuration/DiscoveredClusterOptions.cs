@@ -171,6 +171,9 @@ internal static class DiscoveredClusterOptions
             Patroni = defaults.QueriesPatroni && cluster.PatroniPort is { } port ? Patroni(cluster, port) : null,
             Repmgr = database is null ? null : new RepmgrOptions(database),
             Pgpools = [.. pgpools.Select(pool => connection with { Host = pool.Address, Port = pool.Port })],
+            Pcp = cluster.PcpCredentials is { User: { } user, Password: { } password }
+                ? new(PcpOptions.PortDefault, user, PasswordFile: null) { Password = password }
+                : null,
             HostAliases =
             [
                 .. from instance in cluster.Instances

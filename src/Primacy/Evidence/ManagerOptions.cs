@@ -79,10 +79,15 @@ internal sealed record PatroniOptions
 /// <summary>The login at the administration port of pgpool, the same on the host of each.</summary>
 /// <param name="Port">The value of pcp_port.</param>
 /// <param name="User">A user in pcp.conf.</param>
-/// <param name="PasswordFile">File that contains only the password; read for every connection.</param>
-internal sealed record PcpOptions(int Port, string User, string PasswordFile)
+/// <param name="PasswordFile">File that contains only the password; read for every connection. Null in pods.</param>
+internal sealed record PcpOptions(int Port, string User, string? PasswordFile)
 {
     public const int PortDefault = 9898;
+
+    /// <summary>The password from a Secret, if there is no file. It is never printed.</summary>
+    public string Password { get; init; } = "";
+
+    public override string ToString() => $"user={User} port={Port}";
 }
 
 /// <summary>Location of repmgr's metadata, the same on every member.</summary>

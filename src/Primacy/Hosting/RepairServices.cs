@@ -97,6 +97,7 @@ internal static class RepairServices
         services.AddSingleton<ReservedSessions>();
         services.AddSingleton<SqlFence>();
         services.AddSingleton<PgpoolRouter>();
+        services.AddSingleton<PodRouter>();
         services.AddSingleton<RepairReadinessCheck>();
     }
 

@@ -50,6 +50,7 @@ internal sealed partial class RepairLog(
 {
     readonly Lock _gate = new();
     readonly ConcurrentDictionary<string, RepairRun?> _latestRuns = new();
+    readonly ConcurrentDictionary<string, (string Before, RepairRun[] Runs)> _earlierRuns = new();
     readonly Dictionary<string, (string? Incident, SavedRows Rows)> _savedRows = [];
     ImmutableDictionary<string, RepairInstructions>? _instructions;
 
@@ -162,7 +163,18 @@ internal sealed partial class RepairLog(
             : store.GetLatest(cluster);
     }
 
-    public RepairRun? GetLatestAutomaticRun(string cluster) => store.GetLatestAutomatic(cluster);
+    public RepairRun? GetLatestAutomaticRun(string cluster) => store.GetLatestAutomatic(cluster, 1).SingleOrDefault();
+
+    /// <summary>Returns enough of the automatic runs before one to recognise a loop, the newest first.</summary>
+    public IReadOnlyList<RepairRun> GetAutomaticRunsBefore(RepairRun last)
+    {
+        if (_earlierRuns.TryGetValue(last.Cluster, out var known) && known.Before == last.Id)
+            return known.Runs;
+        var latest = store.GetLatestAutomatic(last.Cluster, RepairGate.RepairsMax * PlanRetry.AttemptsMax);
+        RepairRun[] runs = [.. latest.Where(run => run.Id != last.Id)];
+        _earlierRuns[last.Cluster] = (last.Id, runs);
+        return runs;
+    }
 
     /// <inheritdoc cref="IRepairStore.HasLaterSplit"/>
     public bool HasLaterSplit(Incident split) => store.HasLaterSplit(split);

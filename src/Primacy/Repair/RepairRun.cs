@@ -158,8 +158,8 @@ internal interface IRepairStore
     /// <summary>Returns the newest run of a cluster; null if there is none.</summary>
     RepairRun? GetLatest(string cluster);
 
-    /// <summary>Returns the newest automatic run of a cluster; null if there is none.</summary>
-    RepairRun? GetLatestAutomatic(string cluster);
+    /// <summary>Returns the last automatic runs of a cluster, the newest first.</summary>
+    IReadOnlyList<RepairRun> GetLatestAutomatic(string cluster, int count);
 
     /// <summary>Checks whether the cluster has had another split since this one, with or without a run.</summary>
     bool HasLaterSplit(Incident split);

@@ -10,6 +10,9 @@ internal sealed record StepResult(bool IsDone, string Outcome)
 
     public static StepResult Done(string outcome) => new(true, outcome);
 
+    public static StepResult OfAll(IReadOnlyList<StepResult> results) =>
+        new(results.All(one => one.IsDone), string.Join(' ', results.Select(one => one.Outcome)));
+
     public static StepResult Failed(string outcome) => new(false, outcome);
 
     public static StepResult Of(FenceResult result) =>

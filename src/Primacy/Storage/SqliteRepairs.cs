@@ -35,10 +35,10 @@ internal sealed class SqliteRepairs(JournalFile file) : IRepairStore
     public bool HasLaterSplit(Incident split) =>
         file.Read(connection => IncidentRows.NextDetectedAt(connection, split)) is not null;
 
-    public RepairRun? GetLatestAutomatic(string cluster)
+    public IReadOnlyList<RepairRun> GetLatestAutomatic(string cluster, int count)
     {
         var how = RepairRun.Automation.AuthenticatedBy;
-        return Read($"WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT 1").SingleOrDefault();
+        return Read($"WHERE cluster = {cluster} AND how = {how} ORDER BY started_at DESC LIMIT {count}");
     }
 
     public void Save(AuditEntry entry, RepairInstructions? instructions, Incident? vetoed = null) =>

@@ -87,11 +87,12 @@ public sealed class ProtectModeTests
 
     [Theory]
     [InlineData(2, true, "sql pod pod")]
-    [InlineData(1, true, "router over-limit")]
-    [InlineData(2, false, "router partners-disagree")]
-    public void Loser_BehindAPgpoolInAPod_IsFencedOnlyByAPlanThatReplacesIt(int limit, bool mayDelete, string expected)
+    [InlineData(1, true, "over-limit")]
+    [InlineData(2, false, "no-rejoin")]
+    public void PodThatPgpoolUses_IsFencedAtOnce_WhateverLimitsItsRejoin(int limit, bool mayDelete, string rejoin)
     {
         var cluster = Returned with { Claims = [Pgpool] };
+        var fenced = cluster.With(Fenced(cluster.Members[0]));
         var context = Protect with
         {
             Managers = Protect.Managers with { InPods = true },
@@ -101,19 +102,19 @@ public sealed class ProtectModeTests
 
         var decision = new AutomationPolicy(
             context,
-            cluster.View,
-            cluster.Assessment,
-            cluster.Incidents,
+            fenced.View,
+            fenced.Assessment,
+            fenced.Incidents,
             _ => actions
         ).Decide();
 
-        Assert.True(decision.Effect is null or { Plan: not null });
+        Assert.Equal("fence a now", Outcome(cluster, context));
+        Assert.Equal("fence a now", Outcome(cluster, context with { LastRun = new("earlier", Noon, false) }));
         var words =
             decision.Plan?.Steps.Select(step => step.Method).OfType<string>()
             ?? decision.Objections.Select(one => one.Code);
-        Assert.Equal(expected, string.Join(' ', words));
+        Assert.Equal(rejoin, string.Join(' ', words));
         Assert.True(decision.Plan is null or { NeedsRows: true, LossLimit: 2 });
-        Assert.Equal("fence a now", Outcome(Returned, context));
     }
 
     [Theory]
@@ -210,7 +211,10 @@ public sealed class ProtectModeTests
         };
         var used = Returned with { Claims = [Pgpool] };
         var plan = new AutomationPolicy(
-            context,
+            context with
+            {
+                Memory = new() { BeyondSql = [RepairCaseFinder.Target(used.View, used.Members[0])!] },
+            },
             used.View,
             used.Assessment,
             used.Incidents,
@@ -239,17 +243,7 @@ public sealed class ProtectModeTests
         );
         Assert.Equal("no-client-work", Outcome(later, context));
         var stalled = later with { Claims = [Pgpool with { Error = "does not answer" }] };
-        Assert.True(
-            new AutomationPolicy(
-                context,
-                stalled.View,
-                stalled.Assessment,
-                stalled.Incidents,
-                _ => LosingPodsTests.Actions(Yes)
-            )
-                .Decide()
-                .Plan?.Rejoins
-        );
+        Assert.Equal("fence a now", Outcome(stalled, context));
         Assert.NotEmpty(PlanValidator.BeforeFence(plan, reversed.View, reversed.Assessment, reversed.Incidents));
         Assert.Empty(PlanValidator.BeforeFence(plan, fenced.View, fenced.Assessment, fenced.Incidents));
     }

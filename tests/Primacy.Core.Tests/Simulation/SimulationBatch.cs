@@ -41,6 +41,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "split" => SimulatedHistory.Split,
                 "protect" => (seed, _) => Protection.ProtectionHistory.Run(seed),
                 "partition" => (seed, _) => Protection.ProtectionHistory.RunPartition(seed),
+                "traffic" => (seed, _) => Protection.ProtectionHistory.RunTraffic(seed),
                 "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
                 "advice" or "synchronous" => (seed, _) => Advice.AdviceHistory.Run(seed, kind is "synchronous"),
                 _ => SimulatedHistory.Wild,
@@ -132,7 +133,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
         }
         catch (InvariantViolationException failure)
         {
-            if (kind is "protect" or "partition" or "advice" or "synchronous")
+            if (kind is "protect" or "partition" or "traffic" or "advice" or "synchronous")
                 return $"Seed {seed}, {kind}: {failure.Message}";
             var path = Path.Combine(Directory, $"primacy-{kind}-{seed}.txt");
             File.WriteAllText(path, recorder.Scenario);

@@ -32,6 +32,9 @@ public sealed class SimulationTests
     public void Repairs_outlast_their_partitions() => Run("partition", Seed, Count / 8);
 
     [Fact]
+    public void Wrong_primaries_are_stopped_at_any_rate_of_commits() => Run("traffic", Seed, Count / 8);
+
+    [Fact]
     public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);
 
     [Fact]
@@ -44,7 +47,8 @@ public sealed class SimulationTests
     [Fact]
     public void Protection_reaches_every_phase_and_effect()
     {
-        var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).ToArray();
+        var inPods = Enumerable.Range(1, 3).Select(Protection.ProtectionHistory.RunTraffic);
+        var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).Concat(inPods).ToArray();
 
         Assert.Equal(Enum.GetValues<Repair.LoserPhase>(), runs.SelectMany(run => run.Phases).Distinct().Order());
         Assert.Equal(Enum.GetValues<Repair.RepairAction>(), runs.SelectMany(run => run.Actions).Distinct().Order());

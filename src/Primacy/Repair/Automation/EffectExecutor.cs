@@ -14,6 +14,7 @@ internal sealed partial class EffectExecutor(
     RepairTools tools,
     SqlFence fence,
     PgpoolRouter router,
+    PodRouter podRouter,
     RepairLog log,
     ILogger<EffectExecutor> logger
 )
@@ -52,6 +53,10 @@ internal sealed partial class EffectExecutor(
             (RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, { } keep, _) => ResultOf(
                 effect,
                 await FenceAsync(effect, keep, view, objection, stop)
+            ),
+            (RepairAction.CorrectRouter, { } keep, _) => ResultOf(
+                effect,
+                await podRouter.CorrectAsync(view, server, keep.Instance, objection, stop)
             ),
             (RepairAction.Hold, _, _) => new(
                 effect,
@@ -97,7 +102,8 @@ internal sealed partial class EffectExecutor(
     )
     {
         ManagerReport[] routers = [.. view.Evidence.ManagerReports.Where(report => report.CanBeMoved)];
-        var isUsed = routers.Any(report => view.IsNamedPrimary(report, effect.Server.Instance));
+        // A pgpool in a pod is moved again after each report, so a failed move does not stop the fence.
+        var isUsed = !view.InPods && routers.Any(report => view.IsNamedPrimary(report, effect.Server.Instance));
         if (isUsed && await router.FindObstacleAsync(view.Cluster, stop) is { } obstacle)
             return new FenceResult.Refused($"pgpool sends clients there, and cannot be moved. {obstacle}");
         return await fence.FenceNowAsync(

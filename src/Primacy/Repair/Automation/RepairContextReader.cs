@@ -83,11 +83,14 @@ internal sealed class RepairContextReader(
         var run = log.GetLatestRun(cluster);
         if (run is { IsAutomatic: false })
             run = log.GetLatestAutomaticRun(cluster);
-        return run is not null && run.Id != log.InstructionsFor(cluster).RearmedAfter
-            ? new AutomaticRun(run.Incident, run.StartedAt, run.HasFailedStep)
-            {
-                GaveUpAt = run.State is RepairRunState.Verified ? null : run.EndedAt,
-            }
-            : null;
+        var rearmedAfter = log.InstructionsFor(cluster).RearmedAfter;
+        if (run is null || run.Id == rearmedAfter)
+            return null;
+        var earlier = log.GetAutomaticRunsBefore(run).TakeWhile(one => one.Id != rearmedAfter);
+        return new(run.Incident, run.StartedAt, run.HasFailedStep)
+        {
+            GaveUpAt = run.State is RepairRunState.Verified ? null : run.EndedAt,
+            EarlierRepairs = [.. earlier.ExceptBy([run.Incident], one => one.Incident).Select(one => one.StartedAt)],
+        };
     }
 }

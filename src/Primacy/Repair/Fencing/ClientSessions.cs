@@ -29,6 +29,14 @@ internal static class ClientSessions
             """
         );
 
+    public static Task EndFromAsync(PostgresConnection session, DatabaseAccess access, IPAddress client) =>
+        session.QueryAsync(
+            $"""
+            SELECT count({access.TerminateCall}) FROM pg_stat_activity
+             WHERE backend_type = 'client backend' AND client_addr = '{client}' AND pid <> pg_backend_pid()
+            """
+        );
+
     public static Task EndWritersAsync(PostgresConnection session, DatabaseAccess access) =>
         session.QueryAsync($"SELECT count({access.TerminateCall}) {Writers}");
 

@@ -139,6 +139,30 @@ internal sealed class SqlFence(
             cancellation
         );
 
+    /// <summary>Ends the sessions from one address on a fenced server. Returns null, or else the error.</summary>
+    public Task<string?> EndSessionsFromAsync(
+        RepairTarget loser,
+        IPAddress client,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) =>
+        RunAsync<string?>(
+            loser,
+            CheckTimeout,
+            async (session, login, _) =>
+            {
+                if (!await FenceMarks.HasFenceAsync(session))
+                    return $"{loser.Instance} has no fence of Primacy.";
+                var access = await ReadAccessAsync(session, login, loser);
+                if ((await ServerIdentityCheck.FindDifferenceAsync(session, loser) ?? objection()) is { } reason)
+                    return reason;
+                await ClientSessions.EndFromAsync(session, access, client);
+                return null;
+            },
+            error => error,
+            cancellation
+        );
+
     /// <summary>Returns the ways in which clients could pass the fence of a member, each with its remedy.</summary>
     public Task<RepairRequirement[]> FindGapsAsync(RepairTarget member, CancellationToken cancellation) =>
         RunAsync<RepairRequirement[]>(

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Primacy.Analysis.Detectors;
 using Primacy.Losses;
 using Primacy.Losses.Recording;
+using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
@@ -223,13 +224,8 @@ internal sealed class RepairReadinessCheck(
         var name = view.Cluster;
         if (lookup.FindCluster(name) is not { Managers.Pgpools.Count: > 0 } cluster)
             return [];
-        // Only discovered clusters have a feed, and they have no setting for pcp.
-        if (cluster.Managers is { Pcp: null, ReportFeed: not null })
-            return
-                view.Evidence.ManagerReports.FirstOrDefault(one => one is { IsRouter: true, Error: not null })
-                    is { } silent
-                ? [Advice("router", $"{silent.DisplayName} {silent.Error}. A repair is only verified when it answers.")]
-                : [new("router", true, "A plan that deletes pods also restarts each pgpool that does not follow.")];
+        if (cluster.Managers.IsDiscovered)
+            return [await CheckPodRoutersAsync(view, cluster, cancellation)];
         var obstacle = await router.FindObstacleAsync(name, cancellation);
         var isOptional = cluster is { Managers.Pcp: null, Repair: RepairMode.Observe or RepairMode.Propose };
         var detail = obstacle ?? "The pcp login works at every pgpool.";
@@ -238,6 +234,23 @@ internal sealed class RepairReadinessCheck(
                 " Unless it is moved first, pgpool may run failover_command when a fence ends its sessions: from version 4.3 "
                 + "on, set failover_on_backend_shutdown = off.";
         return [new("router", obstacle is null, detail) { IsOptional = isOptional }];
+    }
+
+    /// <summary>Without pcp a repair still works, so that is a gap of protection and not a failed check.</summary>
+    async Task<RepairRequirement> CheckPodRoutersAsync(
+        ClusterView view,
+        ClusterOptions cluster,
+        CancellationToken cancellation
+    )
+    {
+        if (
+            view.Evidence.ManagerReports.FirstOrDefault(one => one is { IsRouter: true, Error: not null }) is { } silent
+        )
+            return Advice("router", $"{silent.DisplayName} {silent.Error}. A repair is only verified when it answers.");
+        if (cluster.Managers.Pcp is null)
+            return new("router", true, "A plan that deletes pods also restarts each pgpool that does not follow.");
+        var obstacle = await router.FindObstacleAsync(cluster.Name, cancellation);
+        return new("router", obstacle is null, obstacle ?? "The pcp login works at every pgpool.");
     }
 
     async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, int members, CancellationToken cancellation)

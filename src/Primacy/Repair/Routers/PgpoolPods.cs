@@ -7,7 +7,7 @@ namespace Primacy.Repair.Routers;
 
 /// <summary>
 /// Waits at the end of a repair until clients reach the kept primary through the discovered pgpools, and deletes the
-/// pods of those that do not follow. Their pcp port is closed to other pods, but a new pgpool searches for the primary.
+/// pods of those that do not follow. That also works without pcp, because a new pgpool searches for the primary.
 /// </summary>
 /// <param name="beforeDeletion">Receives the intent; returns why nothing may be done, or else null.</param>
 internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<string, string?> beforeDeletion)

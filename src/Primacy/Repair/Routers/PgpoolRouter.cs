@@ -19,6 +19,10 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     static readonly TimeSpan SessionTimeout = TimeSpan.FromSeconds(30);
 
     static readonly TimeSpan ChangeTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>A pgpool in a pod is tried again after each report, and a fence waits for the first attempt.</summary>
+    static readonly TimeSpan PodChangeTimeout = TimeSpan.FromSeconds(10);
+
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Logs in at every pgpool, and returns why that fails, as a sentence; null if it works.</summary>
@@ -34,12 +38,16 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         return errors.FirstOrDefault(error => error is not null);
     }
 
-    /// <summary>Checks whether a plan can make every pgpool send writes to the primary to keep.</summary>
+    /// <summary>
+    /// Checks whether a plan can make every pgpool send writes to the primary to keep. In pods that is not a step of a
+    /// plan: <see cref="PodRouter"/> moves them for as long as a server is fenced.
+    /// </summary>
     public async ValueTask<ActionAvailability> CheckAvailabilityAsync(
         RepairTarget keep,
         CancellationToken cancellation
     ) =>
-        lookup.FindCluster(keep.Cluster)?.Managers.Pcp is null ? ActionAvailability.NotApplicable
+        lookup.FindCluster(keep.Cluster)?.Managers is not { Pcp: not null, IsDiscovered: false }
+            ? ActionAvailability.NotApplicable
         : await FindObstacleAsync(keep.Cluster, cancellation) is { } obstacle
             ? new ActionAvailability.Impossible(
                 obstacle,
@@ -78,7 +86,9 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
 
     static bool HasPrimary(Backend[] all) => all.Any(one => one.State is { IsAttached: true, IsPrimary: true });
 
-    /// <summary>Changes one pgpool after the other, since a watchdog passes each change on to the others.</summary>
+    /// <summary>
+    /// Changes one pgpool after the other, since a watchdog passes each change on to the others. Pods have none.
+    /// </summary>
     async Task<StepResult> ChangeAllAsync(
         ClusterView view,
         Func<Func<Backend[], Change>> createGoal,
@@ -90,14 +100,19 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             return StepResult.Done("No pgpool is configured.");
         if (cluster.Managers.Pcp is null)
             return StepResult.Failed(NoLogin);
+        if (cluster.Managers.IsDiscovered)
+            return StepResult.OfAll(await Task.WhenAll(cluster.Managers.Pgpools.Select(ChangeOneAsync)));
         var results = new List<StepResult>();
         foreach (var pgpool in cluster.Managers.Pgpools)
+            results.Add(await ChangeOneAsync(pgpool));
+        return StepResult.OfAll(results);
+
+        Task<StepResult> ChangeOneAsync(ConnectionSettings pgpool)
         {
             var goal = createGoal();
             Change Next(PcpBackend[] all) => goal([.. all.Select(one => Identify(view, cluster.Managers, one))]);
-            results.Add(await ChangeAsync(cluster, pgpool, Next, objection, cancellation));
+            return ChangeAsync(cluster, pgpool, Next, objection, cancellation);
         }
-        return new(results.All(one => one.IsDone), string.Join(' ', results.Select(one => one.Outcome)));
     }
 
     /// <summary>Reads the backends and requests the next change, until there is none.</summary>
@@ -110,6 +125,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     )
     {
         var (started, failures) = (time.GetTimestamp(), 0);
+        var timeout = cluster.Managers.IsDiscovered ? PodChangeTimeout : ChangeTimeout;
         var (tried, accepted) = (new List<Change>(), new List<Change>());
         Change? next = null;
         async Task StepAsync(PcpConnection connection, CancellationToken deadline)
@@ -138,11 +154,11 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             if (next?.Result is { } result)
                 return result with { Outcome = $"{NameOf(cluster, pgpool)} {result.Outcome}. {requests}" };
             // pgpool restarts its pcp process after each change, and rejects a request that has become needless.
-            if ((error is not null && ++failures == 3) || time.GetElapsedTime(started) > ChangeTimeout)
+            if ((error is not null && ++failures == 3) || time.GetElapsedTime(started) > timeout)
             {
                 error ??=
-                    $"{NameOf(cluster, pgpool)} has not carried out the last request within a minute, and may do so "
-                    + "later. See its log, and search_primary_node_timeout.";
+                    $"{NameOf(cluster, pgpool)} has not carried out the last request within {timeout.TotalSeconds:0} s, "
+                    + "and may do so later. See its log, and search_primary_node_timeout.";
                 return next is { IsOptional: true }
                     ? StepResult.Done($"Writes go to the primary, but the request to {next} failed. {error} {requests}")
                     : StepResult.Failed($"{error} {requests}");
@@ -160,11 +176,13 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     )
     {
         var pcp = cluster.Managers.Pcp!;
-        var remedy = "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf";
+        var remedy = cluster.Managers.IsDiscovered
+            ? $"Check that each NetworkPolicy admits Primacy's pod to port {pcp.Port} of pgpool"
+            : "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf";
         using var deadline = new Deadline(use is null ? cluster.Timeout : SessionTimeout, time, cancellation);
         try
         {
-            var password = CredentialFiles.ReadPassword(pcp.PasswordFile);
+            var password = pcp.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : pcp.Password;
             var session = new SessionParameters(default, cluster.Timeout, cluster.Timeout);
             var address = pgpool with { Port = pcp.Port };
             var socket = await ServerSocket.ConnectAsync(address, session, time, deadline.Token);
@@ -179,7 +197,9 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         catch (Exception e) when (!cancellation.IsCancellationRequested)
         {
             if (e is ManagerClientException && e.Message.Contains("authenticat", StringComparison.Ordinal))
-                remedy = $"Put {pcp.User} into pcp.conf, with the MD5 hash of the password in {pcp.PasswordFile}";
+                remedy = pcp.PasswordFile is null
+                    ? "Restart pgpool, so that it reads the password in its Secret"
+                    : $"Put {pcp.User} into pcp.conf, with the MD5 hash of the password in {pcp.PasswordFile}";
             var cause = deadline.HasExpired ? "no answer in time" : e.Message.TrimEnd('.');
             return $"The session with {NameOf(cluster, pgpool)} failed: {cause}. {remedy}.";
         }
@@ -240,9 +260,15 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             // Other primaries come first: after each attachment, pgpool chooses again among the attached primaries.
             if (backends.FirstOrDefault(one => one != keep && IsAttachedPrimary(one)) is { } other)
                 return Change.Of(PcpRequest.Detach, other) with { IsOptional = true };
+            // Their rows are outdated. Only in pods does a probe attach them again when they follow the primary.
+            if (view.InPods && backends.FirstOrDefault(IsAttachedElsewhere) is { } outdated)
+                return Change.Of(PcpRequest.Detach, outdated) with { IsOptional = true };
             if (backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member)) is { } standby)
                 return Change.Of(PcpRequest.Attach, standby) with { IsOptional = true };
             return Change.Done($"sends writes to {primary}");
+
+            bool IsAttachedElsewhere(Backend one) =>
+                one != keep && one is { State.IsAttached: true, Member: { } member } && !followers.Contains(member);
         }
 
         bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);

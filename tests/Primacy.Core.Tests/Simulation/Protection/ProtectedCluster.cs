@@ -81,6 +81,9 @@ sealed class ProtectedCluster : ISimulatedManager
 
     public bool HasStopCommand { get; }
 
+    /// <summary>True if the pcp port of a pgpool in a pod is open.</summary>
+    public bool HasPcp { get; set; }
+
     /// <summary>True if a job commits on every primary, in a table that is not listed as bookkeeping.</summary>
     public bool HasHeartbeat { get; private init; }
 
@@ -110,17 +113,21 @@ sealed class ProtectedCluster : ISimulatedManager
         var (isPgpool, primary) = Stack is SimulatedStack.Pgpool or SimulatedStack.Pods
             ? (true, Target)
             : (false, Leader);
+        ReportedMember[] attached =
+            Stack is SimulatedStack.Pods && Target != Leader
+                ? [new(Leader.Name, Leader.Name, 5432, ServerRole.Standby, "up")]
+                : [];
         return new()
         {
             Manager = isPgpool ? "pgpool" : "Patroni",
             Source = "manager",
             At = default,
             IsRouter = isPgpool,
-            CanBeMoved = Stack is SimulatedStack.Pgpool,
+            CanBeMoved = Stack is SimulatedStack.Pgpool || HasPcp,
             Error = Stack is SimulatedStack.Pods && _history.Scheduler.Chance(0.3) ? "did not answer in time" : null,
             CanHaveQuorum = !isPgpool,
             HasQuorum = !isPgpool && primary.Mode is ServerMode.Primary,
-            Members = [new(primary.Name, primary.Name, 5432, ServerRole.Primary, "up")],
+            Members = [new(primary.Name, primary.Name, 5432, ServerRole.Primary, "up"), .. attached],
         };
     }
 
@@ -176,7 +183,7 @@ enum SimulatedStack
     /// <summary>A pgpool that Primacy may move.</summary>
     Pgpool,
 
-    /// <summary>Pods behind a pgpool that Primacy cannot move.</summary>
+    /// <summary>Pods behind a pgpool, whose pcp port may be closed.</summary>
     Pods,
 }
 

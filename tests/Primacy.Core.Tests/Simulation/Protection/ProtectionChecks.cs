@@ -95,10 +95,17 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
         var isFirstOrRetry =
             worker.LastRun is not { } last || (last.GaveUpAt is not null && last.Incident == worker.Incident);
         Require(
-            !effects.Any(one => one.Plan is not null) || (isFirstOrRetry && worker.Context.OtherCluster is null),
+            effects.All(one =>
+                one.Plan is not { } plan
+                || ((isFirstOrRetry || IsLosslessSequel(plan)) && worker.Context.OtherCluster is null)
+            ),
             $"5: a plan begins in spite of a brake"
         );
     }
+
+    bool IsLosslessSequel(RepairPlan plan) =>
+        worker.LastRun is { HasFailed: false }
+        && plan is { Case.LoserSide.ClientCommits: 0 } and ({ LossLimit: 0 } or { Rejoins: false });
 
     public void CheckAction(RepairAction action, SimulatedServer server)
     {

@@ -47,6 +47,16 @@ sealed class ProtectionHistory : ISimulationResult
         return Run(history, PartitionEpisode.LengthMilliseconds);
     }
 
+    /// <summary>Runs one <see cref="TrafficEpisode"/>.</summary>
+    public static ProtectionHistory RunTraffic(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.InPods(history);
+        history.Services.Add(new(history, "first", [cluster]));
+        new TrafficEpisode(history, cluster).Begin();
+        return Run(history, TrafficEpisode.LengthMilliseconds);
+    }
+
     /// <summary>Runs one <see cref="SecondFailureEpisode"/>.</summary>
     public static ProtectionHistory RunSecondFailure(int seed)
     {

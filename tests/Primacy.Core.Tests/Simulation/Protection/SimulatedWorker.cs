@@ -174,6 +174,9 @@ sealed class SimulatedWorker : IWatchObserver
                 return EffectStatus.Done;
             case { Action: RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, Keep: { } keep }:
                 return Fence(server, Cluster[keep.Instance]);
+            case { Action: RepairAction.CorrectRouter, Keep: { } keep }:
+                Cluster.Target = Cluster[keep.Instance];
+                return EffectStatus.Done;
             case { Action: RepairAction.Tighten }:
                 server.Fence = Cluster.CanClose ? SimulatedFence.Closed : server.Fence;
                 return Cluster.CanClose ? EffectStatus.Done : EffectStatus.Unavailable;

@@ -6,6 +6,7 @@ using Primacy.Monitoring;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
@@ -67,6 +68,56 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         Assert.True(attached.IsDone, attached.Outcome);
         Assert.Equal([true, true, true], await ReadAttachedAsync());
         Assert.Equal(2, await CommitAsync());
+    }
+
+    [Fact]
+    public async Task PointTo_InPods_AlsoDetachesTheStandbysOfTheOtherPrimary()
+    {
+        await StartAsync();
+        await SplitAsync(keep: 2, follower: 3);
+
+        var view = await ViewAsync(_cluster with { Policy = _cluster.Policy with { InPods = true } });
+        var moved = await Router.PointToAsync(view, Id(1), () => null, Cancellation);
+
+        Assert.True(moved.IsDone, moved.Outcome);
+        Assert.Equal([true, false, false], await ReadAttachedAsync());
+        Assert.Equal(1, await CommitAsync());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Correct_WithoutPcp_EndsTheSessionsUnlessAScriptMayPromote(bool hasScript)
+    {
+        await StartAsync();
+        if (!hasScript)
+            await _pgpool!.RestartWithoutFailoverScriptAsync(Cancellation);
+        await SplitAsync(keep: 3, follower: 2);
+        var withoutPcp = _cluster with { Managers = _cluster.Managers with { Pcp = null } };
+        var (lookup, time, open) = (new ServerLookup(() => [withoutPcp]), TimeProvider.System, await ViewAsync());
+        var (fence, loser) = (new SqlFence(lookup, time), RepairCaseFinder.Target(open, open[Id(1)]!)!);
+        await Lab.ExecuteAsync(1, "ALTER SYSTEM SET default_transaction_read_only = on", Cancellation);
+        await Lab.ExecuteAsync(1, $"ALTER SYSTEM SET synchronous_standby_names = '{FenceSettings.Mark}'", Cancellation);
+        await Lab.ExecuteAsync(1, "SELECT pg_reload_conf()", Cancellation);
+        await Eventually.Holds(async () => (await ViewAsync())[Id(1)]!.State is { IsFenced: true }, "it is fenced");
+        var router = new PodRouter(lookup, new(lookup, time), fence, time);
+
+        var result = await router.CorrectAsync(await ViewAsync(withoutPcp), loser, Id(3), () => null, Cancellation);
+
+        Assert.Contains(
+            hasScript ? "failover_command" : "Ended the sessions",
+            result.Outcome,
+            StringComparison.Ordinal
+        );
+        Assert.Empty(_pgpool!.Commands);
+        if (hasScript)
+            return;
+        await Eventually.Holds(
+            async () =>
+                await ViewAsync(withoutPcp) is var view && view.IsNamedPrimary(view.Evidence.ManagerReports[0], Id(3)),
+            "pgpool has found the other primary"
+        );
+        Assert.Equal(3, await CommitAsync());
     }
 
     [Fact]
@@ -243,17 +294,10 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         );
     }
 
-    async Task<ClusterView> ViewAsync() =>
-        (
-            await new SingleCheck().RunAsync(
-                _cluster with
-                {
-                    Managers = ManagerOptions.None,
-                },
-                TimeProvider.System,
-                Cancellation
-            )
-        ).View;
+    Task<ClusterView> ViewAsync() => ViewAsync(_cluster with { Managers = ManagerOptions.None });
+
+    static async Task<ClusterView> ViewAsync(ClusterOptions cluster) =>
+        (await new SingleCheck().RunAsync(cluster, TimeProvider.System, Cancellation)).View;
 
     async Task<string> PointToAsync(int number)
     {

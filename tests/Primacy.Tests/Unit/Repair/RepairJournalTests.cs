@@ -142,7 +142,7 @@ public sealed class RepairJournalTests : IDisposable
         journal.Repairs.Save(automatic, Entry("repair.end", "x", ""));
         journal.Repairs.Save(next, Entry("repair.approve", "x", ""));
 
-        Assert.Equal(hasFailed, journal.Repairs.GetLatestAutomatic("orders")!.HasFailedStep);
+        Assert.Equal(hasFailed, journal.Repairs.GetLatestAutomatic("orders", 1)[0].HasFailedStep);
     }
 
     SqliteJournal Open() => SqliteJournal.Open(_directory.Path, _time);

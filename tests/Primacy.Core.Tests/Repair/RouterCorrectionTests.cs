@@ -1,0 +1,97 @@
+using Primacy.Topology;
+using Xunit;
+using static Primacy.Repair.ProtectedSplits;
+using static Primacy.Repair.SplitCluster;
+
+namespace Primacy.Repair;
+
+/// <summary>Decisions about the pgpools in pods. b is the primary to keep.</summary>
+public sealed class RouterCorrectionTests
+{
+    static readonly RepairContext InPods = Protect with { Managers = Protect.Managers with { InPods = true } };
+
+    [Theory]
+    [InlineData("a b", true, true)]
+    [InlineData("a", true, true)]
+    [InlineData("b a", true, true)]
+    [InlineData("b c", true, true)]
+    [InlineData("b", true, false)]
+    [InlineData("a b", false, true)]
+    [InlineData("a", false, false)]
+    [InlineData("b a", false, false)]
+    public void Pgpool_UsesTheFencedSide_IsCorrectedIfThatCanWork(string attached, bool hasPcp, bool isCorrected)
+    {
+        var cluster = Returned.With(Fenced(Returned.Members[0]), Standby("c", "a", 3));
+
+        Assert.Equal(isCorrected, Corrects(cluster with { Claims = [Attaching(attached, hasPcp)] }, InPods));
+    }
+
+    [Fact]
+    public void Pgpool_HasMissedAFailover_IsCorrectedOnlyWhileAutomationMayAct()
+    {
+        var missed = Both.With(Standby("a", "b")) with { Claims = [Attaching("a b", hasPcp: true)] };
+
+        Assert.True(RepairStateMachine.HasWork(missed.View, InPods.Options));
+        Assert.True(Corrects(missed, InPods));
+        Assert.False(Corrects(missed, InPods with { Mode = RepairMode.Propose }));
+        Assert.False(Corrects(missed, InPods with { IsInMaintenance = true }));
+        Assert.False(Corrects(missed, Protect));
+        Assert.False(Corrects(missed.With(Silent("a")), InPods));
+        Assert.False(Corrects(missed with { Claims = [Attaching("b a", hasPcp: true)] }, InPods));
+    }
+
+    [Fact]
+    public void Pgpool_InAnUndecidedSplit_IsLeftAlone() =>
+        Assert.False(Corrects(Both with { Claims = [Attaching("a b", hasPcp: true)] }, InPods));
+
+    [Theory]
+    [InlineData("a b", false)]
+    [InlineData("a", true)]
+    public void UnusedPrimary_WaitsForTheVeto_UnlessPgpoolReadsThere(string attached, bool awaitsVeto)
+    {
+        var context = Protect with { Memory = new() { HasRouterStayed = true } };
+
+        var decision = Decide(Unused with { Claims = [Attaching(attached, hasPcp: true)] }, context);
+
+        var countdown = Enumerable
+            .Range(0, 5)
+            .Aggregate(
+                new AutomationCountdown(),
+                (last, second) => last.Next(decision, Noon.AddSeconds(second), false)
+            );
+        Assert.Equal("b", decision.Effect?.Server.Instance.Name);
+        Assert.Equal(awaitsVeto, countdown.FindDue(context.Options.VetoTime) is null);
+    }
+
+    /// <summary>Returns the report of a pgpool that writes to the first of its backends.</summary>
+    static ManagerReport Attaching(string backends, bool hasPcp) =>
+        Pgpool with
+        {
+            CanBeMoved = hasPcp,
+            Members =
+            [
+                .. backends
+                    .Split(' ')
+                    .Select(
+                        (name, index) =>
+                            new ReportedMember(
+                                name,
+                                null,
+                                null,
+                                index == 0 ? ServerRole.Primary : ServerRole.Standby,
+                                "up"
+                            )
+                    ),
+            ],
+        };
+
+    /// <summary>Takes two steps, because a fence that was only found is verified first.</summary>
+    static bool Corrects(SplitCluster cluster, RepairContext context)
+    {
+        var inputs = new RepairInputs(cluster.View, cluster.Assessment, cluster.Incidents, context, _ => Actions);
+        var first = RepairStateMachine.Step(RepairState.Initial, inputs, Noon);
+        inputs = inputs with { Results = [.. first.Effects.Select(one => new EffectResult(one, EffectStatus.Done))] };
+        var second = RepairStateMachine.Step(first.State, inputs, Noon.AddSeconds(1));
+        return first.Effects.Concat(second.Effects).Any(one => one.Action is RepairAction.CorrectRouter);
+    }
+}

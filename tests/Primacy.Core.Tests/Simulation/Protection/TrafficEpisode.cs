@@ -1,0 +1,99 @@
+using Primacy.Repair;
+using Primacy.Simulation.Actors;
+using Primacy.Simulation.Model;
+using static Primacy.Simulation.Checks.Invariant;
+
+namespace Primacy.Simulation.Protection;
+
+/// <summary>
+/// Successive failovers in pods, at 0 to 1,000 commits a second. Each old primary returns, and pgpool goes back to it,
+/// while a long-lived client stays with the new one. Whatever limits the rejoin, the damage has to stop.
+/// </summary>
+sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
+{
+    public const int LengthMilliseconds = Rounds * RoundMilliseconds;
+    const int Rounds = 2;
+    const int RoundMilliseconds = 110_000;
+    const int TickMilliseconds = 250;
+
+    /// <summary>Shorter than the veto time, but enough for late probes and a failed comparison.</summary>
+    const int FenceMilliseconds = 12_000;
+
+    /// <summary>Enough for several late reports of pgpool.</summary>
+    const int MoveMilliseconds = 18_000;
+
+    readonly EventScheduler _scheduler = history.Scheduler;
+    readonly int _rate = ((int[])[0, 4, 20, 100, 1000])[history.Scheduler.Random.Next(5)];
+
+    public void Begin()
+    {
+        var limit = ((long[])[0, 100, RepairOptions.Unlimited])[_scheduler.Random.Next(3)];
+        cluster.Configuration = cluster.Configuration with
+        {
+            Options = cluster.Configuration.Options with { MaxLostTransactions = limit },
+        };
+        // Without pcp, it takes a commit to choose the primary.
+        cluster.HasPcp = _rate == 0 || _scheduler.Chance(0.7);
+        cluster.Trace($"{_rate} commits a second, limit {limit}, pcp {cluster.HasPcp}");
+        _scheduler.Every(TickMilliseconds, Commit);
+        for (var start = 0; start < LengthMilliseconds; start += RoundMilliseconds)
+            _scheduler.Within(start + 3000, start + 6000, Crash);
+    }
+
+    void Commit()
+    {
+        for (var count = _rate * TickMilliseconds / 1000; count > 0 && cluster.Episode.IsBusy; count--)
+            (count % 2 == 0 ? cluster.Leader : cluster.Target).TryCommit();
+    }
+
+    void Crash()
+    {
+        var (old, next) = (cluster.Leader, cluster.Model.Servers.First(server => server != cluster.Leader));
+        cluster.Episode = new() { IsBusy = _rate > 0, FailingPlans = 0 };
+        cluster.Trace($"{old.Name} crashes");
+        foreach (var standby in cluster.Model.Standbys)
+            standby.Receive(old);
+        old.Mode = ServerMode.Down;
+        _scheduler.Within(2000, 4000, () => Promote(next));
+        _scheduler.Within(8000, 12_000, () => Return(old));
+        _scheduler.After(RoundMilliseconds - 25_000, () => CleanUp(old));
+    }
+
+    void Promote(SimulatedServer next)
+    {
+        next.Promote();
+        cluster.Leader = cluster.Target = next;
+        foreach (var standby in cluster.Model.Standbys)
+            cluster.Model.Connect(standby, next);
+    }
+
+    void Return(SimulatedServer old)
+    {
+        cluster.Trace($"{old.Name} starts");
+        new PlannedOperations(_scheduler, cluster.Model).Start(old, afterCrash: true);
+        // Without any commit, the server with the clients is the right one until the other is fenced.
+        var earliest = _rate == 0 ? FenceMilliseconds : 0;
+        _scheduler.Within(earliest, earliest + 6000, () => cluster.Target = old);
+        _scheduler.After(FenceMilliseconds, () => Require(!old.TryCommit(), $"5: {old.Name} still commits"));
+        _scheduler.After(FenceMilliseconds + MoveMilliseconds, CheckClients);
+    }
+
+    void CheckClients()
+    {
+        Require(cluster.Target == cluster.Leader && cluster.Target.TryCommit(), $"5: clients do not reach the primary");
+        cluster.Episode.IsBusy = false;
+    }
+
+    /// <summary>An operator rejoins a server that a limit has left fenced.</summary>
+    void CleanUp(SimulatedServer old)
+    {
+        if (old.Mode is not ServerMode.Primary)
+            return;
+        var lost = old.CountCommitsNotIn(cluster.Leader);
+        var isFirst = history.Services[0].Workers[0].LastRun is null;
+        var isSaved = cluster.Episode.SavedCommits.GetValueOrDefault(old) >= lost;
+        var limit = isFirst && isSaved ? cluster.Configuration.Options.MaxLostTransactions : 0;
+        Require(lost > limit, $"10: {old.Name} is not rejoined, with {lost} commits of its own");
+        cluster.Rebuild(old, cluster.Leader);
+    }
+}
