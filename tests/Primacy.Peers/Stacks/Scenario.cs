@@ -14,6 +14,9 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
     /// <summary>From this seed on, most managed clusters have hooks, and some databases two sites.</summary>
     public const int FirstSeedWithHooks = 200_000;
 
+    /// <summary>From this seed on, clients pass the default limit on lost transactions within seconds.</summary>
+    public const int FirstSeedWithTraffic = 300_000;
+
     public static Scenario Draw(int seed)
     {
         // Neighbouring seeds of Random give similar sequences.
@@ -25,6 +28,8 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
             options = random.Next(4) == 0 ? AtTwoSites(options) : options;
             options = options with { HasHooks = options.Manager is not PeerKind.ByHand && random.Next(4) > 0 };
         }
+        if (seed >= FirstSeedWithTraffic)
+            options = WithTraffic(options, random);
         var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options)).ToArray();
         var harmful = Array.FindAll(possible, kind => !new StackEvent(kind).IsHarmless);
         var fault = possible.Contains(LossyChain) && random.Next(3) == 0 ? LossyChain : Pick(random, harmful);
@@ -65,6 +70,20 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
             ),
         };
     }
+
+    /// <summary>A reconnecting client keeps its rate, because each of its commits costs the server a process.</summary>
+    static StackOptions WithTraffic(StackOptions options, Random random) =>
+        options with
+        {
+            MaxLostTransactions = Pick(random, 100, options.MaxLostTransactions),
+            RoutedClient = options.RoutedClient with { CommitsPerSecond = Pick(random, 100, 100, 300) },
+            DirectClient = options.DirectClient.Reconnects
+                ? options.DirectClient
+                : options.DirectClient with
+                {
+                    CommitsPerSecond = Pick(random, 10, 100),
+                },
+        };
 
     /// <summary>A site may have one member, so no commit waits for a standby. A person moves the router.</summary>
     static StackOptions AtTwoSites(StackOptions options) =>

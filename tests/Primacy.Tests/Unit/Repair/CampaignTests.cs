@@ -23,6 +23,17 @@ public sealed class CampaignTests
     }
 
     [Fact]
+    public void Draw_HighRates_OnlyFromTheirFirstSeed() =>
+        Assert.All(
+            Enumerable.Range(Scenario.FirstSeedWithTraffic - 20, 40),
+            seed =>
+                Assert.Equal(
+                    seed >= Scenario.FirstSeedWithTraffic,
+                    Scenario.Draw(seed).Options.RoutedClient.CommitsPerSecond >= 100
+                )
+        );
+
+    [Fact]
     public void Draw_ManySeeds_CoverEveryChoice()
     {
         var clients = Drawn.SelectMany(one => new[] { one.Options.RoutedClient, one.Options.DirectClient }).ToArray();
