@@ -23,12 +23,15 @@ internal static class StoryBench
                     Kills: settings.Number("--kills", 20),
                     Partitions: settings.Number("--partitions", 10),
                     Returns: settings.Number("--returns", 0),
+                    RouterReturns: settings.Number("--router-returns", 3),
                     Lasting: settings.Number("--lasting", 3),
                     LostFences: settings.Number("--lost-fences", 3),
                     LateRouters: settings.Number("--late-routers", 3)
                 )
         );
-        BenchSettings.PrintLimit("no row is lost, and no split needs a person");
+        BenchSettings.PrintLimit(
+            "no row is lost or doubled, no read is stale once pgpool is moved, and no split needs a person"
+        );
         if (await KubernetesNode.FindObstacleAsync(Environment.CurrentDirectory) is { } obstacle)
         {
             await Console.Error.WriteLineAsync(obstacle);
@@ -40,28 +43,33 @@ internal static class StoryBench
         {
             await release.InstallAsync();
             Console.WriteLine(
-                "| fault | splits | rows only in the export | rows lost | second primary to a commit on a whole cluster, median and longest | longest outage, median |"
+                "| fault | splits | rows to recover | rows lost | rows doubled | stale reads | second primary to a commit on a whole cluster, median and longest | longest outage, median |"
             );
-            Console.WriteLine("| --- | --- | --- | --- | --- | --- |");
-            var lost = await RunAsync(
+            Console.WriteLine("| --- | --- | --- | --- | --- | --- | --- | --- |");
+            var failed = await RunAsync(
+                "returning router",
+                counts.RouterReturns,
+                async _ => await release.ReturnWithRouterAsync()
+            );
+            failed += await RunAsync(
                 "kill",
                 counts.Kills,
                 attempt => release.KillAsync(TimeSpan.FromSeconds(StartSeconds[attempt % StartSeconds.Length]))
             );
-            lost += await RunAsync(
+            failed += await RunAsync(
                 "partition",
                 counts.Partitions,
                 async _ => await release.PartitionAsync(isSilent: true)
             );
-            lost += await RunAsync("return", counts.Returns, async _ => await release.ReturnAsync());
-            lost += await RunAsync(
+            failed += await RunAsync("return", counts.Returns, async _ => await release.ReturnAsync());
+            failed += await RunAsync(
                 "lasting partition",
                 counts.Lasting,
                 async _ => await release.LastingPartitionAsync()
             );
-            lost += await RunAsync("lost fence", counts.LostFences, async _ => await release.LoseFenceAsync());
-            lost += await RunAsync("late router", counts.LateRouters, async _ => await release.DelayRouterAsync());
-            return lost == 0 ? 0 : 1;
+            failed += await RunAsync("lost fence", counts.LostFences, async _ => await release.LoseFenceAsync());
+            failed += await RunAsync("late router", counts.LateRouters, async _ => await release.DelayRouterAsync());
+            return failed == 0 ? 0 : 1;
         }
         // An unhandled exception would leave the directory of the node behind.
         catch (InvalidOperationException failure)
@@ -75,7 +83,7 @@ internal static class StoryBench
         }
     }
 
-    /// <summary>Repeats a fault until it has split the cluster often enough. Returns the number of lost rows.</summary>
+    /// <summary>Repeats a fault until it has split the cluster often enough. Counts the failed rounds.</summary>
     static async Task<int> RunAsync(string fault, int count, Func<int, Task<ReleaseRound?>> run)
     {
         List<ReleaseRound> rounds = [];
@@ -90,11 +98,12 @@ internal static class StoryBench
             Console.WriteLine(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"| {fault} | {count} | {rounds.Sum(one => one.Missing - one.Lost)} | {rounds.Sum(one => one.Lost)} | "
+                    $"| {fault} | {count} | {rounds.Sum(one => one.Missing)} | {rounds.Max(one => one.Lost)} | "
+                        + $"{rounds.Max(one => one.Doubled)} | {rounds.Sum(one => one.StaleReads)} | "
                         + $"{Median(one => one.Healed):0} s, {rounds.Max(one => one.Healed).TotalSeconds:0} s | {Median(one => one.Outage):0} s |"
                 )
             );
-        return rounds.Sum(one => one.Lost);
+        return rounds.Count(one => !one.HasPassed);
 
         double Median(Func<ReleaseRound, TimeSpan> time) =>
             rounds.Select(time).Order().ElementAt(count / 2).TotalSeconds;

@@ -11,6 +11,17 @@ items:
       repmgr-password: of-repmgr
       postgresql-postgres-password: never-set
   - apiVersion: v1
+    kind: Secret
+    metadata: { name: orders-postgresql-ha-pgpool }
+    stringData: { admin-password: of-pcp }
+  # The chart makes this of pgpool.initdbScripts in the values that Primacy prints.
+  - apiVersion: v1
+    kind: ConfigMap
+    metadata: { name: orders-postgresql-ha-pgpool-initdb-scripts }
+    data:
+      primacy.sh: |
+        printf "\npcp_listen_addresses = '*'\n" >>"$PGPOOL_CONF_FILE"
+  - apiVersion: v1
     kind: Service
     metadata:
       name: orders-postgresql-ha-postgresql-headless
@@ -49,11 +60,13 @@ items:
               command: [/database, start]
               lifecycle: { preStop: { exec: { command: [/database, stop] } } }
               env: &logins
-                - { name: POSTGRES_USER, value: test }
-                - name: POSTGRES_PASSWORD
+                - &user { name: POSTGRES_USER, value: test }
+                - &password
+                  name: POSTGRES_PASSWORD
                   valueFrom: { secretKeyRef: { name: orders-postgresql-ha-postgresql, key: postgresql-password } }
                 - { name: REPMGR_USERNAME, value: repmgr }
-                - name: REPMGR_PASSWORD
+                - &repmgr
+                  name: REPMGR_PASSWORD
                   valueFrom: { secretKeyRef: { name: orders-postgresql-ha-postgresql, key: repmgr-password } }
               ports: [{ name: postgresql, containerPort: 5432 }]
               livenessProbe:
@@ -72,11 +85,19 @@ items:
       template:
         metadata: { labels: *pgpool }
         spec:
+          volumes: [{ name: custom-init-scripts, configMap: { name: orders-postgresql-ha-pgpool-initdb-scripts } }]
           containers:
             - name: pgpool
               image: localhost/postgresql-ha:local
               command: [/pgpool, start]
-              env: *logins
+              env:
+                - *user
+                - *password
+                - *repmgr
+                - { name: PGPOOL_ADMIN_USERNAME, value: admin }
+                - name: PGPOOL_ADMIN_PASSWORD
+                  valueFrom: { secretKeyRef: { name: orders-postgresql-ha-pgpool, key: admin-password } }
+              volumeMounts: [{ name: custom-init-scripts, mountPath: /docker-entrypoint-initdb.d/ }]
               ports: [{ name: postgresql, containerPort: 5432 }]
               livenessProbe: { exec: { command: [/pgpool, check] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 3 }
               readinessProbe:
@@ -95,7 +116,7 @@ items:
       containers:
         - name: application
           image: localhost/postgresql-ha:local
-          command: [/application]
+          command: [/application, /log]
           env: *logins
           securityContext: { runAsUser: 0 }
           volumeMounts: [{ name: log, mountPath: /log }]

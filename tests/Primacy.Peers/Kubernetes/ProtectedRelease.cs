@@ -13,7 +13,8 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public const string Cluster = "shop.orders";
 
     const string Split = "multiple-primaries is firing";
-    const string Write = "INSERT INTO orders SELECT min(id) - 1000 FROM orders";
+    const string Write = "INSERT INTO orders (mark) VALUES (0)";
+    const string Addresses = "--output=jsonpath={..podIP}";
 
     /// <summary>The ports from which the pods of the database connect, as set in release.yaml.</summary>
     const string MemberPorts = "20000-29999";
@@ -24,7 +25,13 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     static readonly TimeSpan RouterSilence = TimeSpan.FromSeconds(4);
     static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
 
-    readonly HashSet<long> _exported = [];
+    /// <summary>The time after a fence in which pgpool may still read from the fenced side.</summary>
+    static readonly TimeSpan MoveTime = TimeSpan.FromSeconds(10);
+
+    /// <summary>The log's words for a fence before a plan, and within one.</summary>
+    static readonly string[] FenceTexts = ["repair.fence", "fence (sql), is done", "fence (pod), is done"];
+
+    readonly ApplicationLog _application = new(node.LogPath("application"));
     string _url = "";
 
     static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
@@ -42,7 +49,8 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         await node.RunAsync([
             .. "helm install primacy deploy/helm/primacy --namespace primacy --create-namespace --set".Split(' '),
             "image.repository=localhost/primacy,image.tag=local,"
-                + "discovery.namespaces={shop},discovery.readSecrets=true,repair.mode=protect",
+                + "discovery.namespaces={shop},discovery.readSecrets=true,repair.mode=protect,"
+                + "repair.sequenceGap=auto,repair.maxLostTransactions=unlimited",
         ]);
         await KubectlAsync("apply", "--filename", "eng/node/postgresql-ha/release.yaml");
         await File.WriteAllTextAsync(
@@ -74,8 +82,6 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         await UntilAsync(() => Find(Split, start) is not null || Now - released > TimeSpan.FromSeconds(30), "a split");
         if (Find(Split, start) is not null)
             return await JudgeAsync(start);
-        // After a failover that is quicker than its health check, pgpool goes on using the former primary.
-        await KubectlAsync("delete", "pod", "--selector", "app.kubernetes.io/component=pgpool");
         await WaitUntilWholeAsync();
         return null;
     }
@@ -127,8 +133,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     /// </summary>
     public async Task<ReleaseRound> DelayRouterAsync()
     {
-        const string Addresses = "--output=jsonpath={..podIP}";
-        var primacy = await node.RunAsync("kubectl", "--namespace", "primacy", "get", "pod", "primacy-0", Addresses);
+        var primacy = await FindPrimacyAddressAsync();
         var pgpool = await KubectlAsync("get", "pod", "--selector", "app.kubernetes.io/component=pgpool", Addresses);
         var round = LastingPartitionAsync();
         using var timer = new PeriodicTimer(RouterSilence, TimeProvider.System);
@@ -148,15 +153,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public async Task<ReleaseRound> ReturnAsync()
     {
         var start = await BeginAsync();
-        var former = await FindPrimaryAsync();
-        var senders = await SqlAsync(former, "SELECT pid FROM pg_stat_replication");
-        await KubectlAsync(["exec", former, "--", "kill", "-STOP", .. senders.Split('\n')]);
-        var frozen = Now;
-        await UntilAsync(() => Commits().Any(one => one.At > frozen), "a commit that no standby gets");
-        await KillAndHoldAsync(former);
-        // However late the next container asks its partners, it does not learn of the successor.
-        await CutAsync(former, isSilent: false);
-        await UntilAsync(() => Find("took over from", start) is not null, "a failover");
+        var former = await FailOverWithLossAsync(start);
         await UntilAsync(
             async () =>
                 (await TrySqlAsync(Pods.First(pod => pod != former), Write)).IsSuccess
@@ -167,6 +164,35 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         await UntilAsync(() => Find(Split, start) is not null, "a split");
         await node.RunAsync("nft", "delete table ip split");
         return await JudgeAsync(start);
+    }
+
+    /// <summary>Lets pgpool follow a failover, and go back to the old primary when that has returned.</summary>
+    public async Task<ReleaseRound> ReturnWithRouterAsync()
+    {
+        var start = await BeginAsync();
+        var former = await FailOverWithLossAsync(start);
+        var left = Now;
+        await UntilAsync(() => MovePgpoolAsync("leave"), "pgpool leaves the old primary");
+        await UntilAsync(() => _application.HasServedAll(left), "the clients use the new primary");
+        // Otherwise the fence would usually come before pgpool's return.
+        var (primacy, hidden) = (await FindPrimacyAddressAsync(), await KubectlAsync("get", "pod", former, Addresses));
+        await AddRulesAsync("hide", $"ip saddr {primacy} ip daddr {hidden} meta l4proto tcp reject with tcp reset");
+        ReleaseHold();
+        await UntilAsync(() => MovePgpoolAsync("return"), "pgpool returns to the old primary");
+        await UntilAsync(async () => await FindLastCommitAsync() > left, "a commit on the old primary");
+        await node.RunAsync("nft", "delete table ip hide");
+        await UntilAsync(() => Find(Split, start) is not null, "a split");
+        await node.RunAsync("nft", "delete table ip split");
+        return await JudgeAsync(start);
+
+        async Task<bool> MovePgpoolAsync(string verb)
+        {
+            const string Pgpool = "kubectl --namespace shop exec deployment/orders-postgresql-ha-pgpool -- /pgpool";
+            return (await node.TryRunAsync([.. Pgpool.Split(' '), verb, $"{Array.IndexOf(Pods, former)}"])).IsSuccess;
+        }
+
+        async Task<DateTimeOffset> FindLastCommitAsync() =>
+            ApplicationLog.TimeOf(ApplicationLog.Number(await SqlAsync(former, "SELECT max(mark) FROM orders")));
     }
 
     /// <summary>Returns the lines of Primacy's log since a time.</summary>
@@ -190,10 +216,28 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         return Now;
     }
 
+    /// <summary>Returns the old primary, which has rows that no standby has got. Its start is held.</summary>
+    async Task<string> FailOverWithLossAsync(DateTimeOffset start)
+    {
+        var former = await FindPrimaryAsync();
+        var senders = await SqlAsync(former, "SELECT pid FROM pg_stat_replication");
+        await KubectlAsync(["exec", former, "--", "kill", "-STOP", .. senders.Split('\n')]);
+        var frozen = Now;
+        await UntilAsync(() => _application.Commits(frozen) is not [], "a commit that no standby gets");
+        await KillAndHoldAsync(former);
+        // However late the next container asks its partners, it does not learn of the successor.
+        await CutAsync(former, isSilent: false);
+        await UntilAsync(() => Find("took over from", start) is not null, "a failover");
+        return former;
+    }
+
+    Task<string> FindPrimacyAddressAsync() =>
+        node.RunAsync("kubectl", "--namespace", "primacy", "get", "pod", "primacy-0", Addresses);
+
     async Task WaitUntilWholeAsync()
     {
         var since = Now;
-        await UntilAsync(() => Commits().Any(one => one.At > since && one.Standbys == 2), "a commit with two standbys");
+        await UntilAsync(() => HasWholeCommit(since), "a commit with two standbys");
         await KubectlAsync("wait", "--for", "condition=Ready", "pod", "--all", "--timeout", "5m");
         await UntilAsync(
             async () =>
@@ -210,7 +254,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         var ended = Find("repair.end", start)!.Value;
         if (Find("verify, is done", start) is null)
             throw Failure("The repair was not verified.");
-        await UntilAsync(() => Commits().Any(one => one.At > ended && one.Standbys == 2), "a commit after the repair");
+        await UntilAsync(() => HasWholeCommit(ended), "a commit after the repair");
         return await MeasureAsync(start, Find("fence (pod), is done", start)!.Value);
     }
 
@@ -218,32 +262,45 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     async Task<ReleaseRound> MeasureAsync(DateTimeOffset start, DateTimeOffset brokenAt)
     {
         var split = Find(Split, start) ?? throw Failure("No split was reported.");
-        var commits = Commits();
-        var rows = (await SqlAsync(await FindPrimaryAsync(), "TABLE orders")).Split('\n').Select(Number);
-        long[] missing = [.. commits.Select(one => one.Id).Except(rows).Except(_exported)];
-        if (missing.Length > 0)
-            await FetchExportAsync();
-        DateTimeOffset[] times = [start, .. commits.Select(one => one.At).Where(at => at > start)];
+        var fenced = FenceTexts.Min(text => Find(text, start)) ?? throw Failure("No fence was reported.");
+        var whole = Later(Now, fenced + MoveTime);
+        await UntilAsync(() => _application.HasServedAll(whole), "an answer for each client");
+        var commits = _application.Commits(start);
+        var missing = (await CountRowsAsync()).Where(row => row.Count == 0).Select(row => row.Mark).ToHashSet();
+        var moved = Later(fenced + MoveTime, commits.First(one => one.At > fenced && !missing.Contains(one.Mark)).At);
+        var staleReads = _application.CountStaleReads(moved, missing);
+        await RecoverAsync();
+        var rows = await CountRowsAsync();
+        DateTimeOffset[] times = [start, .. commits.Select(one => one.At)];
         return new(
             commits.First(one => one.At > brokenAt && one.Standbys == 2).At - split,
             times.Zip(times.Skip(1), (before, after) => after - before).Max(),
-            missing.Length,
-            missing.Except(_exported).Count()
+            missing.Count,
+            rows.Count(row => row.Count == 0),
+            rows.Count(row => row.Count > 1),
+            staleReads
         );
+
+        static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
     }
 
-    async Task FetchExportAsync()
+    /// <summary>Returns how often the primary has each row that was acknowledged in any round.</summary>
+    async Task<(long Mark, int Count)[]> CountRowsAsync()
     {
-        var directory = Path.Combine(node.Directory, "export");
-        await PrimacyAsync("divergence", Cluster, "--export", directory);
-        _exported.UnionWith(
-            from file in Directory.GetFiles(directory, "public.orders.orders-*.jsonl", SearchOption.AllDirectories)
-            // The exports during a split also have the rows of the primary that is kept.
-            where file.StartsWith(Path.Combine(directory, "rows"), StringComparison.Ordinal)
-            from line in File.ReadLines(file)
-            select (long)JsonNode.Parse(line)!["new"]!["id"]!
+        var commits = _application.Commits();
+        var marks = await SqlAsync(await FindPrimaryAsync(), "SELECT mark FROM orders");
+        var counts = marks.Split('\n').CountBy(ApplicationLog.Number).ToDictionary();
+        return [.. commits.Select(one => (one.Mark, counts.GetValueOrDefault(one.Mark)))];
+    }
+
+    async Task RecoverAsync()
+    {
+        const int NothingToMerge = 2;
+        var result = await node.TryRunAsync(
+            $"kubectl --namespace primacy exec primacy-0 -- primacy recover {Cluster} --yes".Split(' ')
         );
-        Directory.Delete(directory, recursive: true);
+        if (result.ExitCode is not (0 or NothingToMerge))
+            throw Failure($"'recover' has failed: {result.StandardOutput}{result.StandardError}");
     }
 
     /// <summary>Returns the primary, and fails unless the two others stream.</summary>
@@ -294,12 +351,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
                 .Select(volume => Path.Combine(volume, file)),
         ];
 
-    (long Id, long Standbys, DateTimeOffset At)[] Commits() =>
-        [
-            .. from line in ReadLines(node.LogPath("application/commits"))
-            let fields = line.Split(' ')
-            select (Number(fields[0]), Number(fields[1]), DateTimeOffset.FromUnixTimeMilliseconds(Number(fields[2]))),
-        ];
+    bool HasWholeCommit(DateTimeOffset since) => _application.Commits(since).Any(one => one.Standbys == 2);
 
     DateTimeOffset? Find(string text, DateTimeOffset since) =>
         Log(since)
@@ -308,8 +360,6 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
 
     /// <summary>Leaves out a line that is still being written.</summary>
     static string[] ReadLines(string file) => File.Exists(file) ? File.ReadAllText(file).Split('\n')[..^1] : [];
-
-    static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 
     Task<string> KubectlAsync(params string[] arguments) =>
         node.RunAsync(["kubectl", "--namespace", "shop", .. arguments]);
@@ -340,6 +390,18 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
 /// <summary>A split that has ended without a person.</summary>
 /// <param name="Healed">From the alert about the second primary to a commit on a primary with two standbys.</param>
 /// <param name="Outage">The longest time without a commit of the application, from the fault on.</param>
-/// <param name="Missing">Acknowledged rows that are not in the cluster.</param>
-/// <param name="Lost">Those of them that are not in the export either.</param>
-internal sealed record ReleaseRound(TimeSpan Healed, TimeSpan Outage, int Missing, int Lost);
+/// <param name="Missing">Acknowledged rows that were not in the cluster after the repair.</param>
+/// <param name="Lost">Acknowledged rows that are not there after <c>recover</c> either.</param>
+/// <param name="Doubled">Acknowledged rows that then exist more than once.</param>
+/// <param name="StaleReads">Outdated answers to the reader after pgpool had to be moved.</param>
+internal sealed record ReleaseRound(
+    TimeSpan Healed,
+    TimeSpan Outage,
+    int Missing,
+    int Lost,
+    int Doubled,
+    int StaleReads
+)
+{
+    public bool HasPassed => this is { Lost: 0, Doubled: 0, StaleReads: 0 };
+}

@@ -13,7 +13,7 @@ namespace Primacy.Tests.Kubernetes;
 [Trait("Category", "Kubelet")]
 public sealed class RealNodeTests
 {
-    /// <summary>The two splits share one installation, which takes as long as each of them.</summary>
+    /// <summary>The splits share one installation, which takes as long as each of them.</summary>
     [Fact]
     public async Task Release_SplitByReturnAndByPartition_HealsWithoutOperator()
     {
@@ -30,15 +30,24 @@ public sealed class RealNodeTests
         var found = await node.RunAsync("kubectl", "-n", "primacy", "exec", "primacy-0", "--", "primacy", "discover");
         Assert.Contains("orders-postgresql-ha-postgresql-2", found, StringComparison.Ordinal);
 
+        // The first pod is still the primary, so pgpool prefers it by its own rule.
+        var misrouted = await release.ReturnWithRouterAsync();
+
+        Assert.NotEqual(0, misrouted.Missing);
+        Assert.True(misrouted.HasPassed, $"{misrouted}");
+
         var returned = await release.ReturnAsync();
 
         Assert.NotEqual(0, returned.Missing);
-        Assert.Equal(0, returned.Lost);
+        Assert.True(returned.HasPassed, $"{returned}");
 
         var partitioned = await release.PartitionAsync(isSilent: false);
 
-        ServiceLog.Current.Add(string.Join('\n', [returned, partitioned, .. release.Log().Select(line => line.Text)]));
+        ServiceLog.Current.Add(
+            string.Join('\n', [misrouted, returned, partitioned, .. release.Log().Select(line => line.Text)])
+        );
         Assert.Equal(0, partitioned.Missing);
+        Assert.True(partitioned.HasPassed, $"{partitioned}");
 
         static bool Has(string line, string text) => line.Contains(text, StringComparison.Ordinal);
     }
