@@ -30,21 +30,21 @@ public sealed class RealNodeTests
         var found = await node.RunAsync("kubectl", "-n", "primacy", "exec", "primacy-0", "--", "primacy", "discover");
         Assert.Contains("orders-postgresql-ha-postgresql-2", found, StringComparison.Ordinal);
 
-        // The first pod is still the primary, so pgpool prefers it by its own rule.
-        var misrouted = await release.ReturnWithRouterAsync();
-
-        Assert.NotEqual(0, misrouted.Missing);
-        Assert.True(misrouted.HasPassed, $"{misrouted}");
-
         var returned = await release.ReturnAsync();
 
         Assert.NotEqual(0, returned.Missing);
         Assert.True(returned.HasPassed, $"{returned}");
 
+        // This failover goes to a lower number, so pgpool prefers the old primary by its own rule.
+        var misrouted = await release.ReturnWithRouterAsync();
+
+        Assert.NotEqual(0, misrouted.Missing);
+        Assert.True(misrouted.HasPassed, $"{misrouted}");
+
         var partitioned = await release.PartitionAsync(isSilent: false);
 
         ServiceLog.Current.Add(
-            string.Join('\n', [misrouted, returned, partitioned, .. release.Log().Select(line => line.Text)])
+            string.Join('\n', [returned, misrouted, partitioned, .. release.Log().Select(line => line.Text)])
         );
         Assert.Equal(0, partitioned.Missing);
         Assert.True(partitioned.HasPassed, $"{partitioned}");
