@@ -14,13 +14,6 @@ items:
     kind: Secret
     metadata: { name: orders-postgresql-ha-pgpool }
     stringData: { admin-password: of-pcp }
-  # The chart makes this of pgpool.initdbScripts in the values that Primacy prints.
-  - apiVersion: v1
-    kind: ConfigMap
-    metadata: { name: orders-postgresql-ha-pgpool-initdb-scripts }
-    data:
-      primacy.sh: |
-        printf "\npcp_listen_addresses = '*'\n" >>"$PGPOOL_CONF_FILE"
   - apiVersion: v1
     kind: Service
     metadata:
@@ -85,11 +78,18 @@ items:
       template:
         metadata: { labels: *pgpool }
         spec:
-          volumes: [{ name: custom-init-scripts, configMap: { name: orders-postgresql-ha-pgpool-initdb-scripts } }]
           containers:
             - name: pgpool
               image: localhost/postgresql-ha:local
-              command: [/pgpool, start]
+              command: [/pgpool, configure]
+              # These arguments and the liveness probe are as in the values that Primacy prints.
+              args:
+                - sh
+                - -c
+                - printf "\npcp_listen_addresses = '*'\n" >>"$PGPOOL_CONF_FILE"; exec "$@"
+                - open-pcp
+                - /pgpool
+                - run
               env:
                 - *user
                 - *password
@@ -97,9 +97,11 @@ items:
                 - { name: PGPOOL_ADMIN_USERNAME, value: admin }
                 - name: PGPOOL_ADMIN_PASSWORD
                   valueFrom: { secretKeyRef: { name: orders-postgresql-ha-pgpool, key: admin-password } }
-              volumeMounts: [{ name: custom-init-scripts, mountPath: /docker-entrypoint-initdb.d/ }]
+                - { name: PGPOOL_POSTGRES_USERNAME, value: test }
+                - { name: PGPOOL_POSTGRES_PASSWORD, value: $(POSTGRES_PASSWORD) }
+                - { name: PGPOOL_TMP_DIR, value: /tmp }
               ports: [{ name: postgresql, containerPort: 5432 }]
-              livenessProbe: { exec: { command: [/pgpool, check] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 3 }
+              livenessProbe: { exec: { command: [/check-pgpool] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 3 }
               readinessProbe:
                 exec: { command: [sh, -c, 'PGPASSWORD=$POSTGRES_PASSWORD psql -h /tmp -U test postgres -c "SELECT 1"'] }
                 initialDelaySeconds: 5
