@@ -20,11 +20,10 @@ internal static class PartitionWait
     public static bool NeedsNetwork(ManagerStatement managers, RepairOptions options, bool isLoserReady) =>
         managers.InPods && !(options.HasSplitProbes && isLoserReady);
 
-    /// <summary>Without pcp, pgpool keeps returning to a fenced primary until that server stops.</summary>
+    /// <summary>pgpool leaves a fenced primary only when that server stops.</summary>
     static bool SendsClientsToFence(ClusterView view, InstanceId loser) =>
         view[loser] is { State.IsFenced: true } member
-        && view.ReportsOn(member)
-            .Any(one => one.Report is { IsRouter: true, CanBeMoved: false } && one.Entry.Role is ServerRole.Primary);
+        && view.ReportsOn(member).Any(one => one.Report.IsRouter && one.Entry.Role is ServerRole.Primary);
 
     /// <summary>
     /// Probes that look for a split restart the primary to keep while a member that is cut off is ready. A standby

@@ -20,6 +20,7 @@ internal sealed class RepairVerification(
     readonly DateTimeOffset _since = time.GetUtcNow();
     long _checkedAt = time.GetTimestamp();
     DateTimeOffset? _incidentEndedAt;
+    bool _wereServersWhole;
 
     /// <summary>What is still missing, one sentence each.</summary>
     public EquatableArray<string> Missing { get; private set; } = ["The cluster was not checked."];
@@ -30,6 +31,13 @@ internal sealed class RepairVerification(
         if (snapshot.View.At < _since)
             return null;
         Missing = PlanValidator.Missing(plan, snapshot.View, snapshot.Assessment);
+        _wereServersWhole |= Missing.Count == 0;
+        var isOpen = snapshot.Incidents.Any(incident => incident.Key == plan.Case.Incident);
+        // A failover during the wait for pgpool is a new event, and must not disarm automation for it.
+        if (_wereServersWhole && !isOpen && snapshot.View.Primaries.Any(IsPromotedSince))
+            return StepResult.Done(
+                $"{plan.Case.Loser.Instance} has rejoined. Another failover followed before pgpool was checked."
+            );
         if (routerPods is not null)
             Missing = [.. Missing, .. await routerPods.CheckAsync(snapshot.View, Missing.Count == 0, cancellation)];
         if (Missing.Count == 0)
@@ -40,7 +48,7 @@ internal sealed class RepairVerification(
             return StepResult.Failed($"{relapse} Request a new plan.");
         if (await FindBreachAsync(snapshot, cancellation) is { } breach)
             return StepResult.Failed($"{breach} Request a new plan.");
-        if (snapshot.Incidents.Any(incident => incident.Key == plan.Case.Incident))
+        if (isOpen)
             _incidentEndedAt = null;
         else if (snapshot.View.At - (_incidentEndedAt ??= snapshot.View.At) >= timeouts.Verify)
         {
@@ -51,13 +59,27 @@ internal sealed class RepairVerification(
         return null;
     }
 
+    bool IsPromotedSince(Member primary) =>
+        primary.LastKnown is { RoleChanged: true } known && known.RoleSince > _since;
+
     /// <summary>
-    /// Gives the router back the backend that moving it has detached. Returns the result after a space.
+    /// Gives the router back the backends that moving it has detached. Returns the result after a space.
     /// </summary>
-    async Task<string> AttachAsync(ClusterView view, CancellationToken cancellation) =>
-        router is not null && plan.Steps.Any(step => step.Kind is PlanStepKind.MoveRouter)
-            ? $" {(await router.AttachAsync(view, plan.Case.Loser.Instance, cancellation)).Outcome}"
-            : "";
+    async Task<string> AttachAsync(ClusterView view, CancellationToken cancellation)
+    {
+        var wasMoved = plan.Case.Pods is null
+            ? plan.Steps.Any(step => step.Kind is PlanStepKind.MoveRouter)
+            : view.Evidence.ManagerReports.Any(report => report.CanBeMoved);
+        if (router is null || !wasMoved)
+            return "";
+        var outcomes = "";
+        foreach (var standby in (plan.Case.Pods?.Members ?? []).Prepend(plan.Case.Loser))
+        {
+            if (view[standby.Instance]?.State is not null)
+                outcomes += $" {(await router.AttachAsync(view, standby.Instance, cancellation)).Outcome}";
+        }
+        return outcomes;
+    }
 
     async Task<string?> FindBreachAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
     {
