@@ -7,7 +7,7 @@ namespace Primacy.Repair;
 /// </summary>
 internal sealed record AutomationCountdown
 {
-    static readonly TimeSpan SteadyTime = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan SteadyTime = TimeSpan.FromSeconds(3);
 
     /// <summary>Shorter than <see cref="SteadyTime"/>, so that at least three polls must agree.</summary>
     static readonly TimeSpan GapMax = TimeSpan.FromSeconds(2.5);

@@ -43,16 +43,14 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 true,
                 $"{Stops} at once.{UrgentCondition} {DescribeRejoin()}"
             ),
-            _ => new(
-                name,
-                true,
-                $"{Stops} after {HumanReadable.Elapsed(context.Options.VetoTime)}{DescribeRest(kind)}"
-            ),
+            _ => new(name, true, $"{Stops} after {HumanReadable.Elapsed(FenceDelay)}{DescribeRest(kind)}"),
         };
     }
 
-    Objection? FindObjection(RepairAction action) =>
-        RepairGate.Check(action, RepairAuthority.Automation, context, view).FirstOrDefault(one => !one.IsTransient);
+    Objection? FindObjection(RepairAction action, bool isLossless = false) =>
+        RepairGate
+            .Check(action, RepairAuthority.Automation, context, view, isLossless)
+            .FirstOrDefault(one => !one.IsTransient);
 
     string DescribeRest(SplitKind kind)
     {
@@ -93,7 +91,16 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             ? ""
             : " Clients must have reached the new primary first.";
 
-    string Limit => $"if it has at most {HumanReadable.ClientCommits(context.Options.MaxLostTransactions)}";
+    TimeSpan FenceDelay =>
+        context.Rules.FencesFirst
+        && view.Evidence.ManagerReports.Any(report => report.IsRouter && (context.Managers.InPods || report.CanBeMoved))
+            ? AutomationCountdown.SteadyTime
+            : context.Options.VetoTime;
+
+    string Limit =>
+        context.Options.MaxLostTransactions is RepairOptions.Unlimited
+            ? "whatever the number of its client transactions"
+            : $"if it has at most {HumanReadable.ClientCommits(context.Options.MaxLostTransactions)}";
 
     string DescribeRejoin()
     {
@@ -106,8 +113,10 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             return "Patroni makes it a standby.";
         if (!context.Rules.Rejoins || Lacking("rejoin").Length > 0)
             return "You make it a standby.";
-        return FindObjection(RepairAction.Rejoin) is { } brake
-            ? $"You make it a standby. {brake.Reason}"
+        if (FindObjection(RepairAction.Rejoin, isLossless: true) is { } brake)
+            return $"You make it a standby. {brake.Reason}";
+        return FindObjection(RepairAction.Rejoin) is { } recent
+            ? $"Primacy makes it a standby only if it has no client transaction. {recent.Reason}"
             : $"Primacy makes it a standby {Limit}.{DescribeProbes()}";
     }
 
