@@ -179,14 +179,15 @@ internal sealed class PrimarySelection(
 
     /// <summary>
     /// While clients have committed nowhere, a router that cannot be moved decides with their next commit. To recommend
-    /// another primary than it uses would be taken back within seconds.
+    /// another primary than it uses would be taken back within seconds. In pods, a move is not tried in advance.
     /// </summary>
     PrimaryRecommendation? AwaitRouter(PrimaryRecommendation? lossless) =>
         lossless is PrimaryRecommendation.Keep { Instance: var keep }
         && divergences.All(pair => IsNothingLostSoFar(pair, pair.Older) && IsNothingLostSoFar(pair, pair.Newer))
         && view.At - ManagerVotes.Since(candidates) < RouterMax
         && view.Evidence.ManagerReports.FirstOrDefault(report =>
-            report is { IsRouter: true, CanBeMoved: false }
+            report.IsRouter
+            && (view.InPods || !report.CanBeMoved)
             && !(report.IsFresh(view.At) && view.IsNamedPrimary(report, keep))
         )
             is { } router

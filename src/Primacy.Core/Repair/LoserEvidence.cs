@@ -33,7 +33,9 @@ internal sealed class LoserEvidence(
     /// </summary>
     public bool IsBehindRouter =>
         view.Evidence.ManagerReports.Any(report =>
-            context.Managers.InPods ? report.IsRouter : RouterCorrection.IsAttached(view, report, loser)
+            context.Managers.InPods
+                ? report.IsRouter
+                : report.CanBeMoved && RouterCorrection.IsAttached(view, report, loser)
         );
 
     /// <summary>A recommendation stands while its manager does not answer, which is not enough to act.</summary>
@@ -114,13 +116,15 @@ internal sealed class LoserEvidence(
         EquatableArray<Objection> objections =
         [
             .. view
-                .Evidence.ManagerReports.Where(one => !one.CanBeMoved && view[new(one.Source)] is null)
+                .Evidence.ManagerReports.Where(one =>
+                    (context.Managers.InPods || !one.CanBeMoved) && view[new(one.Source)] is null
+                )
                 .Select(CheckRouter)
                 .OfType<Objection>(),
         ];
         if (objections.Count == 0 || !context.Managers.InPods)
             return objections;
-        // A pgpool in a pod can be made to leave without pcp. But until clients have committed on the primary to keep,
+        // A pgpool in a pod is made to leave after the fence. But until clients have committed on the primary to keep,
         // their next commit may decide for the loser.
         return HasClientWork || IsStalled ? [] : [AwaitClients()];
     }

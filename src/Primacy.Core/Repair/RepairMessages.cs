@@ -10,9 +10,9 @@ namespace Primacy.Repair;
 internal static class RepairMessages
 {
     public const string ReopenAction = "repair.reopen";
+    public const string RouterAction = "repair.router";
     const string FenceAction = "repair.fence";
     const string OrderAction = "repair.order";
-    const string RouterAction = "repair.router";
     const string SequencesAction = "repair.sequences";
     const string ShadowAction = "repair.shadow";
 
@@ -33,10 +33,10 @@ internal static class RepairMessages
             ),
             RepairAction.UrgentFence or RepairAction.Fence => new(FenceAction, $"Fencing {server}. {effect.Reason}"),
             RepairAction.Lift => new(ReopenAction, $"Lifting the fence of {server}. {effect.Reason}"),
+            RepairAction.CorrectRouter => new(RouterAction, $"{effect.Reason} Moving it to {effect.Keep?.Instance}."),
             _ when last is not null => null,
             RepairAction.Confirm => new(FenceAction, $"Verifying the fence that was found on {server}."),
             RepairAction.MoveRouter => new(FenceAction, $"pgpool still sends clients to {server}. Moving it."),
-            RepairAction.CorrectRouter => new(RouterAction, $"{effect.Reason} Moving it to {effect.Keep?.Instance}."),
             RepairAction.Tighten => new(FenceAction, $"Clients still commit on {server}. Closing its databases."),
             RepairAction.MoveSequences => new(
                 SequencesAction,
@@ -66,12 +66,12 @@ internal static class RepairMessages
             _ when effect.Authority is RepairAuthority.StandingOrder => Ordered(result, order),
             RepairAction.UrgentFence or RepairAction.Fence => Fenced(result, view),
             RepairAction.Lift => Lifted(result, view),
+            RepairAction.CorrectRouter => Corrected(result, view),
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
             RepairAction.MoveRouter when isDone => new(FenceAction, result.Text),
             RepairAction.MoveRouter => new(FenceAction, result.Text, "Move pgpool by hand.", RepairPhase.ByHand),
-            RepairAction.CorrectRouter => new(RouterAction, result.Text),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
             _ => null,
         };
@@ -169,6 +169,24 @@ internal static class RepairMessages
             // The decision about the rejoin follows, and one notification reports both. A silent server gets none.
             IsDelayed = view[loser]?.State is not null,
         };
+    }
+
+    /// <summary>A person is needed if writes still go to a fenced server. Other faults have their own alerts.</summary>
+    static RepairLogEntry Corrected(EffectResult result, ClusterView view)
+    {
+        var server = result.Effect.Server.Instance;
+        var isCutOff =
+            result.Status is not EffectStatus.Done
+            && view[server]?.State is { IsFenced: true }
+            && view.Evidence.ManagerReports.Any(report => report.IsRouter && view.IsNamedPrimary(report, server));
+        return isCutOff
+            ? new(
+                RouterAction,
+                $"pgpool sends writes to the fenced {server}, where they fail. {result.Text}",
+                $"pgpool leaves that server when it is rejoined. {Review(view.Cluster)}",
+                RepairPhase.ByHand
+            )
+            : new(RouterAction, result.Text);
     }
 
     static RepairLogEntry Ordered(EffectResult result, StandingOrder? order)

@@ -120,6 +120,9 @@ internal sealed record Attempt(EffectResult Result, DateTimeOffset EndedAt)
 
     /// <summary>True for a failure that is only notified if the next attempt fails, too.</summary>
     public bool IsTolerated { get; init; }
+
+    /// <summary>The number of attempts of this action that have failed in a row, including this one.</summary>
+    public int Failures { get; init; }
 }
 
 /// <summary>The phases of a server that loses a split.</summary>

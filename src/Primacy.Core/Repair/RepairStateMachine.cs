@@ -9,6 +9,11 @@ namespace Primacy.Repair;
 /// </summary>
 internal sealed class RepairStateMachine
 {
+    /// <summary>An export may fail for a passing reason, but each attempt is work for both servers.</summary>
+    const int ExportAttemptsMax = 3;
+
+    static readonly TimeSpan ExportPause = TimeSpan.FromSeconds(20);
+
     /// <summary>A gap in sequences that comes later than this after a promotion prevents no clash any more.</summary>
     static readonly TimeSpan GapTime = TimeSpan.FromMinutes(1);
 
@@ -177,13 +182,14 @@ internal sealed class RepairStateMachine
             Begin(hold);
     }
 
-    /// <summary>Makes the pgpools in pods leave a member. A report from before their last move does not count.</summary>
+    /// <summary>Leads the pgpools in pods to the open primary. Reports from before a move do not count.</summary>
     void CorrectRouters(Member member, ServerRepair server)
     {
         if (FindOpenPrimary() is not { } keep)
             return;
-        var movedAt = (server.Last(RepairAction.CorrectRouter) ?? server.LastFence)?.EndedAt;
-        var reports = View.Evidence.ManagerReports.Where(report => !(report.At <= movedAt));
+        var last = server.Last(RepairAction.CorrectRouter) ?? server.LastFence;
+        var movedAt = last is { Status: EffectStatus.Done } ? last.EndedAt : DateTimeOffset.MinValue;
+        var reports = View.Evidence.ManagerReports.Where(report => report.At > movedAt);
         var reason = member.State switch
         {
             { Role: ServerRole.Primary, IsFenced: true } state
@@ -192,11 +198,14 @@ internal sealed class RepairStateMachine
                 $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
             _ when Context.Rules.FencesFirst
                     && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
-                $"pgpool has missed a failover, and sends writes to the standby {member.Id}.",
+                "pgpool has not reported the new primary.",
             _ => null,
         };
+        // A person's plan includes the move, also after they have vetoed the automatic one.
+        var isApproved = Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id;
+        var authority = isApproved ? RepairAuthority.Approval : AuthorityOver(member);
         if (reason is not null)
-            Begin(new(RepairAction.CorrectRouter, AuthorityOver(member), server.Server, keep) { Reason = reason });
+            Begin(new(RepairAction.CorrectRouter, authority, server.Server, keep) { Reason = reason });
     }
 
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
@@ -208,7 +217,9 @@ internal sealed class RepairStateMachine
         {
             Commits = side.ClientCommits,
         };
-        if (!Covers(Find(server).Last(RepairAction.Export), side))
+        var last = Find(server).Last(RepairAction.Export);
+        var isRetryDue = last is { Failures: > 0 and < ExportAttemptsMax } && _now - last.EndedAt >= ExportPause;
+        if (isRetryDue || !Covers(last, side))
             Begin(export);
         if (Context.Options.MovesSequences && !Covers(Find(server).Last(RepairAction.MoveSequences), side))
             Begin(export with { Action = RepairAction.MoveSequences });
@@ -385,11 +396,16 @@ internal sealed class RepairStateMachine
             return;
         var server = Find(effect.Server);
         var last = server.Last(effect.Action);
-        var isTolerated = last is null && IsFailedLiftOfStandby(result);
+        // pgpool rejects a request while it handles another one.
+        var isTolerated =
+            effect.Action is RepairAction.CorrectRouter
+                ? last is null or { Status: EffectStatus.Done }
+                : last is null && IsFailedLiftOfStandby(result);
         var notified = last is { IsTolerated: false } ? last.Result : null;
         if (RepairMessages.Outcome(result, notified, View, Context.Order) is { } entry)
             _entries.Add(isTolerated ? entry with { Next = null } : entry);
-        Save(server.After(new(result, _now) { IsTolerated = isTolerated }));
+        var failures = result.Status is EffectStatus.Done ? 0 : (last?.Failures ?? 0) + 1;
+        Save(server.After(new(result, _now) { IsTolerated = isTolerated, Failures = failures }));
     }
 
     /// <summary>Patroni runs a former primary briefly as a standby. Its rewind then ends the fence.</summary>

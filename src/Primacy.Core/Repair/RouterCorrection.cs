@@ -8,14 +8,34 @@ namespace Primacy.Repair;
 /// </summary>
 internal static class RouterCorrection
 {
-    /// <summary>Checks whether a pgpool still sends writes to a member that now streams from the primary.</summary>
-    public static bool HasMissedFailover(ClusterView view, ManagerReport report, Member former) =>
-        report.CanBeMoved
-        && report.IsFresh(view.At)
-        && former.State is { Role: ServerRole.Standby, Upstream.IsStreaming: true }
-        && view is { Primaries: [var primary], PossiblyWritablePrimaries: [] }
-        && view.IsNamedPrimary(report, former.Id)
-        && view.FollowersOf(primary).Contains(former);
+    /// <summary>A pgpool that is searching for a primary finds an attached one by itself within this time.</summary>
+    static readonly TimeSpan SearchTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>A pgpool that fails later than this after a promotion has another fault.</summary>
+    static readonly TimeSpan FailoverTime = TimeSpan.FromMinutes(2);
+
+    /// <summary>
+    /// Checks whether a pgpool does not lead to the only primary: it sends writes to one of that primary's standbys, or
+    /// has not worked since the promotion.
+    /// </summary>
+    public static bool HasMissedFailover(ClusterView view, ManagerReport report, Member primary)
+    {
+        if (
+            !report.CanBeMoved
+            || view is not { Primaries: [var only], PossiblyWritablePrimaries: [] }
+            || only.Id != primary.Id
+        )
+            return false;
+        var isNew =
+            primary.LastKnown is { RoleChanged: true, RoleSince: var promotedAt }
+            && view.At - promotedAt >= SearchTime
+            && view.At - promotedAt < FailoverTime;
+        if (!report.IsFresh(view.At))
+            return isNew && report.AcceptsNoClients;
+        return isNew
+            ? !view.IsNamedPrimary(report, primary.Id)
+            : view.FollowersOf(primary).Any(one => one.State is not null && view.IsNamedPrimary(report, one.Id));
+    }
 
     /// <summary>Checks whether a pgpool uses a fenced primary or its standbys, and can be made to leave them.</summary>
     public static bool UsesFencedSide(ClusterView view, ManagerReport report, Member fenced, InstanceId keep)

@@ -107,8 +107,10 @@ internal sealed class StepActions(
             Companions = Plan.Case.Pods?.Members ?? [],
             Silent = [.. (progress.Newest?.View.Members ?? []).Where(one => one.State is null).Select(one => one.Id)],
             IsChosen = !Run.IsAutomatic,
-            MoveRouter = Plan.Steps.Any(one => one.Kind is PlanStepKind.MoveRouter)
-                ? () => MoveRouterAsync(step, stop)
+            MoveRouter =
+                Plan.Steps.Any(one => one.Kind is PlanStepKind.MoveRouter) ? () => MoveRouterAsync(step, stop)
+                : tools.Lookup?.FindCluster(Run.Cluster)?.Managers is { IsDiscovered: true, Pcp: not null }
+                    ? TryMoveAsync
                 : null,
         };
         var result = await fence.FenceAsync(request, stop);
@@ -120,6 +122,9 @@ internal sealed class StepActions(
                 progress.Feed.Report(Run.Cluster, new(Plan.Case.Loser.Instance, time.GetUtcNow()));
         }
         return StepResult.Of(result);
+
+        // A pgpool in a pod that does not follow is restarted at the end of the plan.
+        async Task<StepResult> TryMoveAsync() => await MoveRouterAsync(step, stop) with { IsDone = true };
     }
 
     Task<StepResult> MoveRouterAsync(PlanStep step, CancellationToken stop) =>

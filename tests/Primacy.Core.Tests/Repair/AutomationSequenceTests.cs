@@ -66,7 +66,7 @@ public sealed class AutomationSequenceTests
     {
         _endings[Export] = EffectStatus.Failed;
 
-        Assert.Equal([Confirm, Export, MoveSequences], Poll(Closed, 100));
+        Assert.Equal([Confirm, Export, MoveSequences, Export, Export], Poll(Closed, 100));
         Assert.Single(_log, entry => entry.Action == "repair.decline");
     }
 

@@ -36,8 +36,29 @@ public sealed class RouterCorrectionTests
         Assert.False(Corrects(missed, InPods with { Mode = RepairMode.Propose }));
         Assert.False(Corrects(missed, InPods with { IsInMaintenance = true }));
         Assert.False(Corrects(missed, Protect));
-        Assert.False(Corrects(missed.With(Silent("a")), InPods));
+        Assert.False(
+            Corrects(
+                missed.With(Silent("a", ProbeFailure.TimedOut) with { LastKnown = Both.Members[0].LastKnown }),
+                InPods
+            )
+        );
         Assert.False(Corrects(missed with { Claims = [Attaching("b a", hasPcp: true)] }, InPods));
+    }
+
+    [Fact]
+    public void Pgpool_AcceptsNoClients_IsCorrectedOnlySoonAfterAPromotion()
+    {
+        var silent = Pgpool with
+        {
+            CanBeMoved = true,
+            AcceptsNoClients = true,
+            Error = "does not answer",
+            Members = [],
+        };
+        var promoted = Both.With(Standby("a", "b")) with { Claims = [silent] };
+
+        Assert.True(Corrects(promoted, InPods));
+        Assert.False(Corrects(promoted.With(Established(promoted.Members.Single(one => one.Id.Name == "b"))), InPods));
     }
 
     [Fact]

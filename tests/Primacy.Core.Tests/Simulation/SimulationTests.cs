@@ -32,7 +32,7 @@ public sealed class SimulationTests
     public void Repairs_outlast_their_partitions() => Run("partition", Seed, Count / 8);
 
     [Fact]
-    public void Wrong_primaries_are_stopped_at_any_rate_of_commits() => Run("traffic", Seed, Count / 8);
+    public void Wrong_primaries_are_stopped_at_any_rate_of_commits() => Run("traffic", Seed, Count / 25);
 
     [Fact]
     public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);

@@ -56,7 +56,7 @@ internal sealed partial class EffectExecutor(
             ),
             (RepairAction.CorrectRouter, { } keep, _) => ResultOf(
                 effect,
-                await podRouter.CorrectAsync(view, server, keep.Instance, objection, stop)
+                await CorrectRoutersAsync(server, keep, snapshot, objection, stop)
             ),
             (RepairAction.Hold, _, _) => new(
                 effect,
@@ -118,6 +118,26 @@ internal sealed partial class EffectExecutor(
         {
             var moved = await router.PointToAsync(view, keep.Instance, objection, stop);
             return moved with { IsDone = moved.IsDone || !isUsed };
+        }
+    }
+
+    async Task<StepResult> CorrectRoutersAsync(
+        RepairTarget server,
+        RepairTarget keep,
+        ClusterSnapshot snapshot,
+        ObjectionCheck objection,
+        CancellationToken stop
+    )
+    {
+        return await podRouter.ReplaceHangingAsync(snapshot.View, keep, BeforeDeletion, stop)
+            ?? await podRouter.CorrectAsync(snapshot.View, server, keep.Instance, objection, stop);
+
+        string? BeforeDeletion(string intent)
+        {
+            var reason = objection();
+            if (reason is null)
+                log.Write(snapshot, new RepairLogEntry(RepairMessages.RouterAction, intent));
+            return reason;
         }
     }
 

@@ -49,7 +49,7 @@ internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<st
     }
 
     /// <summary>Deletes a pod once. Returns why that was not done, or has failed.</summary>
-    async Task<string?> DeleteAsync(PgpoolAddress pgpool, string reason, CancellationToken cancellation)
+    public async Task<string?> DeleteAsync(PgpoolAddress pgpool, string reason, CancellationToken cancellation)
     {
         if (_deleted.Contains(pgpool.Pod) || lookup.Kubernetes is not { } api || lookup.FindPod(keep) is not { } member)
             return null;

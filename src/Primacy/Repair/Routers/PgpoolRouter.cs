@@ -68,6 +68,29 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         bool awaitsSearch = true
     ) => ChangeAllAsync(view, () => new PrimaryMove(view, primary, awaitsSearch).Next, objection, cancellation);
 
+    /// <summary>
+    /// Checks whether a pgpool has no primary, and has detached the right one. With search_primary_node_timeout = 0, it
+    /// then searches without end, and carries out no request.
+    /// </summary>
+    public async Task<bool> IsHangingAsync(
+        ClusterView view,
+        ConnectionSettings pgpool,
+        InstanceId primary,
+        CancellationToken cancellation
+    )
+    {
+        if (lookup.FindCluster(view.Cluster) is not { Managers.Pcp: not null } cluster)
+            return false;
+        Backend[] backends = [];
+        await UseAsync(cluster, pgpool, ReadAsync, cancellation);
+        return !HasPrimary(backends) && backends.Any(one => one.Member?.Id == primary && !one.State.IsAttached);
+
+        async Task ReadAsync(PcpConnection connection, CancellationToken deadline) =>
+            backends = [
+                .. (await connection.ReadBackendsAsync(deadline)).Select(one => Identify(view, cluster.Managers, one)),
+            ];
+    }
+
     /// <summary>Attaches a standby in every pgpool that has detached it.</summary>
     public Task<StepResult> AttachAsync(ClusterView view, InstanceId standby, CancellationToken cancellation) =>
         ChangeAllAsync(view, () => backends => NextForStandby(backends, standby), () => null, cancellation);
@@ -157,8 +180,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             if ((error is not null && ++failures == 3) || time.GetElapsedTime(started) > timeout)
             {
                 error ??=
-                    $"{NameOf(cluster, pgpool)} has not carried out the last request within {timeout.TotalSeconds:0} s, "
-                    + "and may do so later. See its log, and search_primary_node_timeout.";
+                    $"{NameOf(cluster, pgpool)} has not carried out the last request within "
+                    + $"{timeout.TotalSeconds:0} s, and may do so later. See its log, and search_primary_node_timeout.";
                 return next is { IsOptional: true }
                     ? StepResult.Done($"Writes go to the primary, but the request to {next} failed. {error} {requests}")
                     : StepResult.Failed($"{error} {requests}");
@@ -268,7 +291,10 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             return Change.Done($"sends writes to {primary}");
 
             bool IsAttachedElsewhere(Backend one) =>
-                one != keep && one is { State.IsAttached: true, Member: { } member } && !followers.Contains(member);
+                one != keep
+                && one is { State.IsAttached: true, Member: { } member }
+                && !followers.Contains(member)
+                && !view.IsUnreachable(member);
         }
 
         bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);

@@ -6,11 +6,40 @@ using Primacy.Topology;
 
 namespace Primacy.Repair.Routers;
 
-/// <summary>Makes the pgpools in pods leave a server: through pcp, or else by ending their sessions there.</summary>
+/// <summary>Leads the pgpools in pods to the primary: through pcp, by ending sessions, or by a new pod.</summary>
 internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, SqlFence fence, TimeProvider time)
 {
     static readonly TimeSpan FailoverTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
+    /// Deletes the pods of the pgpools that hang, and serve no client. Returns null if there is none. A pod that is not
+    /// ready is left to its probe, so that a new one which cannot find the primary is not deleted again and again.
+    /// </summary>
+    /// <param name="beforeDeletion">Receives the intent; returns why nothing may be done, or else null.</param>
+    public async Task<StepResult?> ReplaceHangingAsync(
+        ClusterView view,
+        RepairTarget keep,
+        Func<string, string?> beforeDeletion,
+        CancellationToken cancellation
+    )
+    {
+        var (pods, results) = (new PgpoolPods(lookup, keep, beforeDeletion), new List<StepResult>());
+        var failing =
+            from pod in lookup.FindPgpools(view.Cluster)
+            join login in lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? [] on pod.Address equals login.Host
+            where pod.IsReady && FindReport(view, login) is { AcceptsNoClients: true }
+            select (pod, login);
+        foreach (var (pod, login) in failing)
+        {
+            if (!await pcp.IsHangingAsync(view, login, keep.Instance, cancellation))
+                continue;
+            var reason = $"pgpool has detached {keep.Instance}, and hangs in its search for a primary.";
+            var error = await pods.DeleteAsync(pod, reason, cancellation);
+            results.Add(new(error is null, error ?? $"The pod {pod.Pod} is being replaced."));
+        }
+        return results is [] ? null : StepResult.OfAll(results);
+    }
 
     public async Task<StepResult> CorrectAsync(
         ClusterView view,
@@ -26,10 +55,8 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
         var results = await Task.WhenAll(
             from pgpool in lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? []
             where
-                view.Evidence.ManagerReports.Any(report =>
-                    report.Source == $"{pgpool.Host}:{pgpool.Port}"
-                    && RouterCorrection.CanFailOver(view, report, wrong.Instance, keep)
-                )
+                FindReport(view, pgpool) is { } report
+                && RouterCorrection.CanFailOver(view, report, wrong.Instance, keep)
             select FailOverAsync(pgpool, wrong, objection, cancellation)
         );
         return results is [] ? moved : StepResult.OfAll(results);
@@ -74,6 +101,9 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
                 : StepResult.Failed($"{name} cannot be queried: {ConnectionErrors.Describe(fault)}.");
         }
     }
+
+    static ManagerReport? FindReport(ClusterView view, ConnectionSettings pgpool) =>
+        view.Evidence.ManagerReports.FirstOrDefault(report => report.Source == $"{pgpool.Host}:{pgpool.Port}");
 
     /// <summary>Matches no command, and that of Bitnami's image, which prints a line.</summary>
     [GeneratedRegex("""^(echo "[^"$`]*")?$""")]

@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Repair;
 using Primacy.Simulation.Actors;
 using Primacy.Simulation.Model;
@@ -13,10 +14,10 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
 {
     public const int LengthMilliseconds = Rounds * RoundMilliseconds;
     const int Rounds = 2;
-    const int RoundMilliseconds = 110_000;
+    const int RoundMilliseconds = 170_000;
     const int TickMilliseconds = 250;
 
-    /// <summary>Shorter than the veto time, but enough for late probes and a failed comparison.</summary>
+    /// <summary>From a clear choice on. It is shorter than the veto time, but enough for late answers.</summary>
     const int FenceMilliseconds = 12_000;
 
     /// <summary>Enough for several late reports of pgpool.</summary>
@@ -25,6 +26,11 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
     readonly EventScheduler _scheduler = history.Scheduler;
     readonly int _rate = ((int[])[0, 4, 20, 100, 1000])[history.Scheduler.Random.Next(5)];
 
+    /// <summary>The old primary, until the evidence against it is clear. A comparison of WAL can be late.</summary>
+    SimulatedServer? _undecided;
+
+    SimulatedWorker Worker => history.Services[0].Workers[0];
+
     public void Begin()
     {
         var limit = ((long[])[0, 100, RepairOptions.Unlimited])[_scheduler.Random.Next(3)];
@@ -32,9 +38,9 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
         {
             Options = cluster.Configuration.Options with { MaxLostTransactions = limit },
         };
-        // Without pcp, it takes a commit to choose the primary.
-        cluster.HasPcp = _rate == 0 || _scheduler.Chance(0.7);
+        cluster.HasPcp = _scheduler.Chance(0.7);
         cluster.Trace($"{_rate} commits a second, limit {limit}, pcp {cluster.HasPcp}");
+        Worker.Polled += FollowChoice;
         _scheduler.Every(TickMilliseconds, Commit);
         for (var start = 0; start < LengthMilliseconds; start += RoundMilliseconds)
             _scheduler.Within(start + 3000, start + 6000, Crash);
@@ -71,9 +77,20 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
     {
         cluster.Trace($"{old.Name} starts");
         new PlannedOperations(_scheduler, cluster.Model).Start(old, afterCrash: true);
+        _undecided = old;
+        if (_rate > 0)
+            _scheduler.Within(0, 6000, () => cluster.Target = old);
+    }
+
+    void FollowChoice(ClusterStep step)
+    {
+        var basis = (step.Assessment.Split?.Recommendation as PrimaryRecommendation.Keep)?.Basis;
+        if (_undecided is not { } old || basis is not (RecommendationBasis.Returned or RecommendationBasis.NothingLost))
+            return;
+        _undecided = null;
         // Without any commit, the server with the clients is the right one until the other is fenced.
-        var earliest = _rate == 0 ? FenceMilliseconds : 0;
-        _scheduler.Within(earliest, earliest + 6000, () => cluster.Target = old);
+        if (_rate == 0)
+            _scheduler.After(FenceMilliseconds, () => cluster.Target = old);
         _scheduler.After(FenceMilliseconds, () => Require(!old.TryCommit(), $"5: {old.Name} still commits"));
         _scheduler.After(FenceMilliseconds + MoveMilliseconds, CheckClients);
     }
@@ -87,10 +104,11 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
     /// <summary>An operator rejoins a server that a limit has left fenced.</summary>
     void CleanUp(SimulatedServer old)
     {
+        Require(_undecided is null, $"4: no primary was chosen");
         if (old.Mode is not ServerMode.Primary)
             return;
         var lost = old.CountCommitsNotIn(cluster.Leader);
-        var isFirst = history.Services[0].Workers[0].LastRun is null;
+        var isFirst = Worker.LastRun is null;
         var isSaved = cluster.Episode.SavedCommits.GetValueOrDefault(old) >= lost;
         var limit = isFirst && isSaved ? cluster.Configuration.Options.MaxLostTransactions : 0;
         Require(lost > limit, $"10: {old.Name} is not rejoined, with {lost} commits of its own");

@@ -39,7 +39,7 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         Assert.SkipUnless(File.Exists(ShellCheck), "ShellCheck is not installed");
 
         await new Command("sh")
-            .WithArguments(["-c", $"{ShellCheck} keep-wal pg_rewind >&2"])
+            .WithArguments(["-c", $"{ShellCheck} keep-wal pg_rewind check-pgpool >&2"])
             .WithWorkingDirectory(Scripts)
             .ExecuteBufferedAsync(Cancellation);
     }

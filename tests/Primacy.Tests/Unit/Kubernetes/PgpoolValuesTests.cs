@@ -15,7 +15,8 @@ public sealed class PgpoolValuesTests
     readonly JsonNode _container = JsonNode.Parse(
         """
         { "env": [{ "name": "PGPOOL_ADMIN_USERNAME", "value": "admin" }],
-          "livenessProbe": { "exec": { "command": ["/opt/bitnami/scripts/pgpool/healthcheck.sh"] }, "periodSeconds": 7 } }
+          "livenessProbe": { "exec": { "command": ["/opt/bitnami/scripts/pgpool/healthcheck.sh"] },
+                             "periodSeconds": 7 } }
         """
     )!;
 
