@@ -52,9 +52,8 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
     /// <summary>The settings of the standby's connection.</summary>
     public ConnectionSettings Settings => settings;
 
-    /// <summary>The settings for queries and programs. The password may be listed for replication only.</summary>
-    public ConnectionSettings Login =>
-        field ??= settings with { Password = settings.Password ?? PassFile.Find(settings) ?? PassFile.Find(AsStandby) };
+    /// <summary>The settings for queries and programs.</summary>
+    public ConnectionSettings Login => field ??= LoginOf(settings);
 
     /// <summary>The connection string for PostgreSQL's programs, without the password.</summary>
     public required string Conninfo { get; init; }
@@ -87,6 +86,14 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
 
     /// <summary>The session that owns the slot is idle, and cannot run SET.</summary>
     string IdleOption => Major >= 14 ? " -c idle_session_timeout=0" : "";
+
+    /// <summary>Adds the password for queries, which may be listed for replication only.</summary>
+    public static ConnectionSettings LoginOf(ConnectionSettings server) =>
+        server with
+        {
+            Password =
+                server.Password ?? PassFile.Find(server) ?? PassFile.Find(server with { Database = "replication" }),
+        };
 
     /// <summary>Checks that it is a primary that admits this host as a standby, and reads its identity.</summary>
     /// <param name="local">The server on this host, which must be another one.</param>

@@ -274,6 +274,13 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
                 .Order(StringComparer.Ordinal),
         ];
 
+    /// <summary>Drops a slot of the stopped server as PostgreSQL does: its start deletes such a directory.</summary>
+    public void DropSlot(string name)
+    {
+        var path = Path.Combine(DataDirectory, "pg_replslot", name);
+        Directory.Move(path, $"{path}.tmp");
+    }
+
     /// <summary>Returns the ancestors of a timeline, oldest first.</summary>
     public EquatableArray<TimelineSwitch> ReadSwitches(TimelineId timeline)
     {

@@ -20,6 +20,7 @@ internal sealed class ServerRejoin(
     ServerStop _stop = null!;
     KeptPrimary _primary = null!;
     StandbyStart _start = null!;
+    RepmgrNode? _repmgr;
     bool _hasChanged;
 
     /// <summary>The state in which a failure or an interruption leaves the server, as sentences.</summary>
@@ -160,6 +161,7 @@ internal sealed class ServerRejoin(
         if (!_local.IsRunning)
             (await SharedFiles.ReadAsync(_local, cancellation)).RefuseKnownUsers();
         var control = await _local.ReadControlDataAsync(cancellation);
+        _repmgr = await RepmgrNode.FindAsync(_local, primary, report, cancellation);
         primary = primary with { ApplicationName = await FindApplicationNameAsync(primary, cancellation) };
         var forLibpq = _local.Major >= 16 ? primary : primary with { RequireAuth = AuthenticationMethods.All };
         if (forLibpq != primary)
@@ -184,6 +186,8 @@ internal sealed class ServerRejoin(
     {
         if (primary.ApplicationName != DefaultApplicationName)
             return primary.ApplicationName;
+        if (_repmgr is not null)
+            return _repmgr.Name;
         var former = await _local.ReadSettingAsync("primary_conninfo", cancellation);
         if (Conninfo.Find(former, "application_name") is { } name)
             return name;
@@ -408,6 +412,12 @@ internal sealed class ServerRejoin(
     async Task StartAsync(Dictionary<string, string> settings, CancellationToken cancellation)
     {
         _hasChanged = true;
+        if (_repmgr is not null)
+        {
+            await _repmgr.RegisterAsync(settings, report, cancellation);
+            // The wait below then includes the new record, without which repmgrd does not start.
+            await _primary.IdentifyAsync(_local, cancellation);
+        }
         StandbyConfiguration.Write(Data, settings);
         if (options.IsStartSkipped)
         {

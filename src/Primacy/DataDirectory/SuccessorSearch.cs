@@ -88,7 +88,7 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
-            return $"{member.Port}" == port && await IsThisHostAsync(member, deadline.Token)
+            return $"{member.Port}" == port && await IsThisHostAsync(member.Host, deadline.Token)
                 ? null
                 : Answer(MemberRole.Unknown, $"does not answer: {ConnectionErrors.Describe(fault)}");
         }
@@ -117,12 +117,15 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
         return probes.Newest.FirstOrDefault()?.State;
     }
 
-    static async Task<bool> IsThisHostAsync(ConnectionSettings member, CancellationToken cancellation)
+    /// <summary>Checks whether a name, an address or the directory of a socket belongs to this host.</summary>
+    public static async Task<bool> IsThisHostAsync(string host, CancellationToken cancellation)
     {
+        if (host is ['/' or '@', ..])
+            return true;
         try
         {
-            if (member.IsSocket || await HostAddresses.ResolveAsync(member.Host, cancellation) is not [var address, ..])
-                return member.IsSocket;
+            if (await HostAddresses.ResolveAsync(host, cancellation) is not [var address, ..])
+                return false;
             return IPAddress.IsLoopback(address)
                 || NetworkInterface
                     .GetAllNetworkInterfaces()
