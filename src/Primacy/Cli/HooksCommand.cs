@@ -4,6 +4,7 @@ using Primacy.DataDirectory;
 using Primacy.Hooks;
 using Primacy.Losses.Fetching;
 using Primacy.Programs;
+using Primacy.Topology;
 
 namespace Primacy.Cli;
 
@@ -29,6 +30,11 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         Description = "Also delete saved WAL and rows of lost commits.",
     };
 
+    static readonly Option<bool> WithGuard = new("--guard")
+    {
+        Description = "Under repmgr, also make an old primary rejoin when systemd starts it.",
+    };
+
     const string InstallExample = """
         primacy hooks install
             Make Patroni or repmgr save this member's WAL before each rewind. Run it as root on each member.
@@ -52,7 +58,14 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
 
     readonly ConsoleOutput _screen = call.Screen;
 
-    IHook[] All => [new RewindHook(), CatchUpCommand.CreateHook(call)];
+    readonly GuardHook _guard = new([.. LabProgram.CommandOf("primacy")]);
+
+    /// <summary>The hooks that the HA manager calls, and that the service watches.</summary>
+    IHook[] Watched => [new RewindHook(), CatchUpCommand.CreateHook(call)];
+
+    IHook[] All => [.. Watched, _guard];
+
+    bool MustAsk => !call.GetValue(Yes) && call.Services.ReadLine is not null;
 
     public static Command Create(CliServices services) =>
         new CliCommand("hooks", "Make a member save its WAL before it is rewound.", InstallExample)
@@ -60,7 +73,16 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             new CliCommand("install", "Install the hooks on this member, and try them.", InstallExample)
             {
                 Arguments = { PodHooksCommand.Cluster },
-                Options = { Data, ManagerConfig, Yes, DryRun, CatchUpCommand.InstallOptions, PodHooksCommand.Options },
+                Options =
+                {
+                    Data,
+                    ManagerConfig,
+                    Yes,
+                    DryRun,
+                    WithGuard,
+                    CatchUpCommand.InstallOptions,
+                    PodHooksCommand.Options,
+                },
                 Validators = { CatchUpCommand.ValidateInstall, PodHooksCommand.Validate },
                 Action = new CommandAction(call => ChangeAsync(call, removes: false), services),
             },
@@ -119,17 +141,58 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         var changes = await member.PlanDirectoryAsync(call.Cancellation);
         if (member.HookDirectory != member.MarkerDirectory)
             changes.AddRange(await member.PlanCreateAsync(member.HookDirectory, call.Cancellation));
-        foreach (var hook in All.Where(one => call.GetValue(CatchUpCommand.Install) || one.IsExpected(member)))
+        foreach (var hook in All.Where(one => IsRequested(one) || one.IsExpected(member)))
             changes.AddRange(await hook.PlanInstallAsync(member, call.Cancellation));
+        // A script in a terminal that had no question to answer must not wait for one about the guard.
+        var isDialogue = MustAsk && changes.Exists(one => !one.IsDone);
         await ApplyAsync(changes);
-        if (!call.GetValue(DryRun))
-            await CheckAsync();
+        if (call.GetValue(DryRun))
+            return;
+        await CheckAsync();
+        if (member.Manager is HaManagers.Repmgr && !_guard.IsExpected(member))
+            await OfferGuardAsync(isDialogue);
+
+        bool IsRequested(IHook hook) => call.GetValue(hook is GuardHook ? WithGuard : CatchUpCommand.Install);
     }
+
+    /// <summary>The guard can keep a server from starting, so --yes alone does not install it.</summary>
+    async Task OfferGuardAsync(bool isDialogue)
+    {
+        _screen.Line("Under repmgr, an old primary that boots after a failover becomes a second primary.");
+        _screen.Line("The guard saves its lost rows and starts it as a standby. If in doubt, it leaves it stopped.");
+        if (!isDialogue || await ConfirmGuardAsync() is not { } changes)
+        {
+            _screen.Line("To add the guard, run: primacy hooks install --guard");
+            return;
+        }
+        foreach (var change in changes)
+            await change.ApplyAsync(call.Cancellation);
+        await TestAsync(_guard);
+    }
+
+    /// <summary>Returns the changes for the guard; null if it is declined or cannot be installed now.</summary>
+    async Task<List<HookChange>?> ConfirmGuardAsync()
+    {
+        try
+        {
+            var changes = await _guard.PlanInstallAsync(member, call.Cancellation);
+            Show(changes);
+            return await new Prompt(call).ConfirmAsync("Install the guard?") ? changes : null;
+        }
+        catch (HookException obstacle)
+        {
+            _screen.Line($"It cannot be installed now: {obstacle.Message}");
+            return null;
+        }
+    }
+
+    async Task TestAsync(IHook hook) =>
+        _screen.Line($"The {hook.Name} hook {await hook.TestAsync(member, call.Cancellation)}");
 
     async Task CheckAsync()
     {
         foreach (var hook in All.Where(one => one.IsExpected(member)))
-            _screen.Line($"The {hook.Name} hook {await hook.TestAsync(member, call.Cancellation)}");
+            await TestAsync(hook);
         foreach (var kept in KeptRescue.List(member))
             _screen.Line($"Saved: {kept.Path}, {HumanReadable.Bytes(kept.Bytes)}");
     }
@@ -181,8 +244,15 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         return
         [
             .. await member.PlanDirectoryAsync(call.Cancellation),
-            .. All.SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
+            .. Watched.SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
         ];
+    }
+
+    void Show(List<HookChange> changes)
+    {
+        _screen.Line(changes.Count == 0 ? "Nothing needs to be changed." : "Changes:");
+        foreach (var change in changes)
+            _screen.Line($"  {change.Description}");
     }
 
     /// <summary>Shows the changes, asks if there is a terminal, and makes them.</summary>
@@ -194,16 +264,10 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         if (changes.FindLastIndex(one => one.NeedsReload) is >= 0 and var last && changes.Exists(one => !one.IsDone))
             changes.Insert(last + 1, member.Reload());
         changes.RemoveAll(one => one.IsDone);
-        _screen.Line(changes.Count == 0 ? "Nothing needs to be changed." : "Changes:");
-        foreach (var change in changes)
-            _screen.Line($"  {change.Description}");
+        Show(changes);
         if (changes.Count == 0 || call.GetValue(DryRun))
             return;
-        var mustAsk = !call.GetValue(Yes) && call.Services.ReadLine is not null;
-        if (
-            mustAsk
-            && (await new Prompt(call).AskAsync("Make these changes? [y/N]"))?.ToUpperInvariant() is not ("Y" or "YES")
-        )
+        if (MustAsk && !await new Prompt(call).ConfirmAsync("Make these changes?"))
             throw new HookException("nothing was changed");
         foreach (var change in changes)
             await change.ApplyAsync(call.Cancellation);

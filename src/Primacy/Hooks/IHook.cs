@@ -1,6 +1,6 @@
 namespace Primacy.Hooks;
 
-/// <summary>A program that the HA manager of a member calls. All methods throw <see cref="HookException"/>.</summary>
+/// <summary>A program that the HA manager or systemd calls. All methods throw <see cref="HookException"/>.</summary>
 internal interface IHook
 {
     /// <summary>The name of the hook and of its marker file.</summary>

@@ -1,0 +1,109 @@
+using System.Text.RegularExpressions;
+using Primacy.DataDirectory;
+
+namespace Primacy.Hooks;
+
+/// <summary>The drop-in that makes PostgreSQL's systemd unit run the guard's script, as the server's user.</summary>
+internal sealed partial class GuardDropIn(ManagedMember member, string script)
+{
+    const string Units = "/etc/systemd/system";
+    const string FileName = "primacy-guard.conf";
+    const string Running = "/run/systemd/system";
+    const string Reload = $"[ ! -d {Running} ] || systemctl daemon-reload";
+
+    /// <summary>The script as a word of a command line of systemd.</summary>
+    string Word => $"\"{Doubled().Replace(script, "$0$0").Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+
+    /// <summary>The "+" runs it as root, also in a unit that has a user, as that of the RPM packages.</summary>
+    string Command =>
+        $"""+/bin/sh -c '[ ! -e "$$1" ] || exec runuser -u "$$0" -- "$$@"' "{member.Owner.Name}" {Word}""";
+
+    string Text =>
+        $"""
+            # Written by 'primacy hooks install', and deleted by 'primacy hooks remove'.
+            [Unit]
+            Wants=network-online.target
+            After=network-online.target
+
+            [Service]
+            ExecStartPre={Command} before-start
+            ExecStartPost=-{Command} after-start
+            TimeoutStartSec=infinity
+
+            """;
+
+    /// <summary>Returns the member's drop-ins. After a major upgrade, one is left in the former unit.</summary>
+    public string[] List() =>
+        [
+            .. (Directory.Exists(Units) ? Directory.GetDirectories(Units, "*.service.d") : [])
+                .Select(directory => $"{directory}/{FileName}")
+                .Where(file => File.Exists(file) && File.ReadAllText(file).Contains(Word, StringComparison.Ordinal)),
+        ];
+
+    /// <summary>Returns the unit that starts the server at boot. repmgr may have restarted it outside of it.</summary>
+    public string FindUnit(string configFile)
+    {
+        if (UnitName().Match(new LocalServer(member.DataDirectory, "", []).FindUnit() ?? "") is { Success: true } own)
+            return own.Value;
+        if (configFile.Split('/') is ["", "etc", "postgresql", var major, var name, _])
+            return $"postgresql@{major}-{name}";
+        if (StartCommand().Match(member.GetSetting("service_start_command") ?? "") is { Success: true } command)
+            return command.Groups["unit"].Value;
+        return member.ConfiguredDirectory.Split('/') is ["", "var", "lib", "pgsql", var version, "data"]
+            ? $"postgresql-{version}"
+            : throw new HookException(
+                "the guard needs the systemd unit of the server, and none was found: set service_start_command in "
+                    + $"{member.Configuration.Path} to 'sudo systemctl start UNIT'"
+            );
+    }
+
+    public List<HookChange> PlanWrite(string unit)
+    {
+        var path = PathOf(unit);
+        if ($"{Units}/{unit}.service.d/guard.conf" is var manual && File.Exists(manual))
+            throw new HookException($"a guard was installed by hand: to replace it, delete {manual} first");
+        var changes = List().Where(one => one != path).Select(Delete).ToList();
+        const string Write = """
+            umask 022; mkdir -p "${1%/*}"; printf %s "$2" >"$1.new"; sync "$1.new"; mv -f "$1.new" "$1"
+            """;
+        if (!File.Exists(path) || File.ReadAllText(path) != Text)
+            changes.Add(AsRoot($"Write {path}", Write, path, Text));
+        return changes;
+    }
+
+    public List<HookChange> PlanDelete() => [.. List().Select(Delete)];
+
+    /// <exception cref="HookException">The unit would start the server without the guard.</exception>
+    public async Task CheckAsync(string unit, CancellationToken cancellation)
+    {
+        if (!List().Contains(PathOf(unit)))
+            throw new HookException($"{unit} starts the server without the guard. Run: primacy hooks install");
+        const string IsLoaded = """systemctl show -p ExecStartPre -- "$1.service" | grep -q before-start""";
+        if (Directory.Exists(Running) && !await Account.Current.SucceedsAsync(IsLoaded, unit, cancellation))
+            throw new HookException(
+                $"systemd has not loaded {PathOf(unit)}: check that the unit exists, and run 'systemctl daemon-reload'"
+            );
+    }
+
+    static string PathOf(string unit) => $"{Units}/{unit}.service.d/{FileName}";
+
+    static HookChange Delete(string path) =>
+        AsRoot($"Delete {path}", """rm -f "$1"; rmdir "${1%/*}" 2>/dev/null || :""", path);
+
+    static HookChange AsRoot(string description, string commands, params string[] values) =>
+        Environment.IsPrivilegedProcess
+            ? new(
+                $"{description}, and reload systemd. PostgreSQL keeps running",
+                cancellation => Account.Current.RunScriptAsync($"{commands}\n{Reload}", values, cancellation)
+            )
+            : throw new HookException($"{Account.Current.Name} may not change {values[0]}: run this as root");
+
+    [GeneratedRegex(@"[\\%$]")]
+    private static partial Regex Doubled();
+
+    [GeneratedRegex(@"\Apostgresql.*(?=\.service\z)")]
+    private static partial Regex UnitName();
+
+    [GeneratedRegex(@"\bsystemctl\s+(-\S+\s+)*start\s+(?<unit>\w[\w@.-]*?)(\.service)?(\s|;|$)")]
+    private static partial Regex StartCommand();
+}

@@ -1,0 +1,197 @@
+using System.Text.Json.Nodes;
+using Primacy.Postgres;
+using Primacy.Repair;
+using Primacy.Topology;
+
+namespace Primacy.Hooks;
+
+/// <summary>
+/// Makes systemd run <c>primacy guard --rejoin</c> before it starts a server under repmgr. The guard uses repmgr's
+/// login, which every member already admits from the others.
+/// </summary>
+/// <param name="program">The words that start Primacy.</param>
+internal sealed class GuardHook(string[] program) : IHook
+{
+    /// <summary>The parts of repmgr's conninfo that apply to every member, besides user and database.</summary>
+    static readonly string[] LoginKeywords =
+    [
+        "passfile",
+        "sslmode",
+        "sslrootcert",
+        "sslcert",
+        "sslkey",
+        "sslcrl",
+        "sslcrldir",
+        "ssl_min_protocol_version",
+        "channel_binding",
+        "require_auth",
+    ];
+
+    public string Name => "guard";
+
+    public bool IsExpected(ManagedMember member) => DropInOf(member).List() is not [];
+
+    public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        if (member.Manager is not HaManagers.Repmgr)
+            throw new HookException("--guard is only for repmgr: Patroni rejoins an old primary by itself");
+        if (!member.IsRunning)
+            return IsExpected(member)
+                ? []
+                : throw new HookException("the guard takes the members from repmgr's table: start the server first");
+        var (script, unit) = await ReadSetupAsync(member, cancellation);
+        return
+        [
+            // A guard that cannot log in lets every server start, so it must not replace one that works.
+            new("Try repmgr's login on the other members", stop => TryLoginAsync(member, script, stop))
+            {
+                IsDone = Write(member, script).IsDone && IsExpected(member),
+            },
+            Write(member, script),
+            .. DropInOf(member).PlanWrite(unit),
+        ];
+    }
+
+    public Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation) =>
+        Task.FromResult(DropInOf(member).PlanDelete());
+
+    public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        if (!File.Exists(PathOf(member)))
+            throw new HookException($"the guard's script {PathOf(member)} is missing. Run: primacy hooks install");
+        var logins = await TryLoginAsync(member, $". {RepairCommand.Quote(PathOf(member))}", cancellation);
+        if (!member.IsRunning)
+            return $"is installed. {logins}";
+        var (script, unit) = await ReadSetupAsync(member, cancellation);
+        await DropInOf(member).CheckAsync(unit, cancellation);
+        return Write(member, script).IsDone
+            ? $"works, and runs when systemd starts {unit}. {logins}"
+            : throw new HookException(
+                "the members, repmgr's settings or Primacy have changed since the guard was installed. "
+                    + "Run: primacy hooks install"
+            );
+    }
+
+    static string PathOf(ManagedMember member) => $"{member.HookDirectory}/guard";
+
+    static HookChange Write(ManagedMember member, string script) =>
+        member.Write(PathOf(member), script, ManagedMember.Executable);
+
+    static GuardDropIn DropInOf(ManagedMember member) => new(member, PathOf(member));
+
+    static async Task<string> TryLoginAsync(ManagedMember member, string script, CancellationToken cancellation)
+    {
+        var result = await member.Owner.RunAsync("/bin/sh", ["-s", "check-login"], cancellation, script);
+        var errors = result.Errors.Replace("primacy: ", "", StringComparison.Ordinal).Trim().ReplaceLineEndings(" ");
+        return result.IsSuccess ? result.Output.Trim() : throw new HookException($"the guard does not work: {errors}");
+    }
+
+    /// <summary>Asks the running server for its configuration file and for the other members.</summary>
+    async Task<(string Script, string Unit)> ReadSetupAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        const string Query = """
+            query "SELECT json_build_array(current_setting('config_file'), json_agg(conninfo ORDER BY node_id))
+                     FROM repmgr.nodes WHERE type <> 'witness' AND node_id <> :'node'"
+            """;
+        var answer = await member.Owner.RunScriptAsync("sh -s", [], cancellation, $"{StartOf(member)}\n{Query}");
+        if (JsonNode.Parse(answer) is not JsonArray { Count: 2 } row || row[1] is not JsonArray others)
+            throw new HookException("repmgr lists no other member: register the standbys before you add the guard");
+        var configFile = $"{row[0]}";
+        string[] command =
+        [
+            .. program,
+            "guard",
+            ConninfoOf(member, [.. others.Select(one => $"{one}")]),
+            "-D",
+            member.DataDirectory,
+            "--timeout",
+            $"{TimeoutSecondsOf(member)}s",
+            "--bin",
+            member.Programs,
+            // A clone and a rewind delete the options of the last start, which name this file.
+            .. Path.GetDirectoryName(configFile) == member.DataDirectory ? [] : (string[])["--config-file", configFile],
+        ];
+        return (ScriptOf(member, command), DropInOf(member).FindUnit(configFile));
+    }
+
+    /// <summary>A booting host is busy, and a new primary whose answer comes too late would be overlooked.</summary>
+    static int TimeoutSecondsOf(ManagedMember member)
+    {
+        var text = Conninfo.Find(member.GetSetting("conninfo") ?? "", "connect_timeout");
+        return Math.Clamp(int.TryParse(text, out var seconds) ? seconds : 0, 10, 30);
+    }
+
+    /// <summary>Returns repmgr's login for some nodes, without the password, which a process list would show.</summary>
+    static string ConninfoOf(ManagedMember member, string[] nodes)
+    {
+        var own = member.GetSetting("conninfo") ?? "";
+        var user = Conninfo.Find(own, "user") ?? member.Owner.Name;
+        var hosts = nodes.Select(one =>
+            Conninfo.Find(one, "host")
+            ?? Conninfo.Find(one, "hostaddr")
+            ?? throw new HookException("the guard needs each conninfo of repmgr in the form 'host=db1 user=repmgr'")
+        );
+        (string Keyword, string? Value)[] parts =
+        [
+            ("host", string.Join(',', hosts)),
+            ("port", string.Join(',', nodes.Select(one => Conninfo.Find(one, "port") ?? "5432"))),
+            ("user", user),
+            ("dbname", Conninfo.Find(own, "dbname") ?? user),
+            .. LoginKeywords.Select(keyword => (keyword, Conninfo.Find(own, keyword))),
+        ];
+        return string.Join(
+            ' ',
+            parts.Where(one => one.Value is not null).Select(one => $"{one.Keyword}={Conninfo.Quote(one.Value!)}")
+        );
+    }
+
+    /// <summary>Returns the start of a script, with a function that queries the member's own server.</summary>
+    static string StartOf(ManagedMember member)
+    {
+        var own = member.GetSetting("conninfo") ?? "";
+        var password = Conninfo.Find(own, "password");
+        return $$"""
+            #!/bin/sh
+            # Written by 'primacy hooks install'. systemd runs it before and after the start of PostgreSQL.
+            # The variables of the unit must not make a start differ from 'primacy hooks check'.
+            unset $(env | sed -n 's/^\(PG[A-Z]*\)=.*/\1/p') PGDATA
+            export HOME="$(getent passwd "$(id -u)" | cut -d: -f6)"
+            {{(password is null ? "" : $"export PGPASSWORD={RepairCommand.Quote(password)}")}}
+            query() {
+                echo "$1" | PGCONNECT_TIMEOUT=10 {{RepairCommand.Quote($"{member.Programs}/psql")}} -XAtw \
+                    -v ON_ERROR_STOP=1 -v node={{RepairCommand.Quote(member.GetSetting("node_id") ?? "")}} \
+                    -d {{RepairCommand.Quote(ConninfoOf(member, [own]))}}
+            }
+            """;
+    }
+
+    string ScriptOf(ManagedMember member, string[] command) =>
+        $$"""
+            {{StartOf(member)}}
+            guard() { {{string.Join(' ', command.Select(RepairCommand.Quote))}} "$@"; }
+            program={{RepairCommand.Quote(program[^1])}}
+            data={{RepairCommand.Quote(member.DataDirectory)}}
+            case $1 in
+            check-login) guard --check-login ;;
+            before-start)
+                rm -f "$0.was-primary"
+                [ -e "$program" ] || { echo "No guard: Primacy is not installed."; exit 0; }
+                [ -e "$data" ] || { echo "No guard: $data does not exist. Run: primacy hooks install"; exit 0; }
+                [ -e "$data/standby.signal" ] || touch "$0.was-primary"
+                # Waiting at every start would turn a restart into a failover. After a refusal it costs nothing, and
+                # gives the standbys time to follow a primary that was just promoted.
+                guard --rejoin || { [ $? = 2 ] && guard --rejoin --wait 60s; }
+                ;;
+            after-start)
+                rm "$0.was-primary" 2>/dev/null && [ -e "$data/standby.signal" ] || exit 0
+                # repmgrd starts next, and would end if the server had not replayed its new record yet.
+                for _ in $(seq 300); do
+                    type=$(query "SELECT type FROM repmgr.nodes WHERE node_id = :'node'" 2>/dev/null)
+                    [ "$type" != standby ] && [ -e "$data/postmaster.pid" ] || break
+                    sleep 1
+                done
+                ;;
+            esac
+
+            """;
+}

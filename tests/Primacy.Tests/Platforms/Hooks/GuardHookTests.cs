@@ -1,0 +1,187 @@
+using CliWrap;
+using CliWrap.Buffered;
+using Primacy.Peers;
+using Primacy.Peers.Stacks;
+using Xunit;
+
+namespace Primacy.Tests.Hooks;
+
+/// <summary>The guard and the rejoin under real repmgr. The tests run the drop-in's commands for systemd.</summary>
+public sealed class GuardHookTests
+{
+    const string DropIn = "units/orders.service.d/primacy-guard.conf";
+    const string Repmgr = "repmgr -f ~/repmgr.conf";
+
+    static string Install => $"{TestedProgram.Path} hooks install --manager-config repmgr.conf";
+
+    [Fact]
+    public async Task Guard_OldPrimaryBoots_RejoinsAndEveryCommitComesBack()
+    {
+        await using var hosts = CreateHosts();
+        var stack = await StartAsync(hosts);
+        await AsRootAsync(hosts, $"{Install} --guard --yes");
+        using var service = new PrimacyService(TestedProgram.Path, stack, new()) { Logged = ServiceLog.Current.Add };
+        await service.StartAsync();
+
+        string[] others = ["db2", StackHosts.Monitor];
+        await hosts.CutAsync("db1", others);
+        await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('lost')", "orders");
+        await hosts.RunAsync("db1", "sh ctl -m immediate stop");
+        await hosts.HealAsync("db1", others);
+        await PromoteAsync(stack);
+        await BootAsync(stack);
+
+        Assert.Equal(
+            ["standby"],
+            await stack.QueryAsync("db1", "SELECT type FROM repmgr.nodes WHERE node_id = 1", "repmgr")
+        );
+        await CheckWithRepmgrAsync(stack);
+        await hosts.UntilAsync(service.HasDecodedFetchedWal, "the WAL that the guard has saved is decoded");
+        Assert.Equal(0, await service.RunCommandAsync("recover", "orders", "--yes"));
+        await HasRowsAsync(stack, "lost", "new");
+    }
+
+    [Fact]
+    public async Task Rejoin_FirstPrimaryWithDebiansName_PassesRepmgrsCheck()
+    {
+        await using var hosts = CreateHosts();
+        var stack = await StartAsync(hosts);
+        await hosts.RunAsync("db1", "sh ctl stop");
+        await PromoteAsync(stack);
+
+        await hosts.RunAsync(
+            "db1",
+            $"{TestedProgram.Path} rejoin -D data --no-copy --primary 'host={hosts.Address("db2")} user=postgres'"
+        );
+
+        await CheckWithRepmgrAsync(stack);
+        await HasRowsAsync(stack, "new");
+    }
+
+    [Fact]
+    public async Task Guard_NeedsConsentAndALogin_AndOutlastsPrimacyUntilItIsRemoved()
+    {
+        await using var hosts = CreateHosts();
+        var stack = await StartAsync(hosts);
+        var passwords = hosts.Read("db1", ".pgpass");
+        hosts.Write("db1", ".pgpass", passwords.Replace("*:*:*", "*:*:repmgr", StringComparison.Ordinal));
+        var refusal = await AsRootAsync(hosts, $"! {Install} --guard --yes");
+        Assert.Contains("repmgr cannot log in to the database replication", refusal, StringComparison.Ordinal);
+        hosts.Write("db1", ".pgpass", passwords);
+
+        await AsRootAsync(hosts, $"{Install}; rm repmgr.conf.hooks/rewind; {InTerminal($"{Install} --yes")}");
+        Assert.Equal("", hosts.Read("db1", DropIn));
+        var dialogue = await AsRootAsync(hosts, $"rm repmgr.conf.hooks/rewind; {InTerminal(Install)}");
+        Assert.Contains("The guard hook works", dialogue, StringComparison.Ordinal);
+
+        await hosts.RunAsync("db1", "sh ctl stop");
+        await BootAsync(stack);
+        await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('a')", "orders");
+        await hosts.RunAsync("db1", "sh ctl stop");
+        var hidden = $"mount -t tmpfs none {Path.GetDirectoryName(TestedProgram.Path)}";
+        var start = await AsRootAsync(hosts, $"{hidden}; {CommandOf(hosts, "ExecStartPre")}");
+        Assert.Contains("Primacy is not installed", start, StringComparison.Ordinal);
+        await stack.StartServerAsync("db1");
+        await HasRowsAsync(stack, "a");
+
+        await AsRootAsync(hosts, $"{TestedProgram.Path} hooks remove --manager-config repmgr.conf");
+        Assert.Empty(Directory.GetFileSystemEntries($"{hosts.Home("db1")}/units"));
+        Assert.False(Directory.Exists($"{hosts.Home("db1")}/repmgr.conf.hooks"));
+
+        static string InTerminal(string command) => $@"printf 'y\ny\n' | TERM=dumb script -qec '{command}' /dev/null";
+    }
+
+    static StackHosts CreateHosts()
+    {
+        if (StackRun.Obstacle(PeerKind.Repmgr) is { } reason)
+            Assert.Skip(reason);
+        return new(TestContext.Current.CancellationToken);
+    }
+
+    /// <summary>Starts two members without repmgrd, so that only the test promotes.</summary>
+    static async Task<RepmgrStack> StartAsync(StackHosts hosts)
+    {
+        var stack = new RepmgrStack(
+            hosts,
+            new(PeerKind.Repmgr)
+            {
+                Nodes = 2,
+                TimeoutSeconds = 20,
+                Rejoin = RejoinSetup.Missing,
+            }
+        );
+        await hosts.CreateAsync();
+        await stack.StartAsync();
+        await Task.WhenAll(stack.Nodes.Select(stack.KillManagerAsync));
+        await hosts.RunAsync(
+            "db1",
+            """
+            set -e
+            mkdir units
+            sed -i "s|user=repmgr|& passfile=$HOME/.pgpass|; s|sh ~/ctl start|sudo systemctl start orders|" repmgr.conf
+            sed -i 's|cluster_name=db1|cluster_name=15/main|' ctl
+            sh ctl restart
+            """
+        );
+        await stack.WaitForStandbysAsync("db1");
+        return stack;
+    }
+
+    static async Task PromoteAsync(RepmgrStack stack)
+    {
+        await stack.Hosts.RunAsync("db2", $"{Repmgr} standby promote");
+        await stack.QueryAsync("db2", "INSERT INTO commits VALUES ('new')", "orders");
+    }
+
+    static async Task BootAsync(RepmgrStack stack)
+    {
+        await AsRootAsync(stack.Hosts, CommandOf(stack.Hosts, "ExecStartPre"));
+        await stack.StartServerAsync("db1");
+        await AsRootAsync(stack.Hosts, CommandOf(stack.Hosts, "ExecStartPost"));
+    }
+
+    static async Task CheckWithRepmgrAsync(RepmgrStack stack)
+    {
+        await stack.WaitForStandbysAsync("db2");
+        foreach (var node in stack.Nodes)
+            await stack.Hosts.RunAsync(node, $"{Repmgr} node check && {Repmgr} cluster show");
+    }
+
+    static async Task HasRowsAsync(RepmgrStack stack, params string[] marks)
+    {
+        const string Marks = "SELECT mark FROM commits ORDER BY 1";
+        foreach (var node in stack.Nodes)
+            await stack.Hosts.UntilAsync(
+                async () => (await stack.QueryAsync(node, Marks, "orders")).SequenceEqual(marks),
+                $"{node} has each row once"
+            );
+    }
+
+    /// <summary>Returns a command of the drop-in for a shell. systemd reads $$ as $.</summary>
+    static string CommandOf(StackHosts hosts, string setting) =>
+        Assert
+            .Single(hosts.Read("db1", DropIn).Split('\n'), line => line.StartsWith(setting, StringComparison.Ordinal))
+            .Split('+', 2)[1]
+            .Replace("$$", "$", StringComparison.Ordinal);
+
+    /// <summary>Runs commands on db1, with private mounts that hide the systemd of this machine.</summary>
+    static async Task<string> AsRootAsync(StackHosts hosts, string commands)
+    {
+        var script = $"""
+            exec 2>&1
+            mount --bind units /etc/systemd/system
+            [ ! -d /run/systemd ] || mount -t tmpfs none /run/systemd
+            {commands}
+            """;
+        var result = await CliWrap
+            .Cli.Wrap("nsenter")
+            .WithArguments([hosts.Entrance("db1"), hosts.IpcEntrance, "unshare", "--mount", "sh", "-ec", script])
+            .WithWorkingDirectory(hosts.Home("db1"))
+            .WithValidation(CommandResultValidation.None)
+            .ExecuteBufferedAsync(hosts.Cancellation)
+            .Task.WaitAsync(TimeSpan.FromSeconds(hosts.DeadlineSeconds), hosts.Cancellation);
+        TestContext.Current.TestOutputHelper!.WriteLine(result.StandardOutput);
+        Assert.True(result.IsSuccess, $"{commands}\n{result.StandardOutput}{result.StandardError}");
+        return result.StandardOutput;
+    }
+}
