@@ -20,6 +20,8 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
 
     static readonly TimeSpan Window = TimeSpan.FromMinutes(1);
 
+    static readonly TimeSpan CountAgeMax = TimeSpan.FromSeconds(10);
+
     /// <summary>The counts when those of the fenced primaries last changed; null until they are read.</summary>
     public RollbackCounts? Last { get; init; }
 
@@ -39,7 +41,7 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
         if (assessment.Split?.Split is not { OnlyWriter: { } open } split)
             return null;
         known ??= Resume(incidents, view.At);
-        if (known is null || known.HasEnded(open, view.At))
+        if (known is null || known.HasEnded(open, IsCountCurrent(view, split, open.Instance), view.At))
             known = new(open, view.At);
         return RollbackCounts.Of(view, split, open.Instance) is { } counts ? known.After(counts) : known;
     }
@@ -65,11 +67,19 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
             ? new(open, now) { IsConfirmed = true }
             : null;
 
-    /// <summary>Without a count of transactions, any new WAL may be a commit.</summary>
-    bool HasEnded(SplitSide open, DateTimeOffset now) =>
+    /// <summary>A comparison keeps its last count when the WAL can no longer be read.</summary>
+    static bool IsCountCurrent(ClusterView view, SplitDetails split, InstanceId open) =>
+        split.Fenced.All(fenced =>
+            (view[open], view[fenced]) is ({ } one, { } other)
+            && view.WalComparisonOf(one, other) is { UnknownReason: null } comparison
+            && view.At - comparison.At < CountAgeMax
+        );
+
+    /// <summary>Without a current count of transactions, any new WAL may be a commit.</summary>
+    bool HasEnded(SplitSide open, bool isCountCurrent, DateTimeOffset now) =>
         open.Instance != Open.Instance
         || (now - Since).Duration() > Window
-        || (Open.ClientCommits is { } commits ? open.ClientCommits > commits : open.Lsn != Open.Lsn);
+        || (isCountCurrent && open.ClientCommits - Open.ClientCommits is { } added ? added != 0 : open.Lsn != Open.Lsn);
 
     FenceOutage After(RollbackCounts now)
     {

@@ -24,6 +24,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>True once at most one primary of a split accepts writes.</summary>
     public bool IsContained { get; init; }
 
+    /// <inheritdoc cref="SplitDetails.AreClientsCutOff"/>
+    public bool AreClientsCutOff { get; private init; }
+
     /// <summary>True if it states that a split has ended without a loss.</summary>
     public bool RulesOutLoss { get; private init; }
 
@@ -120,6 +123,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     {
         if (split.Split is not { AreClientsCutOff: true, OnlyWriter: not null })
             return status;
+        status = status with { AreClientsCutOff = true };
         var step = FenceDescription.Reroute(split);
         return status is { Action: not NextAction.Choose, Detail: null }
             ? status with

@@ -260,9 +260,14 @@ internal sealed class PlanDescription(RepairCase repairCase)
     public string? Preparation()
     {
         var step = FenceDescription.Reroute([repairCase.Loser.Instance], repairCase.Keep.Instance);
-        if (repairCase.AreClientsCutOff)
-            return $"Writes fail until you {step}.";
-        return repairCase.IsRoutingKnown ? null : $"Unless that is done, {step}.";
+        return repairCase switch
+        {
+            { KeepsOnlyWriter: true, AreClientsCutOff: true } => $"Writes fail until you {step}.",
+            { IsRoutingKnown: true } => null,
+            { KeepsOnlyWriter: true } => $"Unless that is done, {step}.",
+            _ => "Check the routing (virtual address, load balancer, pooler or DNS): after this plan, "
+                + $"writes on {repairCase.Loser.Instance} fail.",
+        };
     }
 
     /// <summary>Starts with a warning if the operator made the decision.</summary>

@@ -147,6 +147,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
 
     public IEnumerable<ProtectionGap> Find() =>
         [
+            .. OfRouting(),
             .. OfSites(),
             .. OfStorage(),
             .. OfPodHook(),
@@ -176,6 +177,12 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 + "Check that it runs, and that 'managers: patroni' has the URL of its REST API."
             : null;
     }
+
+    /// <summary>Blocked writes have an alert of their own.</summary>
+    IEnumerable<ProtectionGap> OfRouting() =>
+        facts.Headline.Split is { AreClientsCutOff: true, OnlyWriter: not null }
+            ? [new("routing", $"A fence cuts the clients off. {FenceDescription.Reroute(facts.Headline)}.")]
+            : [];
 
     /// <summary>A conflict of sites has an alert of its own.</summary>
     IEnumerable<ProtectionGap> OfSites() =>

@@ -48,6 +48,9 @@ internal sealed record RepairCase
     /// <summary>True if Primacy knows a router or a quorum that clients follow.</summary>
     public bool IsRoutingKnown { get; init; }
 
+    /// <summary>True if the primary to keep accepts writes, and no other does.</summary>
+    public bool KeepsOnlyWriter { get; init; }
+
     /// <inheritdoc cref="SplitDetails.AreClientsCutOff"/>
     public bool AreClientsCutOff { get; init; }
 

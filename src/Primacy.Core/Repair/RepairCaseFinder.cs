@@ -83,6 +83,7 @@ internal static class RepairCaseFinder
                 Votes = [.. split.Split!.Votes.Select(Sentence)],
                 IsRoutingKnown =
                     Incumbent.HasRouter(view) || view.Evidence.ManagerReports.Any(one => one.CanHaveQuorum),
+                KeepsOnlyWriter = split.Split.OnlyWriter?.Instance == kept.Id,
                 AreClientsCutOff = split.Split.AreClientsCutOff,
                 LoserSide = SplitImpact.Against(
                     split.Split.Sides.First(side => side.Instance == loser.Id),

@@ -8,6 +8,7 @@ internal sealed class ProbeConnection(
     ConnectionSettings settings,
     PostgresConnection connection,
     EquatableArray<string> nameAddresses,
+    TimeSpan probeTimeout,
     TimeProvider time
 ) : IAsyncDisposable
 {
@@ -92,13 +93,14 @@ internal sealed class ProbeConnection(
             settings,
             await PostgresConnection.OpenAsync(settings, session, time, cancellation),
             nameAddresses,
+            timeout,
             time
         );
     }
 
     ClosedDatabaseCheck Databases => field ??= new(ReadOneAsync);
 
-    RollbackCounter Rollbacks => field ??= new(ReadOneAsync, time);
+    RollbackCounter Rollbacks => field ??= new(ReadBrieflyAsync, time);
 
     ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, new(ReadOptionalAsync), time);
 
@@ -291,6 +293,25 @@ internal sealed class ProbeConnection(
         scope is ProbeScope.Rollbacks && state.Role is ServerRole.Primary && _state is not null
             ? await Rollbacks.ReadAsync()
             : null;
+
+    /// <summary>Gives a statement that may hang so little time that the probe still answers.</summary>
+    async Task<long> ReadBrieflyAsync(string statement, Func<ResultRow, long> convert)
+    {
+        var limit = connection.QueryAsync($"SET statement_timeout = {(int)probeTimeout.TotalMilliseconds / 8}");
+        var result = ReadOneAsync(statement, convert);
+        var reset = connection.QueryAsync("RESET statement_timeout");
+        try
+        {
+            await QueryQueue.WhenAllAsync(limit, result, reset);
+            return await result;
+        }
+        catch (ServerErrorException) when (reset.IsFaulted)
+        {
+            // Later probes must not inherit the limit.
+            connection.Abort();
+            throw;
+        }
+    }
 
     /// <summary>Reads it on a standby, whose libraries change only with a restart.</summary>
     async ValueTask<string?> ReadMissortedAsync(ServerState state)

@@ -10,6 +10,11 @@ namespace Primacy.Monitoring;
 /// <param name="read">Executes a prepared statement and returns its only row, converted.</param>
 internal sealed class RollbackCounter(Func<string, Func<ResultRow, long>, Task<long>> read, TimeProvider time)
 {
+    /// <summary>Matches the command of a statement, after comments or as a part of WITH.</summary>
+    const string WritePattern =
+        "^([[:space:]]|/[*].*[*]/|--[^[:cntrl:]]*[[:cntrl:]]|with[[:>:]].*[()])*"
+        + "(insert|update|delete|merge|call|rollback|abort)[[:>:]]";
+
     /// <summary>Managers and health checks use postgres, which counts only if it is known to have tables.</summary>
     const string Sql = $"""
         WITH used AS (SELECT oid FROM pg_database
@@ -21,15 +26,14 @@ internal sealed class RollbackCounter(Func<string, Func<ResultRow, long>, Task<l
                string_agg(pid || '@' || EXTRACT(EPOCH FROM query_start), ' ')
           FROM pg_stat_activity
          WHERE {SessionQueries.IsApplication} AND datid IN (TABLE used)
-           AND (query ~* '[[:<:]](insert|update|delete|merge|call|rollback|abort)[[:>:]]'
-                OR state = 'idle in transaction (aborted)')
+           AND (query ~* '{WritePattern}' OR state = 'idle in transaction (aborted)')
         """;
 
     /// <summary>Sessions report their statistics about once a second.</summary>
     static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     /// <summary>Before PostgreSQL 15, the statement waits for the statistics collector, which may hang.</summary>
-    static readonly TimeSpan IntervalAfterError = TimeSpan.FromMinutes(1);
+    static readonly TimeSpan IntervalAfterError = TimeSpan.FromSeconds(10);
 
     long? _readAt;
     long? _count;

@@ -101,6 +101,8 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         Assert.DoesNotContain("No more writes", await StatusAsync(), StringComparison.Ordinal);
         await service.PlanShowsAsync($"Writes fail until you {Step}");
         await service.PageShowsAsync($"/clusters/{service.Cluster}", $"First {Step}");
+        await service.PageShowsAsync($"/clusters/{service.Cluster}", "class=\"card critical  ");
+        Assert.Contains("partly", await StatusAsync(), StringComparison.Ordinal);
         await SellAsync(2, "routed");
         await service.PlanShowsAsync("No more writes are lost.");
 
