@@ -83,8 +83,7 @@ internal static class PlatformAdvice
                 $"Patroni makes {loser} a standby of {keep.Id}, unless it is paused or hangs. End a pause with "
                     + $"'patronictl resume' in a pod. If it hangs, delete the pod {loser} once its rows are saved, but keep its volume.",
             // The command refuses a server that repmgrd watches.
-            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} "
-                + "Then run 'repmgr standby register --force' there, and start repmgrd.",
+            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} Then start repmgrd.",
             ClusterPlatform.Pods =>
                 $"Once the rows of {loser} are saved, make it a standby of {keep.Id} in the way that its operator or "
                     + "chart documents. Until then, keep its volume.",

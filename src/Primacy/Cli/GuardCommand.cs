@@ -3,7 +3,6 @@ using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.DataDirectory;
 using Primacy.Monitoring;
-using Primacy.Postgres;
 
 namespace Primacy.Cli;
 
@@ -37,7 +36,8 @@ internal static class GuardCommand
 
     static readonly Option<bool> CheckLogin = new("--check-login")
     {
-        Description = "Only try the logins that --rejoin needs on each member. Exit with 1 if one fails.",
+        Description =
+            "Only try the logins that --rejoin needs on each member. Exit with 1 if one is rejected, or if no member answers.",
     };
 
     const string Examples = """
@@ -119,45 +119,15 @@ internal static class GuardCommand
             };
             local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
             return await (
-                call.GetValue(CheckLogin) ? CheckLoginAsync(call, cluster) : GuardAsync(call, local, cluster, options)
+                call.GetValue(CheckLogin)
+                    ? GuardLoginCheck.RunAsync(call, cluster)
+                    : GuardAsync(call, local, cluster, options)
             );
         }
         catch (Exception fault) when (fault is RejoinException or UnauthorizedAccessException)
         {
             return call.Fail(ConsoleOutput.Sanitize(fault.Message));
         }
-    }
-
-    static async Task<int> CheckLoginAsync(CommandCall call, ClusterOptions cluster)
-    {
-        foreach (var member in cluster.Instances)
-        {
-            var login = member.Connection;
-            try
-            {
-                await using var query = await PostgresConnection.OpenAsync(login, cluster.Timeout, call.Cancellation);
-                login = login with { Database = "replication" };
-                await using var stream = await PostgresConnection.OpenAsStandbyAsync(
-                    login,
-                    cluster.Timeout,
-                    call.Cancellation
-                );
-            }
-            catch (Exception fault)
-                when (!call.Cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
-            {
-                return call.Fail(
-                    ConsoleOutput.Sanitize(
-                        $"{login.User} cannot log in to the database {login.Database} on {member.Instance.Id}: "
-                            + $"{ConnectionErrors.Describe(fault)}. Check that the member runs, that its pg_hba.conf "
-                            + $"admits this host, and that {PassFile.PathOf(login)} has the password"
-                    )
-                );
-            }
-        }
-        var names = string.Join(", ", cluster.Instances.Select(one => one.Instance.Id));
-        call.Output.WriteLine(ConsoleOutput.Sanitize($"The login works on {names}, also for replication."));
-        return ExitCodes.Success;
     }
 
     static async Task<int> GuardAsync(

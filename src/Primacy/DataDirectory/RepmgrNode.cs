@@ -12,6 +12,9 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
+    /// <summary>The slot that this run has created on the primary; null if there is none.</summary>
+    string? _createdSlot;
+
     /// <summary>The application_name by which repmgr recognises the standby.</summary>
     public string Name => own.Name;
 
@@ -91,19 +94,22 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
             await using var connection = await OpenAsync(login, cancellation);
             // The primary's commits may be waiting for this very standby.
             string[] begin = ["SET synchronous_commit = local", "BEGIN READ WRITE"];
-            foreach (var statement in (string[])[.. begin, .. UpdatesFor(upstream), CreateSlot, "COMMIT"])
+            foreach (var statement in (string[])[.. begin, .. UpdatesFor(upstream), "COMMIT"])
                 await connection.QueryAsync(statement);
+            // A rollback would not remove the slot, so it comes last.
+            if ((await connection.QueryAsync(CreateSlot)).Rows is not [])
+                _createdSlot = own.Slot;
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
-            report($"The server is not registered with repmgr: {ConnectionErrors.Describe(fault)}. {Remedy}");
+            report($"The server is not fully registered with repmgr: {ConnectionErrors.Describe(fault)}. {Remedy}");
             return;
         }
         report($"repmgr now lists {own.Name} as a standby of {upstream.Name}.");
         if (own.Slot is [_, ..] slot)
         {
             settings["primary_slot_name"] = slot;
-            report($"The primary now has repmgr's replication slot {slot}, and the standby uses it.");
+            report($"The standby uses repmgr's replication slot. {DescribeSlot(slot)}");
         }
         var unused = others.Where(one => one == upstream || one.Upstream != own.Id).Select(one => one.Slot);
         foreach (var name in local.ReadSlots().Where(one => unused.Contains(one)))
@@ -112,6 +118,32 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
             report($"The replication slot {name} is dropped, because its node no longer follows this server.");
         }
     }
+
+    /// <summary>Returns the warning that a slot without its standby fills the primary's disk.</summary>
+    public static string DescribeSlot(string slot) =>
+        $"The slot {slot} keeps WAL on the primary. If this server will not run as its standby, run there: "
+        + DropSlot(slot);
+
+    /// <summary>Drops the slot that this run has created, also after an interruption, and returns if it did.</summary>
+    public async Task<bool> DropCreatedSlotAsync(Action<string> report)
+    {
+        if (_createdSlot is not { } slot)
+            return false;
+        try
+        {
+            await using var connection = await OpenAsync(login, CancellationToken.None);
+            await connection.QueryAsync(DropSlot(slot));
+            report($"The replication slot {slot} is dropped on the primary. The next rejoin creates it again.");
+            return true;
+        }
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            report($"The replication slot is not dropped: {ConnectionErrors.Describe(fault)}. {DescribeSlot(slot)}");
+            return false;
+        }
+    }
+
+    static string DropSlot(string slot) => $"SELECT pg_drop_replication_slot({SqlText.QuoteLiteral(slot)})";
 
     string CreateSlot =>
         $"""

@@ -97,6 +97,7 @@ internal sealed class ServerRejoin(
     public async Task UndoAsync(CancellationToken cancellation)
     {
         await OpenAsync(cancellation);
+        var slot = await FindSlotAsync(cancellation);
         if (_work.IsReversible)
             await ReverseAsync(cancellation);
         else if (_work.IsInstalled || !StartGuard.IsSet(Data))
@@ -113,6 +114,8 @@ internal sealed class ServerRejoin(
         StartGuard.Remove(Data);
         _work.Close();
         report("The server has its own data again. It can run in its former role, possibly as a second primary.");
+        if (slot is not "")
+            report(RepmgrNode.DescribeSlot(slot));
         if (Directory.Exists(_work.Root))
             report($"Exported rows and unlogged tables stay in {_work.Root}.");
     }
@@ -122,6 +125,21 @@ internal sealed class ServerRejoin(
         if (_primary is not null)
             await _primary.DisposeAsync();
         _directories.Dispose();
+    }
+
+    /// <summary>Returns the standby's slot, or "". An invalid configuration must not prevent an undo.</summary>
+    async Task<string> FindSlotAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return !_work.IsExchanging && StandbyConfiguration.IsStandby(Data)
+                ? await _local.ReadSettingAsync("primary_slot_name", cancellation)
+                : "";
+        }
+        catch (RejoinException)
+        {
+            return "";
+        }
     }
 
     async Task OpenAsync(CancellationToken cancellation)
@@ -186,11 +204,11 @@ internal sealed class ServerRejoin(
     {
         if (primary.ApplicationName != DefaultApplicationName)
             return primary.ApplicationName;
-        if (_repmgr is not null)
-            return _repmgr.Name;
         var former = await _local.ReadSettingAsync("primary_conninfo", cancellation);
         if (Conninfo.Find(former, "application_name") is { } name)
             return name;
+        if (_repmgr is not null)
+            return _repmgr.Name;
         var cluster = await _local.ReadSettingAsync("cluster_name", cancellation);
         return cluster.Length > 0 ? cluster : Environment.MachineName;
     }
@@ -410,6 +428,24 @@ internal sealed class ServerRejoin(
     }
 
     async Task StartAsync(Dictionary<string, string> settings, CancellationToken cancellation)
+    {
+        try
+        {
+            await RegisterAndStartAsync(settings, cancellation);
+        }
+        catch (Exception) when (_repmgr is not null && !_local.IsRunning)
+        {
+            // A standby that is started by hand would not stream from a missing slot.
+            if (await _repmgr.DropCreatedSlotAsync(report) && StandbyConfiguration.IsStandby(Data))
+                StandbyConfiguration.Write(
+                    Data,
+                    new Dictionary<string, string>(settings) { ["primary_slot_name"] = "" }
+                );
+            throw;
+        }
+    }
+
+    async Task RegisterAndStartAsync(Dictionary<string, string> settings, CancellationToken cancellation)
     {
         _hasChanged = true;
         if (_repmgr is not null)

@@ -83,7 +83,9 @@ internal sealed class GuardHook(string[] program) : IHook
     {
         var result = await member.Owner.RunAsync("/bin/sh", ["-s", "check-login"], cancellation, script);
         var errors = result.Errors.Replace("primacy: ", "", StringComparison.Ordinal).Trim().ReplaceLineEndings(" ");
-        return result.IsSuccess ? result.Output.Trim() : throw new HookException($"the guard does not work: {errors}");
+        return result.IsSuccess
+            ? result.Output.Trim().ReplaceLineEndings(" ")
+            : throw new HookException($"the guard does not work: {errors}");
     }
 
     /// <summary>Asks the running server for its configuration file and for the other members.</summary>
@@ -111,7 +113,7 @@ internal sealed class GuardHook(string[] program) : IHook
             // A clone and a rewind delete the options of the last start, which name this file.
             .. Path.GetDirectoryName(configFile) == member.DataDirectory ? [] : (string[])["--config-file", configFile],
         ];
-        return (ScriptOf(member, command), DropInOf(member).FindUnit(configFile));
+        return (ScriptOf(member, command, configFile), DropInOf(member).FindUnit(configFile));
     }
 
     /// <summary>A booting host is busy, and a new primary whose answer comes too late would be overlooked.</summary>
@@ -153,30 +155,40 @@ internal sealed class GuardHook(string[] program) : IHook
         return $$"""
             #!/bin/sh
             # Written by 'primacy hooks install'. systemd runs it before and after the start of PostgreSQL.
+            unit_data=$PGDATA
             # The variables of the unit must not make a start differ from 'primacy hooks check'.
             unset $(env | sed -n 's/^\(PG[A-Z]*\)=.*/\1/p') PGDATA
             export HOME="$(getent passwd "$(id -u)" | cut -d: -f6)"
             {{(password is null ? "" : $"export PGPASSWORD={RepairCommand.Quote(password)}")}}
             query() {
-                echo "$1" | PGCONNECT_TIMEOUT=10 {{RepairCommand.Quote($"{member.Programs}/psql")}} -XAtw \
+                echo "$1" | timeout 20 {{RepairCommand.Quote($"{member.Programs}/psql")}} -XAtw \
                     -v ON_ERROR_STOP=1 -v node={{RepairCommand.Quote(member.GetSetting("node_id") ?? "")}} \
                     -d {{RepairCommand.Quote(ConninfoOf(member, [own]))}}
             }
             """;
     }
 
-    string ScriptOf(ManagedMember member, string[] command) =>
+    /// <summary>PGDATA may name the directory of the configuration. Debian's units do not set it.</summary>
+    string ScriptOf(ManagedMember member, string[] command, string configFile) =>
         $$"""
             {{StartOf(member)}}
             guard() { {{string.Join(' ', command.Select(RepairCommand.Quote))}} "$@"; }
             program={{RepairCommand.Quote(program[^1])}}
             data={{RepairCommand.Quote(member.DataDirectory)}}
+            config={{RepairCommand.Quote(Path.GetDirectoryName(configFile)!)}}
+            version={{RepairCommand.Quote(File.ReadAllText($"{member.DataDirectory}/PG_VERSION").Trim())}}
+            outdated() { echo "No guard: $1. Run: primacy hooks install"; exit 0; }
             case $1 in
             check-login) guard --check-login ;;
             before-start)
                 rm -f "$0.was-primary"
                 [ -e "$program" ] || { echo "No guard: Primacy is not installed."; exit 0; }
-                [ -e "$data" ] || { echo "No guard: $data does not exist. Run: primacy hooks install"; exit 0; }
+                [ -e "$data" ] || outdated "$data does not exist"
+                [ -z "$unit_data" ] || [ "$unit_data" -ef "$data" ] || [ "$unit_data" -ef "$config" ] ||
+                    outdated "it was installed for $data, not for $unit_data"
+                # An interrupted rejoin, which the guard continues, may have moved the file.
+                [ ! -e "$data/PG_VERSION" ] || [ "$(cat "$data/PG_VERSION")" = "$version" ] ||
+                    outdated "it was installed for PostgreSQL $version"
                 [ -e "$data/standby.signal" ] || touch "$0.was-primary"
                 # Waiting at every start would turn a restart into a failover. After a refusal it costs nothing, and
                 # gives the standbys time to follow a primary that was just promoted.
@@ -185,7 +197,8 @@ internal sealed class GuardHook(string[] program) : IHook
             after-start)
                 rm "$0.was-primary" 2>/dev/null && [ -e "$data/standby.signal" ] || exit 0
                 # repmgrd starts next, and would end if the server had not replayed its new record yet.
-                for _ in $(seq 300); do
+                deadline=$(($(date +%s) + 300))
+                while [ "$(date +%s)" -lt "$deadline" ]; do
                     type=$(query "SELECT type FROM repmgr.nodes WHERE node_id = :'node'" 2>/dev/null)
                     [ "$type" != standby ] && [ -e "$data/postmaster.pid" ] || break
                     sleep 1

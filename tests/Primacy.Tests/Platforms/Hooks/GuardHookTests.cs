@@ -49,10 +49,25 @@ public sealed class GuardHookTests
         await hosts.RunAsync("db1", "sh ctl stop");
         await PromoteAsync(stack);
 
+        var rejoin = $"{TestedProgram.Path} rejoin -D data";
+        var options = $"--no-copy --primary 'host={hosts.Address("db2")} user=postgres'";
+        await stack.QueryAsync("db2", "UPDATE repmgr.nodes SET slot_name = 'repmgr_slot_' || node_id", "repmgr");
+
+        await hosts.RunAsync("db1", $"{rejoin} {options} --start-command false | grep 'is dropped on the primary'");
+        Assert.Equal(
+            ["0"],
+            await stack.QueryAsync(
+                "db2",
+                "SELECT count(*)::text FROM pg_replication_slots WHERE NOT temporary",
+                "repmgr"
+            )
+        );
+        await stack.QueryAsync("db2", "SELECT pg_create_physical_replication_slot('repmgr_slot_1')::text", "repmgr");
         await hosts.RunAsync(
             "db1",
-            $"{TestedProgram.Path} rejoin -D data --no-copy --primary 'host={hosts.Address("db2")} user=postgres'"
+            $"! {rejoin} {options} --start-command false && {rejoin} --undo | grep 'pg_drop.*repmgr_slot_1'"
         );
+        await hosts.RunAsync("db1", $"{rejoin} {options}");
 
         await CheckWithRepmgrAsync(stack);
         await HasRowsAsync(stack, "new");
@@ -78,8 +93,21 @@ public sealed class GuardHookTests
         await BootAsync(stack);
         await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('a')", "orders");
         await hosts.RunAsync("db1", "sh ctl stop");
+        var before = CommandOf(hosts, "ExecStartPre");
+        await AsRootAsync(hosts, $"PGDATA=$PWD/data {before} | grep 'No other primary'");
+        await AsRootAsync(hosts, $"PGDATA=$PWD/units {before} >said; grep 'No guard: .* not for' said");
+        var version = hosts.Read("db1", "data/PG_VERSION").Trim();
+        await AsRootAsync(hosts, $"echo 99 >data/PG_VERSION; {before} >said; grep 'No guard: .* PostgreSQL' said");
+        await AsRootAsync(hosts, $"echo {version} >data/PG_VERSION");
+        var check = $"{TestedProgram.Path} guard -D data --check-login --timeout 20s";
+        var stopped = $"user=repmgr dbname=repmgr host={hosts.Address("db1")}";
+        await hosts.RunAsync("db1", $"{check} '{stopped}' 2>&1 | grep 'no member answers'");
+        await hosts.RunAsync(
+            "db1",
+            $"{check} '{stopped},{hosts.Address("db2")}' >tried && grep 'is not checked' tried"
+        );
         var hidden = $"mount -t tmpfs none {Path.GetDirectoryName(TestedProgram.Path)}";
-        var start = await AsRootAsync(hosts, $"{hidden}; {CommandOf(hosts, "ExecStartPre")}");
+        var start = await AsRootAsync(hosts, $"{hidden}; {before}");
         Assert.Contains("Primacy is not installed", start, StringComparison.Ordinal);
         await stack.StartServerAsync("db1");
         await HasRowsAsync(stack, "a");
