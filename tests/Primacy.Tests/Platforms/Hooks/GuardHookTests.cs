@@ -27,8 +27,9 @@ public sealed class GuardHookTests
         await hosts.CutAsync("db1", others);
         await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('lost')", "orders");
         await hosts.RunAsync("db1", "sh ctl -m immediate stop");
-        await hosts.HealAsync("db1", others);
         await PromoteAsync(stack);
+        // Before the promotion, the kernel would still deliver the commit from the socket of the stopped server.
+        await hosts.HealAsync("db1", others);
         await BootAsync(stack);
 
         Assert.Equal(
