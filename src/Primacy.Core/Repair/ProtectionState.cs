@@ -338,8 +338,8 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             yield return new(
                 "router",
                 "Primacy has no login at pgpool's pcp port, so pgpool may keep sending clients to a fenced server. "
-                    + "Let Primacy read pgpool's Secret, and apply the values that this command prints: "
-                    + $"primacy hooks install {View.Cluster}"
+                    + "Primacy has to be allowed to read pgpool's Secret. "
+                    + PlatformAdvice.InstallHook(ClusterPlatform.Pods, View.Cluster)
             );
     }
 
