@@ -200,7 +200,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     {
         var pcp = cluster.Managers.Pcp!;
         var remedy = cluster.Managers.IsDiscovered
-            ? $"Check that each NetworkPolicy admits Primacy's pod to port {pcp.Port} of pgpool"
+            ? $"If pgpool runs, check that each NetworkPolicy admits Primacy's pod to its port {pcp.Port}"
             : "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf";
         using var deadline = new Deadline(use is null ? cluster.Timeout : SessionTimeout, time, cancellation);
         try
@@ -290,11 +290,12 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
                 return Change.Of(PcpRequest.Attach, standby) with { IsOptional = true };
             return Change.Done($"sends writes to {primary}");
 
+            // After an ordinary failover, a running standby is about to follow the new primary.
             bool IsAttachedElsewhere(Backend one) =>
                 one != keep
                 && one is { State.IsAttached: true, Member: { } member }
                 && !followers.Contains(member)
-                && !view.IsUnreachable(member);
+                && (view.Primaries.Count > 1 ? !view.IsUnreachable(member) : view.IsDown(member));
         }
 
         bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);

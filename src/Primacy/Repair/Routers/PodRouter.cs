@@ -25,12 +25,12 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
     )
     {
         var (pods, results) = (new PgpoolPods(lookup, keep, beforeDeletion), new List<StepResult>());
-        var failing =
+        var ready =
             from pod in lookup.FindPgpools(view.Cluster)
             join login in lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? [] on pod.Address equals login.Host
-            where pod.IsReady && FindReport(view, login) is { AcceptsNoClients: true }
+            where pod.IsReady
             select (pod, login);
-        foreach (var (pod, login) in failing)
+        foreach (var (pod, login) in ready)
         {
             if (!await pcp.IsHangingAsync(view, login, keep.Instance, cancellation))
                 continue;
