@@ -205,12 +205,11 @@ internal sealed class ServerRejoin(
         if (primary.ApplicationName != DefaultApplicationName)
             return primary.ApplicationName;
         var former = await _local.ReadSettingAsync("primary_conninfo", cancellation);
-        if (Conninfo.Find(former, "application_name") is { } name)
-            return name;
-        if (_repmgr is not null)
-            return _repmgr.Name;
         var cluster = await _local.ReadSettingAsync("cluster_name", cancellation);
-        return cluster.Length > 0 ? cluster : Environment.MachineName;
+        // Version 0.6 has written cluster_name there, under which repmgr does not find its node.
+        if (Conninfo.Find(former, "application_name") is { } name && name != cluster)
+            return name;
+        return _repmgr?.Name ?? (cluster.Length > 0 ? cluster : Environment.MachineName);
     }
 
     /// <summary>Continues with a server that needs no new files, and returns whether it follows the primary.</summary>

@@ -186,6 +186,12 @@ internal sealed class GuardHook(string[] program) : IHook
                 [ -e "$data" ] || outdated "$data does not exist"
                 [ -z "$unit_data" ] || [ "$unit_data" -ef "$data" ] || [ "$unit_data" -ef "$config" ] ||
                     outdated "it was installed for $data, not for $unit_data"
+                # Debian's units set no PGDATA.
+                configured=$({{RepairCommand.Quote(
+                member.Programs
+            )}}/postgres -C data_directory -D "$config" 2>/dev/null)
+                [ ! -d "$configured" ] || [ "$configured" -ef "$data" ] ||
+                    outdated "it was installed for $data, not for $configured"
                 # An interrupted rejoin, which the guard continues, may have moved the file.
                 [ ! -e "$data/PG_VERSION" ] || [ "$(cat "$data/PG_VERSION")" = "$version" ] ||
                     outdated "it was installed for PostgreSQL $version"
