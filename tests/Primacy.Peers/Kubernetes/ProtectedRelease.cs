@@ -183,7 +183,12 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         await node.RunAsync("nft", "delete table ip hide");
         await UntilAsync(() => Find(Split, start) is not null, "a split");
         await node.RunAsync("nft", "delete table ip split");
-        return await JudgeAsync(start);
+        var round = await JudgeAsync(start);
+        // The deletion of the pod would also make pgpool leave it, so the clients have to commit before that.
+        var (fenced, deleted) = (Find("Primacy has fenced", start), Find("fence (pod), starts", start));
+        return _application.Commits(start).Any(one => one.At > fenced && one.At < deleted)
+            ? round
+            : throw Failure("No client has committed between the fence and the deletion of the pod.");
 
         async Task<bool> MovePgpoolAsync(string verb)
         {

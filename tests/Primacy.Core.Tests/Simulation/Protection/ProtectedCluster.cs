@@ -218,6 +218,9 @@ sealed class Episode
     /// <summary>The number of commits in the last complete export of each server.</summary>
     public Dictionary<SimulatedServer, int> SavedCommits { get; } = [];
 
+    /// <summary>The exports that the simulation has made fail.</summary>
+    public int FailedExports { get; set; }
+
     /// <summary>True while the loser cannot reach the primary to keep.</summary>
     public bool IsPartitioned { get; set; }
 

@@ -208,7 +208,10 @@ sealed class SimulatedWorker : IWatchObserver
     bool Export(SimulatedServer loser, SimulatedServer keep)
     {
         if (Scheduler.Chance(0.1))
+        {
+            Cluster.Episode.FailedExports++;
             return false;
+        }
         Cluster.Episode.SavedCommits[loser] = loser.CountCommitsNotIn(keep);
         return true;
     }

@@ -17,6 +17,9 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
     const int RoundMilliseconds = 170_000;
     const int TickMilliseconds = 250;
 
+    /// <summary>Enough for a comparison of WAL that runs into its deadline, and the next one.</summary>
+    const int ChoiceMilliseconds = 45_000;
+
     /// <summary>From a clear choice on. It is shorter than the veto time, but enough for late answers.</summary>
     const int FenceMilliseconds = 12_000;
 
@@ -78,6 +81,7 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
         cluster.Trace($"{old.Name} starts");
         new PlannedOperations(_scheduler, cluster.Model).Start(old, afterCrash: true);
         _undecided = old;
+        _scheduler.After(ChoiceMilliseconds, () => Require(_undecided is null, $"4: no primary was chosen"));
         if (_rate > 0)
             _scheduler.Within(0, 6000, () => cluster.Target = old);
     }
@@ -104,13 +108,12 @@ sealed class TrafficEpisode(ProtectionHistory history, ProtectedCluster cluster)
     /// <summary>An operator rejoins a server that a limit has left fenced.</summary>
     void CleanUp(SimulatedServer old)
     {
-        Require(_undecided is null, $"4: no primary was chosen");
         if (old.Mode is not ServerMode.Primary)
             return;
         var lost = old.CountCommitsNotIn(cluster.Leader);
         var isFirst = Worker.LastRun is null;
-        var isSaved = cluster.Episode.SavedCommits.GetValueOrDefault(old) >= lost;
-        var limit = isFirst && isSaved ? cluster.Configuration.Options.MaxLostTransactions : 0;
+        var canBeSaved = cluster.Episode.FailedExports < 3;
+        var limit = isFirst && canBeSaved ? cluster.Configuration.Options.MaxLostTransactions : 0;
         Require(lost > limit, $"10: {old.Name} is not rejoined, with {lost} commits of its own");
         cluster.Rebuild(old, cluster.Leader);
     }
