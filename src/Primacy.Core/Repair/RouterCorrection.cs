@@ -26,6 +26,9 @@ internal static class RouterCorrection
             || only.Id != primary.Id
         )
             return false;
+        // A standby that Primacy cannot reach may have been promoted, too.
+        if (view.Members.Where(view.IsUnreachable).Any(one => view.ReportsOn(one).Any(NamesPrimary)))
+            return false;
         var isNew =
             primary.LastKnown is { RoleChanged: true, RoleSince: var promotedAt }
             && view.At - promotedAt >= SearchTime
@@ -35,6 +38,9 @@ internal static class RouterCorrection
         return isNew
             ? !view.IsNamedPrimary(report, primary.Id)
             : view.FollowersOf(primary).Any(one => one.State is not null && view.IsNamedPrimary(report, one.Id));
+
+        static bool NamesPrimary((ManagerReport Report, ReportedMember Entry) one) =>
+            one is { Report.IsRouter: true, Entry.Role: ServerRole.Primary };
     }
 
     /// <summary>Checks whether a pgpool uses a fenced primary or its standbys, and can be made to leave them.</summary>
@@ -43,8 +49,9 @@ internal static class RouterCorrection
         if (!report.CanBeMoved)
             return CanFailOver(view, report, fenced.Id, keep);
         // Logins fail while an attached backend is away, but pcp still works.
-        return !report.IsFresh(view.At)
-            || !view.IsNamedPrimary(report, keep)
+        if (!report.IsFresh(view.At))
+            return report.AcceptsNoClients;
+        return !view.IsNamedPrimary(report, keep)
             || view.FollowersOf(fenced).Append(fenced).Any(one => IsAttached(view, report, one.Id));
     }
 

@@ -38,6 +38,15 @@ public sealed class RouterCorrectionTests
         Assert.False(Corrects(missed, Protect));
         Assert.False(
             Corrects(
+                missed.With(Silent("c", ProbeFailure.TimedOut)) with
+                {
+                    Claims = [Attaching("c b", hasPcp: true)],
+                },
+                InPods
+            )
+        );
+        Assert.False(
+            Corrects(
                 missed.With(Silent("a", ProbeFailure.TimedOut) with { LastKnown = Both.Members[0].LastKnown }),
                 InPods
             )

@@ -12,7 +12,8 @@ internal static class RouterUnavailable
             // A restart of pgpool takes a few seconds.
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("pgpool accepts no clients"),
-            NextStep = _ => "Read pgpool's log. If it has detached the primary or hangs, restart it with -D.",
+            NextStep = _ =>
+                "Read pgpool's log. If it has detached the primary or hangs, restart it with -D, or delete its pod.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -129,8 +129,10 @@ internal sealed partial class EffectExecutor(
         CancellationToken stop
     )
     {
-        return await podRouter.ReplaceHangingAsync(snapshot.View, keep, BeforeDeletion, stop)
-            ?? await podRouter.CorrectAsync(snapshot.View, server, keep.Instance, objection, stop);
+        var move = podRouter.CorrectAsync(snapshot.View, server, keep.Instance, objection, stop);
+        var replacement = podRouter.ReplaceHangingAsync(move, snapshot.View, keep, BeforeDeletion, stop);
+        await Task.WhenAll(move, replacement);
+        return StepResult.OfAll([await move, .. await replacement]);
 
         string? BeforeDeletion(string intent)
         {

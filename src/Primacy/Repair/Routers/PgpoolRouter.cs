@@ -268,6 +268,9 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
             if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
                 return Change.Failed($"has no backend for {primary}: use the same host and port as in pgpool.conf");
+            // The report that led here may be older than pgpool's own failover.
+            if (view.InPods && backends.FirstOrDefault(IsUnreachablePrimary) is { } unknown)
+                return Change.Failed($"sends writes to {unknown.Member!.Id}, which may be a working primary");
             if (_isAttachRequested && !awaitsSearch && !HasPrimary(backends))
                 return Change.Done(
                     "has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D"
@@ -295,8 +298,12 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
                 one != keep
                 && one is { State.IsAttached: true, Member: { } member }
                 && !followers.Contains(member)
-                && (view.Primaries.Count > 1 ? !view.IsUnreachable(member) : view.IsDown(member));
+                && (view.Primaries.Count > 1 || view.IsDown(member));
         }
+
+        bool IsUnreachablePrimary(Backend backend) =>
+            backend is { State: { IsAttached: true, IsPrimary: true }, Member: { } member }
+            && view.IsUnreachable(member);
 
         bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Text.RegularExpressions;
 using Primacy.Postgres;
@@ -12,33 +13,45 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
     static readonly TimeSpan FailoverTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>A pgpool that does not hang attaches the primary within this time.</summary>
+    static readonly TimeSpan AttachTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>The pods that were deleted in favour of the current primary, by cluster.</summary>
+    readonly ConcurrentDictionary<string, (RepairTarget Keep, int Count)> _deletions = new();
+
     /// <summary>
-    /// Deletes the pods of the pgpools that hang, and serve no client. Returns null if there is none. A pod that is not
-    /// ready is left to its probe, so that a new one which cannot find the primary is not deleted again and again.
+    /// Deletes the pods of the pgpools that hang during a move, and so serve no client. For one primary, it deletes at
+    /// most as many as there are, because a new pod may not find that primary either.
     /// </summary>
     /// <param name="beforeDeletion">Receives the intent; returns why nothing may be done, or else null.</param>
-    public async Task<StepResult?> ReplaceHangingAsync(
+    public async Task<List<StepResult>> ReplaceHangingAsync(
+        Task move,
         ClusterView view,
         RepairTarget keep,
         Func<string, string?> beforeDeletion,
         CancellationToken cancellation
     )
     {
+        if (await Task.WhenAny(move, Task.Delay(AttachTime, time, cancellation)) == move)
+            return [];
         var (pods, results) = (new PgpoolPods(lookup, keep, beforeDeletion), new List<StepResult>());
+        var logins = lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? [];
+        var deleted = _deletions.TryGetValue(view.Cluster, out var known) && known.Keep == keep ? known.Count : 0;
         var ready =
             from pod in lookup.FindPgpools(view.Cluster)
-            join login in lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? [] on pod.Address equals login.Host
+            join login in logins on pod.Address equals login.Host
             where pod.IsReady
             select (pod, login);
         foreach (var (pod, login) in ready)
         {
-            if (!await pcp.IsHangingAsync(view, login, keep.Instance, cancellation))
+            if (deleted >= logins.Count || !await pcp.IsHangingAsync(view, login, keep.Instance, cancellation))
                 continue;
             var reason = $"pgpool has detached {keep.Instance}, and hangs in its search for a primary.";
+            _deletions[view.Cluster] = (keep, ++deleted);
             var error = await pods.DeleteAsync(pod, reason, cancellation);
             results.Add(new(error is null, error ?? $"The pod {pod.Pod} is being replaced."));
         }
-        return results is [] ? null : StepResult.OfAll(results);
+        return results;
     }
 
     public async Task<StepResult> CorrectAsync(
