@@ -143,7 +143,13 @@ public sealed class CurrentAdviceTests
         );
         var fenced = RepairMessages.Outcome(new(fence, EffectStatus.Done, "Done."), null, view, null)!;
 
-        Assert.Equal(("Primacy will fence a in 30 s.", RepairPhase.Announced), (announced.Report, announced.Phase));
+        Assert.Equal(
+            (
+                "Primacy will fence a in 30 s. The fence comes sooner if new evidence makes it urgent.",
+                RepairPhase.Announced
+            ),
+            (announced.Report, announced.Phase)
+        );
         Assert.Equal(
             ("Primacy has fenced a. Done.", "Primacy has fenced a. Keep b. Done."),
             (fenced.Report, fenced.Text)
