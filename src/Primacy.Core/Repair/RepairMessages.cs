@@ -97,14 +97,14 @@ internal static class RepairMessages
             context.Rules.Rejoins && decision.Effect is { Action: RepairAction.Fence }
                 ? " A rejoin may follow without another announcement."
                 : "";
-        if (decision.Effect is { Action: RepairAction.Fence, Plan: null })
+        var when = $"in {options.VetoTime.TotalSeconds:F0} s";
+        if (decision.IsPrompt)
+            (when, sequel) = ("now", $" A rejoin may follow {when} without another announcement.");
+        else if (decision.Effect is { Action: RepairAction.Fence, Plan: null })
             sequel += " The fence comes sooner if new evidence makes it urgent.";
         var note = rows is null ? "" : $" {rows}";
         var entry = decision.Effect is { } effect
-            ? Announce(
-                $"Primacy will {Describe(effect)} in {options.VetoTime.TotalSeconds:F0} s.{sequel}",
-                effect.Reason
-            )
+            ? Announce($"Primacy will {Describe(effect)} {when}.{sequel}", effect.Reason)
             : new("repair.decline", DescribeDecline(decision, split) + note, Review(cluster), RepairPhase.Declined);
         return options.IsShadow ? new(ShadowAction, $"In shadow mode, this was not sent: {entry.Text}") : entry;
 

@@ -318,7 +318,7 @@ internal sealed class RepairStateMachine
         var isPressing = decision is { AwaitsVeto: false, Effect: { } fence } && !IsInPlan(fence.Server.Instance);
         if ((split.IsClosed || Context.Running is not null) && (split.IsShadow || !isPressing))
             return split;
-        if (split.Countdown.NeedsAnnouncement && decision.AwaitsVeto)
+        if (split.Countdown.NeedsAnnouncement && !decision.IsUrgent)
         {
             // The incident stays open for some seconds after the split has ended. That is not announced.
             if (_inputs.Assessment.Split is { } verdict)

@@ -257,6 +257,7 @@ sealed class SimulatedWorker : IWatchObserver
 
     void EndPlan(EffectStatus status)
     {
+        Cluster.Trace($"{Service.Name}: the plan ends: {status}");
         _running = null;
         LastRun = LastRun! with
         {
