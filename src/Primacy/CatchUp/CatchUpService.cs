@@ -40,7 +40,8 @@ internal sealed class CatchUpService(
                ((pg_last_wal_receive_lsn() - '0/0') % pg_size_bytes(current_setting('wal_segment_size')) <> 0
                 OR pg_last_xact_replay_timestamp() > pg_postmaster_start_time())::text,
                pg_size_bytes(current_setting('wal_keep_size'))::text,
-               pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size'), '-1'))::text
+               pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size'), '-1'))::text,
+               ({WalReservation.ListSql})
         """;
 
     /// <summary>The newest catch-up of each member.</summary>
@@ -137,7 +138,8 @@ internal sealed class CatchUpService(
             ArchiveMode: row[2],
             IsArchiveStrict: row[2] is "on" && row[4] is not "true",
             new(server.SegmentBytes, ParseBytes(row[6]) ?? 0, ParseBytes(row[7])),
-            Markers: row[3]?.Split('/') ?? []
+            Markers: row[3]?.Split('/') ?? [],
+            Reserved: [.. (row[8]?.Split(' ') ?? []).Select(one => Lsn.Parse(one))]
         );
 
         static ulong? ParseBytes(string? text) => text is null ? null : ulong.Parse(text, CultureInfo.InvariantCulture);
@@ -202,7 +204,7 @@ internal sealed class CatchUpService(
         if (decision.Followers.Count == 0)
             return null;
         var (cluster, standby, settings) = (caller.Snapshot.Cluster, caller.Holder, caller.Wal.Member.Connection);
-        if (_reservations.GetValueOrDefault((cluster, standby.Id)) is { IsReusable: true } held)
+        if (_reservations.GetValueOrDefault((cluster, standby.Id)) is { } held && held.IsReusable(caller.Reserved))
         {
             held.Renew(isUsed: false);
             return held;
@@ -217,7 +219,7 @@ internal sealed class CatchUpService(
             && !decision.Followers.All(one => view[one.Id]?.State?.Timeline > standby.Lineage.Timeline);
     }
 
-    /// <summary>The answer of a member, with the temporary files in its pg_wal.</summary>
+    /// <summary>The answer of a member, with the temporary files in its pg_wal, and its reservations.</summary>
     sealed record Answer(
         ClusterSnapshot Snapshot,
         WalHolder Holder,
@@ -225,7 +227,8 @@ internal sealed class CatchUpService(
         string? ArchiveMode,
         bool IsArchiveStrict,
         WalRetention Retention,
-        string[] Markers
+        string[] Markers,
+        Lsn[] Reserved
     );
 }
 

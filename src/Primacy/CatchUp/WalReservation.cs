@@ -9,6 +9,12 @@ namespace Primacy.CatchUp;
 /// </summary>
 internal sealed class WalReservation(TimeProvider time)
 {
+    /// <summary>Lists the positions from which a server keeps WAL for such slots, separated by spaces.</summary>
+    public const string ListSql =
+        $"SELECT string_agg(restart_lsn::text, ' ') FROM pg_get_replication_slots() WHERE slot_name ^@ '{Prefix}'";
+
+    const string Prefix = "primacy_catch_up_";
+
     /// <summary>The time for which it waits for a transfer. None follows a dry run.</summary>
     static readonly TimeSpan Unused = TimeSpan.FromSeconds(30);
 
@@ -26,8 +32,10 @@ internal sealed class WalReservation(TimeProvider time)
     /// <summary>The start of the reserved WAL.</summary>
     public Lsn From { get; private set; }
 
-    /// <summary>True if it is held, and will last for a further promotion.</summary>
-    public bool IsReusable => !_hold.IsCompleted && time.GetElapsedTime(_createdAt) < LifetimeMax - Used;
+    /// <summary>Checks that it is held, and will last for a further promotion.</summary>
+    /// <param name="reserved">The result of <see cref="ListSql"/>. A restart may just have ended the slot.</param>
+    public bool IsReusable(Lsn[] reserved) =>
+        reserved.Contains(From) && !_hold.IsCompleted && time.GetElapsedTime(_createdAt) < LifetimeMax - Used;
 
     /// <summary>Returns null if the slot cannot be created in time.</summary>
     /// <param name="spareSlots">The slots that have to stay free for the HA manager.</param>
@@ -66,7 +74,7 @@ internal sealed class WalReservation(TimeProvider time)
     )
     {
         var slot = new TemporarySlot(
-            "'primacy_catch_up_' || pg_backend_pid()",
+            $"'{Prefix}' || pg_backend_pid()",
             $"(SELECT count(*) + {spareSlots} < current_setting('max_replication_slots')::int "
                 + "FROM pg_replication_slots)",
             WalShare: 1

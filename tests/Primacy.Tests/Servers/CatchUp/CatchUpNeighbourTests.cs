@@ -155,6 +155,26 @@ public sealed class CatchUpNeighbourTests
         await lab.UntilAsync(2, "SELECT count(*) = 0 FROM pg_replication_slots");
     }
 
+    [Fact]
+    public async Task Slot_WhoseSessionHasJustEnded_IsCreatedAgain()
+    {
+        const string Slots = "FROM pg_replication_slots WHERE slot_name LIKE 'primacy_catch_up%'";
+        await using var lab = await StartAsync(null, instances: 3, segmentMebibytes: 1);
+        await lab.DetachAsync(2);
+        await lab.WriteAsync(1);
+
+        // The service notices the end within a second by itself, so one round could pass by chance.
+        for (var round = 0; round < 4; round++)
+        {
+            await lab.Host.SqlAsync(2, $"SELECT pg_terminate_backend(active_pid) {Slots}");
+            await lab.UntilAsync(2, $"SELECT count(*) = 0 {Slots}");
+
+            await lab.GetOfferAsync();
+
+            Assert.Equal(1, await lab.Servers.QueryScalarAsync<long>(2, $"SELECT count(*) {Slots}", Cancellation));
+        }
+    }
+
     [Theory]
     [InlineData("VACUUM (TRUNCATE false) report")]
     [InlineData("TRUNCATE report")]
