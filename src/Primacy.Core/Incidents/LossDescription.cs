@@ -16,7 +16,7 @@ internal static class LossDescription
     {
         if (loss.Outcome is { } outcome)
         {
-            var rest = loss.HasOnlyUnknownRest ? RestOf(cluster, loss) : default;
+            var rest = loss.State is LossState.UnknownEnd ? RestOf(cluster, loss) : default;
             return new(outcome.Text, NextAction.None, rest.Next, rest.Command);
         }
         var (next, command) = NextOf(cluster, key, loss);
@@ -30,7 +30,7 @@ internal static class LossDescription
         {
             (LossSource.Service or LossSource.Replica, _) => LossStep.Merge,
             (LossSource.Host, _) => LossStep.Rescue,
-            (_, { HasOnlyUnknownRest: true, Copies.AwaitsHook: true }) => LossStep.Wait,
+            (_, { State: LossState.UnknownEnd, Copies.AwaitsHook: true }) => LossStep.Wait,
             (_, { Copies.FetchObstacle: not null, IsMerged: false } or { Copies.AwaitsHook: true, Merges: [] }) =>
                 LossStep.Wait,
             // A standby overwrites its WAL when it connects to a reverted primary, so a rescue would find nothing.
@@ -66,7 +66,7 @@ internal static class LossDescription
     static string RestoredAmountOf(Loss loss) =>
         loss switch
         {
-            { AreKnownCommitsMerged: true } =>
+            { State: LossState.WalAfterMerge } =>
                 "The saved transactions are back. Later WAL is missing, and may have had commits.",
             { Missing: > 0 and var count } =>
                 $"That left out {(loss.IsExact ? "" : "at least ")}{HumanReadable.Count(count, "transaction")}."
@@ -81,9 +81,9 @@ internal static class LossDescription
     static string LostAmountOf(Loss loss, string source) =>
         loss switch
         {
-            { HasOnlyUnknownRest: true } =>
+            { State: LossState.UnknownEnd } =>
                 $"All saved transactions of {source} are back, but its last ones may be unsaved.",
-            { IsCountMerged: false, Missing: > 0 and var count } =>
+            { State: LossState.CountedCommits, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {source} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
             { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
@@ -99,7 +99,8 @@ internal static class LossDescription
     {
         var caveat = loss switch
         {
-            { IsOnlyRewound: true } => $"{loss.Instance} was rewound after a promotion that Primacy did not see.",
+            { Origin: LossOrigin.RewindLabel } =>
+                $"{loss.Instance} was rewound after a promotion that Primacy did not see.",
             { Branch.LowestSetting: CommitSetting.Off, Branch.Split: null } =>
                 "With synchronous_commit = off, the last commits before a crash are in no WAL.",
             { Branch.WasSynchronous: true, IsCertain: true } =>
@@ -174,9 +175,9 @@ internal static class LossDescription
                 + "the missing commits are still there.";
         if (copies.IsFetchRefused)
             yield return DescribeRefusedFetch(loss.Platform is ClusterPlatform.Pods);
-        if (loss is { HasOnlyUnknownRest: true, IsCutOff: true })
+        if (loss is { State: LossState.UnknownEnd, IsCutOff: true })
             yield return "Its WAL went on after the saved part.";
-        if (loss.HasOnlyUnknownRest && !isReverted && (copies.AwaitsHook || loss.UnmergedHolders.Count > 0))
+        if (loss.State is LossState.UnknownEnd && !isReverted && (copies.AwaitsHook || loss.UnmergedHolders.Count > 0))
             yield return $"If the disk of {loss.Instance} is lost, dismiss this warning.";
     }
 
@@ -207,7 +208,7 @@ internal static class LossDescription
             ? "Look for archived WAL"
             : PlatformAdvice.FindWal(loss.Platform, WriterOf(loss));
 
-    static string WriterOf(Loss loss) => loss.HasUnknownWriter ? "the members" : loss.Instance.Name;
+    static string WriterOf(Loss loss) => loss.Origin is LossOrigin.History ? "the members" : loss.Instance.Name;
 
     static bool IsSaved(Loss loss) =>
         loss is { IsExact: true, Export.Gaps: [] } && loss.Export.Commits >= loss.Count.Commits;
@@ -236,7 +237,7 @@ internal static class LossDescription
                 loss.Copies.Holders[0]
             ),
             (LossStep.Rescue, _) => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
-            (LossStep.Wait, _) when loss.HasOnlyUnknownRest => (
+            (LossStep.Wait, _) when loss.State is LossState.UnknownEnd => (
                 $"Let {loss.Instance} rejoin, so that Primacy can read the end of its WAL",
                 null
             ),
@@ -261,10 +262,10 @@ internal static class LossDescription
     static string LastCheckOf(Loss loss) =>
         loss switch
         {
-            { HasOnlyUnknownRest: true, IsCutOff: true } =>
+            { State: LossState.UnknownEnd, IsCutOff: true } =>
                 "Merge its later WAL from the archive, or compare with the records of the application, "
                     + "and then close this warning",
-            { HasOnlyUnknownRest: true } =>
+            { State: LossState.UnknownEnd } =>
                 "Compare the last moments with the records of the application, and then close this warning",
             { UnmergedHolders: [var holder, ..] } =>
                 $"Copy the missing rows from {holder} by hand, and then close this alert",

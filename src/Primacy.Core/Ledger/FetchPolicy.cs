@@ -37,7 +37,7 @@ internal static class FetchPolicy
 
     /// <summary>A standby that was ahead has a part of the branch. An unknown writer may be the primary now.</summary>
     static bool MayHaveAnotherCopy(Loss loss, InstanceId member) =>
-        (member != loss.Kept || loss.HasUnknownWriter) && loss.Outcome?.Kind is not LossEnding.NothingLost;
+        (member != loss.Kept || loss.Origin is LossOrigin.History) && loss.Outcome?.Kind is not LossEnding.NothingLost;
 
     /// <summary>
     /// Checks the history that lies beside some segments. Two histories can have one number, and the primary's own WAL

@@ -73,7 +73,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var loss = change(before);
         if (loss == before)
             return this;
-        if (loss is { Outcome: null, HasOnlyUnknownRest: true } && !incident.Verdict.IsUnconfirmed)
+        if (loss is { Outcome: null, State: LossState.UnknownEnd } && !incident.Verdict.IsUnconfirmed)
             return ContinueAsWarning(incident, loss);
         if (before.Outcome is not { } outcome)
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });

@@ -16,7 +16,7 @@ internal static class LossReports
     /// is accepted without that.
     /// </summary>
     public static bool Admits(this LossLedger ledger, Loss rescue, ClusterView view) =>
-        ledger.Knows(rescue, view) || !ledger.Losses.Any(one => one is { Outcome: null, IsOnlyReported: true });
+        ledger.Knows(rescue, view) || !ledger.Losses.Any(one => one is { Outcome: null, Origin: LossOrigin.Rescue });
 
     /// <summary>Checks whether an entry, or the history of a primary, has the fork of a rescue.</summary>
     public static bool Knows(this LossLedger ledger, Loss rescue, ClusterView view) =>
@@ -91,7 +91,10 @@ internal static class LossReports
             {
                 var isDismissal =
                     shared.Outcome?.Kind is LossEnding.Accepted
-                    || (shared is { Outcome.Kind: LossEnding.Merged, IsExact: false } && loss.HasOnlyUnknownRest);
+                    || (
+                        shared is { Outcome.Kind: LossEnding.Merged, IsExact: false }
+                        && loss.State is LossState.UnknownEnd
+                    );
                 var isAccepted =
                     isDismissal && !loss.HasMoreCommitsThan(shared) && shared.UndoneDismissals >= loss.UndoneDismissals;
                 // Replicas probe at different moments, so another position does not show that a branch has grown.

@@ -59,7 +59,7 @@ internal static class UnseenPromotions
         && loss switch
         {
             { Branch.Lineage: { } own } => own == lineage,
-            { IsOnlyReported: true, Fork: { } reported } => reported == fork,
+            { Origin: LossOrigin.Rescue, Fork: { } reported } => reported == fork,
             _ => true,
         };
 

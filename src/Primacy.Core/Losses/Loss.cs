@@ -42,6 +42,29 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The reason why it is closed; null while it is open.</summary>
     public LossOutcome? Outcome { get; init; }
 
+    public LossState State =>
+        this switch
+        {
+            // Scripts before version 0.4 do not state how far they reach.
+            { IsCountMerged: true } when UncountedBytes == 0 || Count.To is null => IsExact
+                ? LossState.Merged
+                : LossState.UnknownEnd,
+            { IsCounted: true, IsCountMerged: false } => LossState.CountedCommits,
+            { HasUncountedCommit: true } => LossState.UncountedCommit,
+            { IsCounted: true } => LossState.WalAfterMerge,
+            { UncountedBytes: > 0, ExpectsNoCommit: false } => LossState.UnreadWal,
+            _ => LossState.Possible,
+        };
+
+    public LossOrigin Origin =>
+        Branch switch
+        {
+            { Reached: not null } => LossOrigin.Observed,
+            { Lineage: not null } => LossOrigin.History,
+            { SeenAt: null } => LossOrigin.Rescue,
+            _ => Timeline is null ? LossOrigin.RewindLabel : LossOrigin.Observed,
+        };
+
     /// <summary>The best export; null if none is known.</summary>
     public LossExport? Export => CopyPolicy.FindBest(Copies.Exports);
 
@@ -82,7 +105,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public bool IsCutOff => !Count.ReachesEnd && Branch.CutOffAt >= (Count.To ?? Fork);
 
     /// <summary>True if the end of an alert has named this unknown rest, and nothing shows that there is one.</summary>
-    public bool IsReminder => (HasOnlyUnknownRest || IsUnknownRestOfAnother) && !IsCutOff;
+    public bool IsReminder => (State is LossState.UnknownEnd || IsUnknownRestOfAnother) && !IsCutOff;
 
     /// <summary>True if another entry has all of its known commits, so that it has nothing to merge.</summary>
     public bool IsUnknownRestOfAnother => Branch.IsRest && !IsCertain;
@@ -94,9 +117,8 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The scripts of all databases list the same transactions.</summary>
     long Listed => Merges.Max(merge => (long?)merge.Listed) ?? 0;
 
-    /// <summary>True if something is known to be missing; otherwise that is only not ruled out.</summary>
-    public bool IsCertain =>
-        !HasOnlyUnknownRest && (IsCounted || HasUncountedCommit || (UncountedBytes > 0 && !ExpectsNoCommit));
+    /// <summary>True if commits or WAL are known to be lost; otherwise that is only not ruled out.</summary>
+    public bool IsCertain => State is not (LossState.Possible or LossState.UnknownEnd);
 
     /// <summary>
     /// True for a synchronous primary, and for a side of a split that had no client until its last count.
@@ -113,15 +135,6 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
 
     /// <summary>True if it has stopped in plain sight, and was never observed beyond the fork.</summary>
     public bool MayBeIdleCrash => Branch.WasSeenToStop && Branch.Reached <= Fork && !IsCertain;
-
-    /// <summary>True if only a rescue has shown it, so that it may be named after a host.</summary>
-    public bool IsOnlyReported => Branch is { Reached: null, Lineage: null, SeenAt: null };
-
-    /// <summary>True if only a history shows it, so that it is named after its timeline.</summary>
-    public bool HasUnknownWriter => Branch is { Reached: null, Lineage: not null };
-
-    /// <summary>True if only the label of pg_rewind shows it, on a member that was last seen as a standby.</summary>
-    public bool IsOnlyRewound => Timeline is null && Branch is { Reached: null, SeenAt: not null };
 
     /// <summary>Distinguishes the losses of a cluster, in the same way at all replicas of Primacy.</summary>
     public string Label =>
@@ -147,23 +160,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         && !Count.Databases.Except(Merges.Select(merge => merge.Database)).Any()
         && (Missing == 0 || (Count.Databases.Count > 0 && Count.Databases.All(IsMergedDatabase)));
 
-    /// <summary>
-    /// True if the merges cover all known WAL. Scripts before version 0.4 do not state how far they reach.
-    /// </summary>
-    public bool IsMerged => IsCountMerged && (UncountedBytes == 0 || Count.To is null);
-
-    /// <summary>
-    /// True if all known WAL is merged, but the end of the branch is unknown. A server acknowledges a commit before it
-    /// sends it, so the recording of a crash may lack the last ones.
-    /// </summary>
-    public bool HasOnlyUnknownRest => IsMerged && !IsExact;
-
-    /// <summary>True if all known commits are merged. Further WAL may have been observed.</summary>
-    public bool AreKnownCommitsMerged => IsCountMerged && !HasUncountedCommit;
+    /// <summary>True if the merges cover all known WAL.</summary>
+    public bool IsMerged => State is LossState.UnknownEnd or LossState.Merged;
 
     /// <summary>The holders, unless the merges cover all that they have.</summary>
     public EquatableArray<InstanceId> UnmergedHolders =>
-        AreKnownCommitsMerged && Copies.HeldTo <= Count.To ? [] : Copies.Holders;
+        IsCountMerged && !HasUncountedCommit && Copies.HeldTo <= Count.To ? [] : Copies.Holders;
 
     /// <summary>Checks for a higher count, or for a recorded commit where a loss was merely possible.</summary>
     public bool HasMoreCommitsThan(Loss other) =>
@@ -178,7 +180,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         && (Branch.Lineage is null || other.Branch.Lineage is null || Branch.Lineage == other.Branch.Lineage)
         // Two members on one timeline can have a branch each. Without a position, the name is not that of a member.
         && (Instance == other.Instance || Branch.Reached is null || other.Branch.Reached is null)
-        && (Instance == other.Instance || !IsOnlyRewound);
+        && (Instance == other.Instance || Origin is not LossOrigin.RewindLabel);
 
     /// <summary>
     /// Returns the position up to which its export has an earlier branch; null if it has none of it. A member that is
@@ -232,7 +234,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         {
             ({ } own, { } others) => own == others || (Branch.SeenAt < others.At && other.Branch.SeenAt < own.At),
             (null, null) => Fork is null || other.Fork is null ? Outcome is null : Fork == other.Fork,
-            _ => Fork == other.Fork && (IsOnlyReported || other.IsOnlyReported),
+            _ => Fork == other.Fork && (Origin is LossOrigin.Rescue || other.Origin is LossOrigin.Rescue),
         };
 
     bool IsMergedDatabase(string database) =>

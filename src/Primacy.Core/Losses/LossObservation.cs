@@ -39,7 +39,7 @@ internal static class LossObservation
                 // With a position, a report would no longer be recognised as the branch that the tracker finds later.
                 Reached = diverged
                     .Where(one =>
-                        !loss.IsOnlyReported
+                        loss.Origin is not LossOrigin.Rescue
                         && IsPositionCertain(view, one)
                         && !IsOfShutdown(loss, one, FindSegmentBytes(view))
                     )

@@ -25,7 +25,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     /// <summary>A loss that was dismissed, or may be larger than its merge, is not shown as a success.</summary>
     public Severity Severity =>
         IsOpen ? Incident.Verdict.Severity
-        : Loss is { IsMerged: true, IsExact: true } ? Severity.None
+        : Loss.State is LossState.Merged ? Severity.None
         : Severity.Info;
 
     public string Label =>
@@ -57,14 +57,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
         IsOpen && !Loss.IsMerged && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
 
     /// <summary>True if no copy has anything to merge.</summary>
-    public bool OffersDismissal =>
-        IsOpen
-        && (
-            Loss.IsMerged
-            || (
-                Loss is { Copies.AwaitsHook: false, Copies.FetchObstacle: null } && Loss.FindSource() is LossSource.None
-            )
-        );
+    public bool OffersDismissal => IsOpen && (Loss.IsMerged || LossDescription.StepOf(Loss) is LossStep.Dismiss);
 
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [("detected", RepairStepState.Done), ("rows saved", StateOfExport), ("merged", StateOfMerge)];

@@ -1,0 +1,21 @@
+using Primacy.Losses;
+using Xunit;
+
+namespace Primacy.Ledger;
+
+public sealed class LossStateTests
+{
+    [Fact]
+    public void State_FollowsTheEvidence_FromTheForkToTheMerge()
+    {
+        var possible = new Loss(new("a"), new("b"), new(3), new(0x5000));
+        var unread = possible with { Branch = new() { Reached = new(0x5400) } };
+        var recorded = unread with { Count = new() { LastCommit = new(0x5200) } };
+        var counted = recorded.WithCount(2, isExact: false, to: new(0x5200));
+        var merged = counted.WithMerges([new("shop", default, Carried: 2, Held: 0, Exported: 2)]);
+        var read = merged.WithCount(2, isExact: false, to: new(0x5400));
+        Loss[] steps = [possible, unread, recorded, counted, merged, read, read.WithCount(2, isExact: true)];
+
+        Assert.Equal(Enum.GetValues<LossState>(), steps.Select(loss => loss.State));
+    }
+}
