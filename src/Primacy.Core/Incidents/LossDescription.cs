@@ -71,7 +71,8 @@ internal static class LossDescription
             { Missing: > 0 and var count } =>
                 $"That left out {(loss.IsExact ? "" : "at least ")}{HumanReadable.Count(count, "transaction")}."
                     + (loss.HasUncountedCommit ? " Later commits are missing, too, and are not counted." : ""),
-            _ => $"That {(loss.IsCertain ? "left" : "may have left")} out later commits.",
+            { State: LossState.Possible or LossState.UnreadWal } => "That may have left out later commits.",
+            _ => "That left out later commits.",
         };
 
     /// <summary>The former primary can be the primary again, after it was rewound.</summary>
@@ -86,6 +87,8 @@ internal static class LossDescription
             { State: LossState.CountedCommits, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {source} "
                     + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
+            { State: LossState.UnreadWal } =>
+                $"Commits of {source} may be missing on {loss.Kept}: some WAL was neither replicated nor read.",
             { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
                 $"The WAL of {source} goes on after the merged part, and the rest is missing on {loss.Kept}.",
             { IsCertain: true, UncountedBytes: > 0, MayEndWithPadding: true } =>

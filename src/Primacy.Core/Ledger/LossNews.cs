@@ -18,6 +18,9 @@ internal static class LossNews
     /// <summary>The time for which a reading holds back an alert, or its change from a warning to critical.</summary>
     static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(20);
 
+    /// <summary>The time for counting the WAL of a member that has answered, which may be rewound first.</summary>
+    static readonly TimeSpan CountWaitMax = TimeSpan.FromSeconds(45);
+
     /// <summary>The time for which a reading holds back other changes.</summary>
     static readonly TimeSpan UpdateWaitMax = TimeSpan.FromMinutes(5);
 
@@ -29,7 +32,8 @@ internal static class LossNews
 
     /// <summary>Checks for a known loss whose alert only waits for a reading.</summary>
     public static bool IsAlertHeld(Incident incident, DateTimeOffset now) =>
-        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true, Copies.ReadingSince: not null } loss }
+        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true } loss }
+        && (loss.Copies.ReadingSince is not null || AwaitsCount(loss, now))
         && HasLasted(incident, loss, now);
 
     /// <summary>Checks whether the next state of a firing loss has something that its receivers lack.</summary>
@@ -43,7 +47,11 @@ internal static class LossNews
         (now - pending.Since).Duration() >= (loss.IsCertain ? CertainDelay : PossibleDelay);
 
     static bool IsBeingRead(Loss loss, DateTimeOffset now, TimeSpan limit) =>
-        (now - loss.Copies.ReadingSince)?.Duration() < limit;
+        (now - loss.Copies.ReadingSince)?.Duration() < limit || AwaitsCount(loss, now);
+
+    /// <summary>A position proves no commit: a shutdown alone can skip the rest of a segment.</summary>
+    static bool AwaitsCount(Loss loss, DateTimeOffset now) =>
+        loss.State is LossState.UnreadWal && (now - loss.Copies.CountableSince)?.Duration() < CountWaitMax;
 
     static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCertain;
 

@@ -68,6 +68,7 @@ internal static class LossReports
                 IsReadable = false,
                 FetchObstacle = null,
                 ReadingSince = null,
+                CountableSince = null,
             },
             // Without them, a new replica would take the warning after a merge for a loss that is still to be merged.
             Merges = loss is { Outcome: null, IsMerged: true } ? loss.Merges : [],

@@ -32,6 +32,11 @@ internal sealed record LossCopies
     /// </summary>
     public DateTimeOffset? ReadingSince { get; init; }
 
+    /// <summary>
+    /// The first answer of a holder while only a position indicates the loss; otherwise null. It is not stored.
+    /// </summary>
+    public DateTimeOffset? CountableSince { get; init; }
+
     /// <summary>The best export on each host.</summary>
     public EquatableArray<LossExport> Exports { get; init; }
 

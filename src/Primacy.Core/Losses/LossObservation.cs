@@ -29,7 +29,7 @@ internal static class LossObservation
         );
         EquatableArray<InstanceId> holders = [.. remaining.Union(diverged.Select(one => one.Instance))];
         var ends = holders.Select(holder => FindEndOn(holder, loss, view)).ToList();
-        return loss with
+        var observed = loss with
         {
             Fork = loss.Fork ?? FindFork(loss, view),
             // An HA manager shows only on servers that answer.
@@ -55,6 +55,7 @@ internal static class LossObservation
                 IsReadable = diverged.Any(one => view[one.Instance] is { State: not null }),
             },
         };
+        return observed with { Copies = observed.Copies with { CountableSince = FindCountableSince(observed, view) } };
     }
 
     /// <summary>Checks whether a person has removed a member. A pod can vanish by itself.</summary>
@@ -76,6 +77,14 @@ internal static class LossObservation
                 ? lineage == Lineage.Of(view, primary) && (primary.Id == loss.Instance || loss.Branch.SeenAt is null)
                 : primary.Id == loss.Instance && primary.Id != loss.Kept
         );
+
+    /// <summary>
+    /// The time outlasts a rewind, after which the WAL is fetched. The sides of a split were counted while it lasted.
+    /// </summary>
+    static DateTimeOffset? FindCountableSince(Loss loss, ClusterView view) =>
+        loss is { State: LossState.UnreadWal, Branch.Split: null, IsOfRestore: false }
+            ? loss.Copies.CountableSince ?? (loss.Copies.IsReadable ? view.At : null)
+            : null;
 
     /// <summary>Returns how far a standby has the branch; null if its disk may have more than it shows.</summary>
     static Lsn? FindEndOn(InstanceId holder, Loss loss, ClusterView view) =>

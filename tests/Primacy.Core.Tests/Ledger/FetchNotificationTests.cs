@@ -90,6 +90,37 @@ public sealed class FetchNotificationTests
         );
     }
 
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(30, 0)]
+    [InlineData(0, 6)]
+    [InlineData(30, 6)]
+    public void Position_OfAMemberThatAnswers_IsCriticalOnlyWithACommit(int before, int commits)
+    {
+        Wait(before);
+        ReturnAsStandby();
+        _cluster.Poll("a refused");
+        Wait(35);
+        Assert.DoesNotContain(Notified, one => one.Contains("Critical", StringComparison.Ordinal));
+
+        Decode(commits);
+
+        Assert.Equal(commits > 0, Notified.Any(one => one.Contains("Critical", StringComparison.Ordinal)));
+    }
+
+    [Theory]
+    [InlineData(0, "Fired")]
+    [InlineData(30, "Changed")]
+    public void Position_ThatIsNotCountedInTime_IsCritical(int before, string kind)
+    {
+        Wait(before);
+        ReturnAsStandby();
+
+        Wait(45);
+
+        Assert.StartsWith($"{kind} Critical: Commits of a may be missing", Notified[^1], StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Decoding_ThatFails_NotifiesTheSavedWal()
     {
@@ -134,6 +165,7 @@ public sealed class FetchNotificationTests
                 Newest.Loss! with
                 {
                     Branch = Newest.Loss!.Branch with { Reached = new Lsn(0x100_0000) },
+                    Count = new() { LastCommit = new(0x5200) },
                 }
             )
         );
@@ -144,6 +176,13 @@ public sealed class FetchNotificationTests
             "At least 6 transactions of timeline 2 are missing on a.",
             LossDescription.AmountOf(new(new("a"), new("a"), new(2), new(0x5000)) { Count = new() { Commits = 6 } })
         );
+
+    void ReturnAsStandby()
+    {
+        _cluster.Poll("a standby tl=3 lsn=0/20000A0 started=1s", "lineage a tl=3");
+        Wait(2);
+        Assert.Equal(LossState.UnreadWal, Newest.Loss!.State);
+    }
 
     void Fetch()
     {

@@ -31,7 +31,7 @@ public sealed class LossLedgerTests
     Loss Newest => Assert.IsType<Loss>(Incidents[^1].Loss);
 
     [Theory]
-    [InlineData(Ahead, 3, "Fired: At least 512 bytes of the WAL of a is missing on b.")]
+    [InlineData(Ahead, 3, "Fired: Commits of a may be missing on b: some WAL was neither replicated nor read.")]
     [InlineData(Old, 30, "Fired: The last commits of a may be missing on b: the loss is unknown.")]
     public void Failover_WithoutProof_FiresOnceAfterItsDelay(string last, int seconds, string expected)
     {
@@ -48,8 +48,8 @@ public sealed class LossLedgerTests
     }
 
     [Theory]
-    [InlineData(false, "Fault. At least 512 bytes of the WAL of a is missing on b.")]
-    [InlineData(true, "At least 512 bytes of the WAL of a is missing on b. Fault.")]
+    [InlineData(false, "Fault. Commits of a may be missing on b: some WAL was neither replicated nor read.")]
+    [InlineData(true, "Commits of a may be missing on b: some WAL was neither replicated nor read. Fault.")]
     public void Status_CriticalVerdict_StillShowsTheLoss(bool needsRejoin, string expected)
     {
         FailOver(Ahead);
@@ -502,8 +502,8 @@ public sealed class LossLedgerTests
     }
 
     [Theory]
-    [InlineData("", "At least 512 bytes")]
-    [InlineData("@before", "b was restored to an earlier point (before). That left out later commits.")]
+    [InlineData("", "Commits of a may be missing")]
+    [InlineData("@before", "b was restored to an earlier point (before). That may have left out later commits.")]
     public void Branch_LeftAtARecoveryTarget_IsNamedARestore_AndMutedByMaintenance(string reason, string expected)
     {
         var window = new RecurringMaintenance("orders", [], default, TimeSpan.FromDays(1), "").Newest(_cluster.Now)!;
