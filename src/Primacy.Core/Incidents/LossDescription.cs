@@ -60,8 +60,11 @@ internal static class LossDescription
                 $"{loss.Kept} was restored to an earlier point ({target}). {RestoredAmountOf(loss)}",
             { IsOfRestore: true, IsMerged: false } =>
                 $"{loss.Kept} has returned with an earlier state of its data. {RestoredAmountOf(loss)}",
-            _ => LostAmountOf(loss, SourceOf(loss)),
+            _ => LostAmountOf(loss, SourceOf(loss), PrimaryOf(loss)),
         };
+
+    /// <summary>Names the server that lacks the commits, and gets their merge.</summary>
+    public static string PrimaryOf(Loss loss) => loss.IsKeptReplaced ? "the primary" : loss.Kept.Name;
 
     static string RestoredAmountOf(Loss loss) =>
         loss switch
@@ -79,23 +82,23 @@ internal static class LossDescription
     static string SourceOf(Loss loss) =>
         loss.Instance == loss.Kept ? HumanReadable.Timeline(loss.Timeline) : loss.Instance.Name;
 
-    static string LostAmountOf(Loss loss, string source) =>
+    static string LostAmountOf(Loss loss, string source, string primary) =>
         loss switch
         {
             { State: LossState.UnknownEnd } =>
                 $"All saved transactions of {source} are back, but its last ones may be unsaved.",
             { State: LossState.CountedCommits, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {source} "
-                    + $"{(count == 1 ? "is" : "are")} missing on {loss.Kept}.",
+                    + $"{(count == 1 ? "is" : "are")} missing on {primary}.",
             { State: LossState.UnreadWal } =>
-                $"Commits of {source} may be missing on {loss.Kept}: some WAL was neither replicated nor read.",
+                $"Commits of {source} may be missing on {primary}: some WAL was neither replicated nor read.",
             { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
-                $"The WAL of {source} goes on after the merged part, and the rest is missing on {loss.Kept}.",
+                $"The WAL of {source} goes on after the merged part, and the rest is missing on {primary}.",
             { IsCertain: true, UncountedBytes: > 0, MayEndWithPadding: true } =>
-                $"A part of the WAL of {source} is missing on {loss.Kept}.",
+                $"A part of the WAL of {source} is missing on {primary}.",
             { IsCertain: true, UncountedBytes: > 0 and var bytes } =>
-                $"At least {HumanReadable.Bytes(bytes)} of the WAL of {source} is missing on {loss.Kept}.",
-            _ => $"The last commits of {source} may be missing on {loss.Kept}: the loss is unknown.",
+                $"At least {HumanReadable.Bytes(bytes)} of the WAL of {source} is missing on {primary}.",
+            _ => $"The last commits of {source} may be missing on {primary}: the loss is unknown.",
         };
 
     static string DetailOf(Loss loss)

@@ -125,6 +125,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
             }
             if (branches.Undisputed is { } id && view[id] is { } primary)
                 ledger = ledger.CompareWithPrimary(incident.Key, loss, view, primary);
+            if (loss.Outcome is null && branches.Undisputed is { } current)
+                ledger = ledger.Update(incident.Key, one => one with { IsKeptReplaced = one.Kept != current });
             if (loss.Outcome is null || Reverts.HasHolders(loss))
                 ledger = ledger.Update(incident.Key, one => one.WithView(view));
         }

@@ -33,6 +33,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if it was opened beside another loss of the same member and timeline number.</summary>
     public bool IsTwin { get; init; }
 
+    /// <summary>True if another member than <see cref="Kept"/> is the primary by now. It is not stored.</summary>
+    public bool IsKeptReplaced { get; init; }
+
     /// <summary>The way in which the members are run, for the next step.</summary>
     public ClusterPlatform Platform { get; init; }
 

@@ -292,7 +292,14 @@ internal static class LossEvidence
         var lost = loss
             .Merges.Where(one => unmerged.Contains(one.Database) && one.MayBeLostOn(lineage, reverts))
             .ToList();
-        return lost.Count == 0 ? loss : loss with { Kept = primary, Merges = [.. loss.Merges.Except(lost)] };
+        return lost.Count == 0
+            ? loss
+            : loss with
+            {
+                Kept = primary,
+                IsKeptReplaced = false,
+                Merges = [.. loss.Merges.Except(lost)],
+            };
     }
 
     /// <summary>Another count may have left those transactions out already.</summary>

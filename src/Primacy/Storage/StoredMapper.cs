@@ -39,6 +39,7 @@ internal static partial class StoredMapper
     [MapPropertyFromSource(nameof(Loss.Branch))]
     [MapPropertyFromSource(nameof(Loss.Count))]
     [MapPropertyFromSource(nameof(Loss.Copies))]
+    [MapperIgnoreTarget(nameof(Loss.IsKeptReplaced))]
     public static partial Loss ToLoss(this StoredLoss stored);
 
     public static partial StoredBranchTracker ToStored(this BranchTracker tracker);

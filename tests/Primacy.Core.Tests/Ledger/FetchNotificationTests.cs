@@ -171,6 +171,22 @@ public sealed class FetchNotificationTests
         );
 
     [Fact]
+    public void Loss_AfterASwitchover_IsMissingOnThePrimary()
+    {
+        Decode(6);
+
+        _cluster.Poll(
+            "b refused",
+            "c primary tl=5 lsn=0/5300 recovered=0/5200 streamed",
+            "lineage c tl=5 from=3@0/5000,4@0/5200"
+        );
+        Wait(5);
+
+        var status = IncidentStatus.Of(_cluster.Ledger.Incidents[0]);
+        Assert.Equal("6 transactions of a are missing on the primary.", status.Headline);
+    }
+
+    [Fact]
     public void Loss_OfThePresentPrimary_IsNamedByItsTimeline() =>
         Assert.Equal(
             "At least 6 transactions of timeline 2 are missing on a.",

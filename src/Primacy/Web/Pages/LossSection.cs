@@ -20,6 +20,8 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
 
     public IncidentStatus Status { get; } = IncidentStatus.Of(Incident);
 
+    public string Primary => LossDescription.PrimaryOf(Loss);
+
     public bool IsOpen => Incident.Phase is not IncidentPhase.Resolved;
 
     /// <summary>A loss that was dismissed, or may be larger than its merge, is not shown as a success.</summary>
