@@ -29,11 +29,15 @@ internal static class FetchPolicy
             && !(loss.Count.ReachesEnd && (hasRows || loss.Outcome is not null));
     }
 
-    /// <summary>Checks whether a member works again, and may have kept WAL of a branch.</summary>
+    /// <summary>Checks whether a member answers, and may have kept WAL of a branch.</summary>
     public static bool MayAsk(Loss loss, Member member) =>
-        member.State is { Upstream.IsStreaming: true } or { Role: ServerRole.Primary }
+        member.State is not null
         && loss.IsOfSystem(member.State.System)
         && (member.Id == loss.Instance || MayHaveAnotherCopy(loss, member.Id));
+
+    /// <summary>Checks whether a member works again, so that no rewind is still to come.</summary>
+    public static bool HasRejoined(Member member) =>
+        member.State is { Upstream.IsStreaming: true } or { Role: ServerRole.Primary };
 
     /// <summary>A standby that was ahead has a part of the branch. An unknown writer may be the primary now.</summary>
     static bool MayHaveAnotherCopy(Loss loss, InstanceId member) =>

@@ -31,10 +31,13 @@ internal static class FetchJobs
         }
     }
 
-    /// <summary>A failure of the connection says nothing about an earlier obstacle.</summary>
+    /// <summary>A failed connection, or a search of fewer places, says nothing about an earlier obstacle.</summary>
     public static SavingState WithResult(SavingState state, SavingJob.Fetch job, JobResult result)
     {
-        var others = state.Obstacles.Where(one => (one.Job.Branch, one.Job.Member) != (job.Branch, job.Member));
+        var others = state.Obstacles.Where(one =>
+            (one.Job.Branch, one.Job.Member) != (job.Branch, job.Member)
+            || (job.IsBeforeRejoin && !one.Job.IsBeforeRejoin)
+        );
         return result.Outcome switch
         {
             JobOutcome.Done => state with { Obstacles = [.. others] },
@@ -95,7 +98,7 @@ internal static class FetchJobs
     {
         var hasHook = facts.Hooks.Any(one => one.Instance == loss.Instance && one.Rewind is HookState.Installed);
         var hasAnswered = state.Attempts.Any(one =>
-            one is { Key: SavingJob.Fetch job, Value.Outcome: JobOutcome.Done }
+            one is { Key: SavingJob.Fetch { IsBeforeRejoin: false } job, Value.Outcome: JobOutcome.Done }
             && (job.Branch, job.Member) == (BranchKey.Of(loss), loss.Instance)
         );
         return (loss.Copies.AwaitsHook || (loss.Outcome is null && hasHook))
@@ -128,8 +131,13 @@ internal static class FetchJobs
                 continue;
             foreach (var member in view.Members.OrderBy(one => one.Id != loss.Instance))
             {
-                if (member.State is { } server && FindKind(state, loss, member) is { } kind)
-                    yield return (new(BranchKey.Of(loss), member.Id, server.StartedAt, kind), loss);
+                if (member.State is not { } server || FindKind(state, loss, member) is not { } kind)
+                    continue;
+                var job = new SavingJob.Fetch(BranchKey.Of(loss), member.Id, server.StartedAt, kind)
+                {
+                    IsBeforeRejoin = kind is not FetchKind.StandbyWal && !FetchPolicy.HasRejoined(member),
+                };
+                yield return (job, loss);
             }
         }
     }

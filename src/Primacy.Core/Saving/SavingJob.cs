@@ -40,7 +40,11 @@ internal abstract record SavingJob
 
     /// <summary>Saves what a member has of a branch. Each postmaster is asked once for each purpose.</summary>
     public sealed record Fetch(BranchKey Branch, InstanceId Member, DateTimeOffset StartedAt, FetchKind Kind)
-        : SavingJob;
+        : SavingJob
+    {
+        /// <summary>True if only the copies of its hook are read. It is asked again after its rejoin.</summary>
+        public bool IsBeforeRejoin { get; init; }
+    }
 
     /// <summary>Reads the recordings on disk, and gives the ledger its copies.</summary>
     public sealed record List : SavingJob;

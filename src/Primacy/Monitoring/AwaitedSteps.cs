@@ -28,5 +28,5 @@ internal static class AwaitedSteps
         loss is { Copies.AwaitsHook: true, Merges: [] }
         && loss.FindSource() is LossSource.None or LossSource.StoppedMember
         && snapshot.View[loss.Instance] is { } former
-        && !FetchPolicy.MayAsk(loss, former);
+        && !(FetchPolicy.HasRejoined(former) && FetchPolicy.MayAsk(loss, former));
 }

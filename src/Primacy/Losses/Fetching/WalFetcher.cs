@@ -10,7 +10,7 @@ using Primacy.Wal;
 namespace Primacy.Losses.Fetching;
 
 /// <summary>
-/// Fetches abandoned WAL from the members that have rejoined, and stores it like a recording, beside the rows that
+/// Fetches abandoned WAL from the members that answer, and stores it like a recording, beside the rows that
 /// their hooks have exported.
 /// </summary>
 internal sealed partial class WalFetcher(
@@ -38,7 +38,7 @@ internal sealed partial class WalFetcher(
                 ? new(JobOutcome.Refused, LossDescription.DescribeRefusedFetch(cluster.Policy.InPods))
                 : JobResult.Done;
         var request = new Request(view.Cluster, loss, member.Id, state, lineage);
-        var (all, longest) = await FindLongestAsync(files, request);
+        var (all, longest) = await FindLongestAsync(files, request, FetchPolicy.HasRejoined(member));
         var lackOfRows = await SaveRowsAsync(request, files, all);
         var result = lackOfRows is null ? JobResult.Done : new(JobOutcome.Failed, lackOfRows);
         if (longest is not var (branch, found))
@@ -111,12 +111,15 @@ internal sealed partial class WalFetcher(
     /// <summary>Returns the directories that have the branch, and the one that reaches furthest.</summary>
     static async Task<(List<(RemoteBranch, FoundWal)> All, (RemoteBranch, FoundWal)? Longest)> FindLongestAsync(
         MemberFiles files,
-        Request request
+        Request request,
+        bool hasRejoined
     )
     {
         var (loss, all) = (request.Loss, new List<(RemoteBranch, FoundWal Wal)>());
         var places = new List<RemoteBranch>();
-        foreach (var place in (await files.ListKeptAsync()).Append(MemberFiles.OwnWal))
+        // The proofs about pg_wal assume that its rewind is over.
+        string[] leftovers = hasRejoined ? [MemberFiles.OwnWal] : [];
+        foreach (var place in (await files.ListKeptAsync()).Concat(leftovers))
         {
             if (
                 await RemoteBranch.OpenAsync(files, place, request.State.System, request.Timeline) is not { } branch

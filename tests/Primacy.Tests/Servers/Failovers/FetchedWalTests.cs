@@ -239,6 +239,19 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task KeptWal_OfAMemberThatCannotStream_IsFetched()
+    {
+        await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
+        await CrashAsync(Update, Insert);
+        await _server.ShellAsync($"mkdir -p {Data}.rescue/rescue-1 && cp -r {Data}/pg_wal {Data}.rescue/rescue-1");
+        await RewindAsync();
+
+        await _lab.DetachAsync(1, Cancellation);
+
+        await AssertRecoversAsync();
+    }
+
+    [Fact]
     public async Task KeptWal_ThatDoesNotFit_IsAKnownLossWithoutAdviceToDismiss()
     {
         await _server.SqlAsync(1, "ALTER ROLE primacy SUPERUSER");
