@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Cli.Recover;
 using Primacy.DataDirectory;
 using Primacy.Files;
@@ -22,24 +23,50 @@ internal static class MemberPruning
             if (!Directory.Exists(data))
                 throw new RejoinException($"{data} is not a directory");
             var mayBeNeeded = body.Force || TimeSpan.FromSeconds(body.OlderThanSeconds).TotalDays < FetchDays;
-            if (mayBeNeeded && body.Cluster is null)
-                throw new RejoinException(
-                    $"with --force or an age under {FetchDays}d, name the cluster, so that its open losses are checked"
-                );
-            if (
-                mayBeNeeded
-                && !(await IsMemberAsync(call, data, body.Cluster!) && await AreLossesClosedAsync(call, body))
-            )
-                return null;
             var before = call.Time.GetUtcNow().AddSeconds(-body.OlderThanSeconds);
             var kept = KeptRescue.List($"{RejoinDirectories.ResolveLinks(Path.GetFullPath(data))}.rescue");
-            return new(body.DryRun, [.. kept.Select(one => Prune(one, body, one.SavedAt <= before))]);
+            if (mayBeNeeded && !await IsPermittedAsync())
+                return null;
+            return new(body.DryRun, PruneAll(body));
+
+            async Task<bool> IsPermittedAsync() =>
+                body.Cluster is { } cluster
+                    ? await IsMemberAsync(call, data, cluster) && await AreLossesClosedAsync(call, body)
+                    : body.DryRun || await ConfirmAsync(call, PruneAll(body with { DryRun = true }));
+
+            List<PrunedEntry> PruneAll(PruneBody how) => kept.ConvertAll(one => Prune(one, how, one.SavedAt <= before));
         }
         catch (Exception fault) when (fault is RejoinException or IOException or UnauthorizedAccessException)
         {
             call.Report(ConsoleOutput.Sanitize(fault.Message));
             return null;
         }
+    }
+
+    /// <summary>Without the service, only the operator can know that no loss is open.</summary>
+    static async Task<bool> ConfirmAsync(CommandCall call, List<PrunedEntry> entries)
+    {
+        var prompt = new Prompt(call);
+        if (!prompt.MayAsk)
+            throw new RejoinException(
+                $"with --force or an age under {FetchDays}d, name the cluster, so that its open losses are checked. "
+                    + "If the service cannot be reached from here, run this command in a terminal, and confirm it"
+            );
+        var rows = entries
+            .FindAll(one => one.FreedBytes > 0)
+            .ConvertAll(one => new[] { one.Path, HumanReadable.Bytes((ulong)one.FreedBytes), one.State });
+        if (rows is [])
+            return true;
+        call.Screen.Table(["DIRECTORY", "TO DELETE", "STATE"], rows);
+        call.Screen.Paragraph(
+            "The service was not asked, and this data may be the only copy of lost commits. "
+                + "Run 'primacy status' on the host of the service, and continue only if this cluster has "
+                + "one primary and no open loss."
+        );
+        if (await prompt.ConfirmAsync("Delete this data for good?"))
+            return true;
+        call.Report("nothing was deleted");
+        return false;
     }
 
     /// <summary>The closed losses of another cluster say nothing about this directory.</summary>

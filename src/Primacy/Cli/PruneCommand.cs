@@ -15,7 +15,9 @@ internal static class PruneCommand
 
     static readonly Option<bool> Force = new("--force")
     {
-        Description = "Also delete unmerged data of CLUSTER, which may be the only copy. That of open losses stays.",
+        Description =
+            "Also delete unmerged data of CLUSTER, which may be the only copy. "
+            + "That of open losses stays, except with -D and no CLUSTER.",
     };
 
     static readonly Option<string?> OlderThan = new("--older-than")
@@ -69,6 +71,11 @@ internal static class PruneCommand
         if (await MemberPruning.RunAsync(call, data, body) is not { } report)
             return ExitCodes.Failed;
         call.Show(report, ApiJson.Readable.PruneReport, Write);
+        if (!call.IsJson && report.Entries.Any(one => one.State is PrunedEntry.Recent))
+            call.Screen.Paragraph(
+                "If no loss is open, --force --older-than 0 also deletes the recent copies. "
+                    + "Without the name of a cluster, that asks for your confirmation instead of asking the service."
+            );
         return ExitCodes.Success;
     }
 

@@ -48,6 +48,14 @@ public sealed class MemberPruningTests
         Assert.Contains("another database system", foreign, StringComparison.Ordinal);
         Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync(forced));
 
+        await service.StopAsync();
+        await server.ShellAsync($"echo WAL >{data}.rescue/rescue-recent/pg_wal/segment");
+        var alone = $"{TestedProgram.Path} prune -D {data} --force --older-than 0";
+        var inTerminal = $"TERM=dumb SHELL=/bin/sh script -qec '{alone}' /dev/null";
+        Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync($"! echo y | {alone} 2>/dev/null"));
+        Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync($"! echo n | {inTerminal}"));
+        Assert.Equal("*/*\n", await ListAfterAsync($"echo y | {inTerminal}"));
+
         Task<string> ListAfterAsync(string command) =>
             server.ShellAsync(
                 $"{command} >/dev/null; cd {data}.rescue; echo rescue-*/*/ | sed 's/rescue-//g; s,/ , ,g; s,/$,,'"
