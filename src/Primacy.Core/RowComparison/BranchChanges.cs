@@ -65,8 +65,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     /// <summary>The databases in which a committed transaction has moved a sequence.</summary>
     public HashSet<uint> DrawingDatabases { get; } = [];
 
-    /// <summary>True if such a transaction has changed no row. Its client may have used the number elsewhere.</summary>
-    public bool HasBareDraws { get; private set; }
+    /// <summary>The sequences moved by transactions without rows. A client may use such a number elsewhere.</summary>
+    public HashSet<RelationFile> BareDraws { get; } = [];
 
     /// <summary>Committed transactions that may have changed rows before the start of reading.</summary>
     public long CommitsWithUnknownStart { get; private set; }
@@ -260,7 +260,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         var (first, low, high, count) = file.Logged ?? (value, value, value, 0);
         file.Logged = (first, Math.Min(low, value), Math.Max(high, value), count + 1);
         if (id != 0)
-            _open.GetOrAdd(id).DrewIn = file.Id.Database;
+            _open.GetOrAdd(id).AddDrawn(file);
     }
 
     void AddStorage(in WalRecord record)
@@ -367,7 +367,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         if (transaction.DrewIn is { } database)
         {
             DrawingDatabases.Add(database);
-            HasBareDraws |= transaction.Rows.IsEmpty;
+            if (transaction.Rows.IsEmpty)
+                BareDraws.UnionWith(transaction.Drawn!.Select(file => file.Id));
         }
         _committed.Add(transaction, at);
         Log?.Add(transaction, end, Fork, hasUnknownStart);

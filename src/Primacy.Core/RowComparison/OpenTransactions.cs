@@ -73,7 +73,12 @@ internal sealed class OpenTransaction
     public List<BranchFile>? Created { get; private set; }
 
     /// <summary>The database in which it has moved a sequence; null if it has not.</summary>
-    public uint? DrewIn { get; set; }
+    public uint? DrewIn => Drawn?.First().Id.Database;
+
+    /// <summary>The sequences that it has moved; null if there are none.</summary>
+    public HashSet<BranchFile>? Drawn { get; private set; }
+
+    public void AddDrawn(BranchFile sequence) => (Drawn ??= []).Add(sequence);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Add(RowChange change)
@@ -90,7 +95,8 @@ internal sealed class OpenTransaction
         foreach (var change in subtransaction.Rows)
             Add(change);
         subtransaction.Created?.ForEach(AddCreated);
-        DrewIn ??= subtransaction.DrewIn;
+        if (subtransaction.Drawn is { } drawn)
+            (Drawn ??= []).UnionWith(drawn);
     }
 
     /// <summary>Apart from shared catalogs, a transaction changes one database only. Null if it changed none.</summary>
@@ -115,7 +121,7 @@ internal sealed class OpenTransaction
         return Created is null && DrewIn is null;
     }
 
-    public void Clear() => (_count, Created, DrewIn) = (0, null, null);
+    public void Clear() => (_count, Created, Drawn) = (0, null, null);
 }
 
 /// <summary>A change of one row.</summary>

@@ -6,7 +6,7 @@ namespace Primacy.Evidence;
 
 /// <summary>
 /// Finds the files of the tables that software writes by itself on every primary: the schema of repmgr in any database,
-/// and the configured tables. What cannot be read counts as the work of clients.
+/// the logs of job schedulers, and the configured tables. What cannot be read counts as the work of clients.
 /// </summary>
 internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, TimeProvider time)
 {
@@ -81,6 +81,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     string FilesSql(string database)
     {
         var conditions = tables
+            .Concat(JobLogs.Tables)
             .Where(one => one.Database is null || one.Database == database)
             .Select(one =>
                 $"(n.nspname = {SqlLiteral.Of(one.Schema)}"

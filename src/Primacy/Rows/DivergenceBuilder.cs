@@ -64,7 +64,7 @@ internal sealed class DivergenceBuilder(
     public static DivergedSide Describe(BranchReader side) =>
         new(side.Instance, side.Changes.Fork, side.CoveredTo, side.Changes.Commits)
         {
-            HasWorkWithoutRows = side.Changes.HasBareDraws || side.Changes.Uncounted.Commits > 0,
+            HasWorkWithoutRows = side.HasBareDraws || side.Changes.Uncounted.Commits > 0,
         };
 
     public static DivergedTableSide Describe(BranchReader side, TableChanges changes) =>
@@ -130,7 +130,10 @@ internal sealed class DivergenceBuilder(
         foreach (var (wal, session) in open)
             readable.Add(new(wal, session!, await reader.ReadRelationsAsync(session!)));
         foreach (var side in readable)
+        {
             await side.Wal.RecogniseCatalogsAsync(side.Database, cancellation);
+            await side.Wal.RecogniseJobLogsAsync(side.Session, side.Database);
+        }
         return readable;
     }
 

@@ -30,7 +30,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     public static ExportSummary Of(DataDivergence export, ClusterView? view = null)
     {
         var summary = Of(RowComparisonReport.From("", null, export), view);
-        return summary with { Sides = [.. summary.Sides.Select(one => one.With(export).Without([SavedSide.Repmgr]))] };
+        return summary with { Sides = [.. summary.Sides.Select(one => one.With(export).Without(SavedSide.Omitted))] };
     }
 
     public static ExportSummary Of(RowComparisonReport report, ClusterView? view) =>
@@ -55,7 +55,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
     /// Returns a copy for each side. A reading that has failed does not show that there is no commit.
     /// </summary>
     public IEnumerable<SavedCopy> ToCopies(string directory, EquatableArray<TablePattern> bookkeeping) =>
-        from side in Sides.Select(one => one.Without([.. bookkeeping, SavedSide.Repmgr]))
+        from side in Sides.Select(one => one.Without([.. bookkeeping, .. SavedSide.Omitted]))
         select new SavedCopy(CopyKind.Export, new(side.Instance), directory, Lsn.Parse(side.Fork))
         {
             Timeline = side.Timeline is { } timeline ? new(timeline) : null,
@@ -129,8 +129,8 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
 /// <summary>The transactions of one server in an export.</summary>
 internal sealed record SavedSide(string Instance, string Fork, long Commits, LostTable[] Tables)
 {
-    /// <summary>The tables of repmgr, which get no script.</summary>
-    public static TablePattern Repmgr { get; } = new(null, "repmgr", null);
+    /// <summary>The tables of repmgr and the logs of job schedulers, which get no script.</summary>
+    public static EquatableArray<TablePattern> Omitted { get; } = [new(null, "repmgr", null), .. JobLogs.Tables];
 
     /// <summary>The databases in which it changed anything; null unless all are known.</summary>
     public string[]? Databases { get; init; }
@@ -189,7 +189,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
             select (Rows: rows, HasRows: own.Inserted + own.Updated + own.Deleted > 0, own.Change);
         var databases = changes
             .Where(table => table.HasRows || table.Change is not null)
-            .Where(table => !Repmgr.Matches(table.Rows.Database, table.Rows.Name))
+            .Where(table => !Omitted.Any(one => one.Matches(table.Rows.Database, table.Rows.Name)))
             .Select(table => table.Rows.Database)
             .Union(
                 (report.Definitions ?? [])

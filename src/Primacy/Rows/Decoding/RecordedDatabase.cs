@@ -42,6 +42,7 @@ internal sealed class RecordedDatabase(
         await _redefined.WriteAsync(_changed.Redefined, cancellation);
         await decoder.WriteAsync(side, script, tables, cancellation);
         await NameReplacedColumnsAsync(fork);
+        await side.Wal.RecogniseJobLogsAsync(side.Session, side.Database);
         // A merge gives a sequence another file. Its first one has its OID.
         var sequences =
             from sequence in await side.Session.ReadSequencesAsync()
@@ -133,7 +134,9 @@ internal sealed class RecordedDatabase(
 
     async Task<List<ExportedTable>> OpenTablesAsync(ForkCatalog fork)
     {
-        foreach (var relation in catalog.Replaced.Where(relation => relation is { IsTable: true, IsOfRepmgr: false }))
+        foreach (
+            var relation in catalog.Replaced.Where(relation => relation is { IsTable: true, IsBookkeeping: false })
+        )
             Hold(relation, "may have been dropped, truncated or rewritten");
         var tables = new List<ExportedTable>();
         var transient = side.ListTransientTables()
@@ -142,7 +145,7 @@ internal sealed class RecordedDatabase(
         foreach (var relation in side.Database.Relations.Where(IsPlainTable).Except(catalog.Replaced))
         {
             var rows = FindRows(relation);
-            if (relation.IsOfRepmgr || (rows is null && !transient.Contains(relation)))
+            if (relation.IsBookkeeping || (rows is null && !transient.Contains(relation)))
                 continue;
             if (!MayRead(relation))
                 Hold(relation, "Primacy's role may not read");

@@ -19,7 +19,7 @@ internal sealed record ExportedSide(BranchReader Wal, DatabaseSession Session, C
     /// <summary>Returns the tables whose changed rows were all inserted and deleted again, as in a queue.</summary>
     public IEnumerable<CatalogRelation> ListTransientTables() =>
         from table in Database.Relations
-        where table is { IsTable: true, IsOfRepmgr: false, Schema: not "pg_catalog" }
+        where table is { IsTable: true, IsBookkeeping: false, Schema: not "pg_catalog" }
         where
             Log.Files.GetValueOrDefault(table.File) is { Transient: not [], Deleted.Count: 0 } file
             && !file.Present.Any()

@@ -24,6 +24,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
 
     readonly List<Gap> _gaps = [];
     readonly Dictionary<uint, TransactionSnapshot> _snapshots = [];
+    readonly HashSet<(uint Database, uint File)> _sequencesOfJobLogs = [];
     WalReader _reader = null!;
     Lsn _start;
     int? _concurrentMax;
@@ -68,6 +69,20 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
 
     /// <summary>True if all WAL since the fork was read. Transactions may have begun before it.</summary>
     public bool HasAllCommits => !FindGapsAfterFork().Any();
+
+    /// <summary>True if a client has moved a sequence without changing a row.</summary>
+    public bool HasBareDraws => Changes.BareDraws.Any(one => !_sequencesOfJobLogs.Contains((one.Database, one.Number)));
+
+    /// <summary>Finds the sequences of a database that do not count for <see cref="HasBareDraws"/>.</summary>
+    public async Task RecogniseJobLogsAsync(DatabaseSession session, CatalogDatabase database)
+    {
+        if (Changes.BareDraws.Any(one => one.Database == database.Oid))
+            _sequencesOfJobLogs.UnionWith(
+                from sequence in await session.ReadSequencesAsync()
+                where JobLogs.IsSequence(sequence.Schema, sequence.Name)
+                select (database.Oid, sequence.File)
+            );
+    }
 
     /// <summary>Reads the WAL that the server has flushed so far.</summary>
     /// <param name="fork">The last common position of the sides.</param>

@@ -4,6 +4,7 @@ using Primacy.Rows.Decoding;
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Rows.Reading;
+using Primacy.Wal;
 
 namespace Primacy.Rows.Sides;
 
@@ -56,6 +57,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         var decoded = new List<ExportedTable>();
         foreach (var (relation, changes) in BranchComparer.List(side.ToBranch()).Tables)
         {
+            // The log of pg_cron has row security, so a query of it would leave a gap.
+            if (JobLogs.IsTable(relation.Schema, relation.Name))
+                continue;
             // Queries still write the files of a decoded table, if they can.
             if (_followed.Contains(relation.Oid) && !await CanQueryAsync(relation))
                 continue;
@@ -157,12 +161,12 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 
     /// <summary>Checks whether the script gets the queried rows of a table.</summary>
     bool IsMerged(CatalogRelation table) =>
-        table is { Schema: not "pg_catalog", IsOfRepmgr: false } && !_followed.Contains(table.Oid);
+        table is { Schema: not "pg_catalog", IsBookkeeping: false } && !_followed.Contains(table.Oid);
 
     async Task<bool> NeedsDecodingAsync(CatalogRelation relation, TableChanges changes) =>
         !_followed.Contains(relation.Oid)
         && changes is { Kind: TableChangeKind.Kept, Rows: not null }
-        && relation is { Schema: not "pg_catalog", IsOfRepmgr: false, IsReadable: true }
+        && relation is { Schema: not "pg_catalog", IsBookkeeping: false, IsReadable: true }
         && !await CanQueryAsync(relation);
 
     /// <summary>False under a lock or row security, and if a query could run a function of another role.</summary>

@@ -147,6 +147,27 @@ public sealed class LedgerServiceTests
         await service.PageShowsAsync(Losses, "\"commits\":0");
     }
 
+    [Theory]
+    [InlineData("SELECT 1", 0)]
+    [InlineData("INSERT INTO t VALUES (20)", 1)]
+    public async Task Crash_DuringAScheduledJob_CountsItsWorkButNotItsLog(string job, int commits)
+    {
+        const string Log = "CREATE SCHEMA cron; CREATE TABLE cron.job_run_details (runid int8 PRIMARY KEY)";
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(1, Log, "CREATE SEQUENCE cron.runid_seq", "CHECKPOINT");
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        string[] run = ["SELECT nextval('cron.runid_seq')", "INSERT INTO cron.job_run_details VALUES (1)", job];
+
+        await LoseAsync(servers, service, run);
+        await servers.Lab.PromoteAsync(2, Cancellation);
+
+        await service.PageShowsAsync(Losses, commits == 0 ? "\"commits\":0" : "merge.node-1.sql");
+        if (commits > 0)
+            await RecoverAsync(servers, service, "back on node-2");
+        Assert.Equal($"{commits}", await servers.QueryAsync(2, "SELECT count(*)::text FROM t WHERE x = 20"));
+        Assert.Equal("0", await servers.QueryAsync(2, "SELECT count(*)::text FROM cron.job_run_details"));
+    }
+
     [Fact]
     public async Task Crash_ClientHasOnlyDrawnANumber_IsALossUntilTheSequenceHasPassedIt()
     {
