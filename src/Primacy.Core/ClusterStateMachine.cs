@@ -80,12 +80,14 @@ internal static class ClusterStateMachine
             LastKnown = lastKnown,
             FastPollingUntil = FastPolling.Until(state, view, now, policy),
             Fences = ObservedFence.Update(state.Fences, view),
+            LastPrimary = LastPrimary.Update(state.LastPrimary, view),
             Incidents = ReportedFence.Apply(state.Incidents, state.ReportedFences, view),
         };
         var sites = observations.Sites is { } others
             ? SiteAnalysis.Of(view, others, state.Incidents, policy.Analysis)
             : null;
         var found = Analyzer.Analyze(view, sites?.Policy ?? policy.Analysis);
+        found = next.LastPrimary?.Apply(found, view) ?? found;
         var assessment = StandingRecommendation.Apply(sites?.Apply(found, view) ?? found, state.Incidents, view);
         assessment = SplitLoss.NoteFormerSides(
             ContainedSplit.Apply(assessment, state.Incidents, view),

@@ -125,6 +125,9 @@ internal sealed record FailoverRules(
 /// <summary>Evaluates reports of HA managers.</summary>
 internal static class ManagerReports
 {
+    /// <summary>A part of the error of a Patroni that runs, but is cut off from the store of its leader key.</summary>
+    public const string DcsFault = "cannot read its DCS (etcd, Consul …)";
+
     /// <summary>Older reports say nothing about the current state.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(30);
 

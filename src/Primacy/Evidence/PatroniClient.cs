@@ -169,7 +169,7 @@ internal sealed class PatroniClient(
         }
     }
 
-    const string DcsUnreadable = "cannot read its DCS (etcd, Consul …), and so does not know the leader";
+    const string DcsUnreadable = $"{ManagerReports.DcsFault}, and so does not know the leader";
 
     string TimeoutError =>
         $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?";

@@ -118,7 +118,7 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
             HttpRequestError.SecureConnectionError =>
                 $"cannot be trusted: {DescribeTlsError(fault.GetBaseException())}",
             HttpRequestError.ResponseEnded =>
-                "closed the connection without a response, as it does when it cannot read its DCS (etcd, Consul …)",
+                $"closed the connection without a response, as it does when it {Topology.ManagerReports.DcsFault}",
             HttpRequestError.ConfigurationLimitExceeded => $"returns more than {BodyBytesMax >> 10} KiB",
             HttpRequestError.InvalidResponse => "does not speak HTTP: is this its REST API?",
             _ => $"cannot be reached: {fault.GetBaseException().Message}",

@@ -170,6 +170,14 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["standby-cluster"] => (current.Report with { IsStandbyCluster = true }, current.Age),
             ["partial"] => (current.Report with { IsPartial = true }, current.Age),
             ["silent"] => (current.Report with { Error = "does not answer in time" }, current.Age),
+            ["no-dcs"] => (current.Report with { Error = ManagerReports.DcsFault }, current.Age),
+            ["max-lag", var bytes] => (
+                current.Report with
+                {
+                    Rules = new(null, LagBytesMax: ulong.Parse(bytes, CultureInfo.InvariantCulture)),
+                },
+                current.Age
+            ),
             ["never"] => (current.Report with { Error = "rejects the login", HasNeverAnswered = true }, current.Age),
             ["closed"] => (
                 current.Report with

@@ -5,14 +5,22 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>No member accepts writes.</summary>
 internal static class NoPrimary
 {
+    const string Outage = "No reachable member accepts writes";
+
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("no-primary", Severity.Critical, Detect)
         {
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("no primary, writes fail"),
-            NextStep = _ => "Find out why no standby was promoted; the cluster accepts no writes.",
+            NextStep = NextStep,
         };
+
+    /// <summary>A summary begins with the outage itself unless a cause is known.</summary>
+    static string NextStep(Verdict verdict) =>
+        verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0 || verdict.Primaries.Count > 0
+            ? "Check the cause that the summary names; the cluster accepts no writes."
+            : "Find out why no standby was promoted; the cluster accepts no writes.";
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
@@ -33,8 +41,12 @@ internal static class NoPrimary
             view.Unreachable.Count > 0
                 ? $"; no answer from {HumanReadable.List(view.Unreachable.Select(m => m.Id))}, and no standby streams from there"
                 : "";
-        return Describe(view, $"No reachable member accepts writes{unreachable}.{MostAdvanced.Describe(view)}", []);
+        return DescribeOutage(view, unreachable);
     }
+
+    /// <param name="detail">The end of the sentence that states the outage.</param>
+    internal static Verdict DescribeOutage(ClusterView view, string detail) =>
+        Describe(view, $"{OutageCause.Find(view)} {Outage}{detail}.{MostAdvanced.Describe(view)}".TrimStart(), []);
 
     static Verdict ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>
         Describe(
@@ -121,13 +133,16 @@ internal static class MostAdvanced
         return bytes > 0 ? $"{standby.Id} lacks {HumanReadable.Bytes(bytes)}" : null;
     }
 
-    static string DescribeFormer(ClusterView view, Member best)
-    {
-        var former = view
+    /// <summary>Returns the last primary if it does not answer; otherwise null.</summary>
+    public static Member? FindFormerPrimary(ClusterView view) =>
+        view
             .Members.Where(m => m.State is null && view.WasPrimary(m) && !m.LastKnown!.IsOutdated)
             .OrderByDescending(m => m.LastKnown!.Lsn)
             .FirstOrDefault();
-        if (former is null)
+
+    static string DescribeFormer(ClusterView view, Member best)
+    {
+        if (FindFormerPrimary(view) is not { } former)
             return "";
         // Positions on different branches cannot be compared.
         if (view.DivergedMembers.Any(one => (one.Instance, one.OtherPrimary) == (best.Id, former.Id)))

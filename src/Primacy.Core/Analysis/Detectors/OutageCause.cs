@@ -1,0 +1,34 @@
+using Primacy.Topology;
+
+namespace Primacy.Analysis.Detectors;
+
+/// <summary>Finds the reason why an HA manager promotes no standby, as far as its reports show one.</summary>
+internal static class OutageCause
+{
+    /// <summary>Returns the reason as a sentence; null if none was observed.</summary>
+    public static string? Find(ClusterView view) =>
+        view.Evidence.ManagerReports.Select(report => Find(view, report)).FirstOrDefault(cause => cause is not null);
+
+    static string? Find(ClusterView view, ManagerReport report) =>
+        report switch
+        {
+            { Error: { } error } when error.Contains(ManagerReports.DcsFault, StringComparison.Ordinal) =>
+                $"{report.Manager} {error.TrimEnd('?', '.')}.",
+            // A manager that Primacy cannot reach may still work.
+            _ when !report.IsFresh(view.At) => null,
+            { IsPaused: true } => $"{report.Manager} is paused, and promotes no standby.",
+            // The manager compares the standbys only when the lock of its leader has expired.
+            _ when report.Members.Any(member => member.Role is ServerRole.Primary) => null,
+            { Rules.LagBytesMax: var limit } when AllLackMoreThan(limit, view) =>
+                $"Every reachable standby lacks more than the {HumanReadable.Bytes(limit)} of WAL that "
+                    + $"{report.Manager} allows with maximum_lag_on_failover.",
+            _ => null,
+        };
+
+    static bool AllLackMoreThan(ulong bytes, ClusterView view) =>
+        view.Standbys.Count > 0
+        && MostAdvanced.FindFormerPrimary(view)?.LastKnown is { } former
+        && view.Standbys.All(standby =>
+            standby.KnownTimeline == former.Timeline && former.Lsn.BytesSince(standby.State!.WalEnd) > bytes
+        );
+}

@@ -1,0 +1,56 @@
+using Primacy.Incidents;
+using Primacy.Repair;
+using Primacy.Scenarios;
+using Xunit;
+
+namespace Primacy.Analysis;
+
+/// <summary>The first sentence of no-primary, after a crash in which b lacks 4 KiB and c lacks 8 KiB.</summary>
+public sealed class OutageCauseTests
+{
+    const string NoCause = "No reachable member accepts writes.";
+
+    [Theory]
+    [InlineData("no-dcs", "Patroni cannot read its DCS (etcd, Consul …).")]
+    [InlineData("paused", "Patroni is paused")]
+    [InlineData("max-lag=2048", "Every reachable standby lacks more than the 2.0 KiB")]
+    [InlineData("max-lag=2048 a=primary", NoCause)]
+    [InlineData("max-lag=4096", NoCause)]
+    [InlineData("paused age=31s", NoCause)]
+    [InlineData("silent", NoCause)]
+    public void Outage_UnderAManager_BeginsWithTheReportedCause(string report, string start)
+    {
+        var verdict = Crash($"claim Patroni {report}").Assessment.Headline;
+
+        Assert.StartsWith(start, verdict.Summary, StringComparison.Ordinal);
+        Assert.StartsWith(
+            start is NoCause ? "Find out why" : "Check the cause",
+            IncidentStatus.Of("orders", verdict).Next,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData("000000010000000000000001", "a was failing to archive")]
+    [InlineData(null, NoCause)]
+    public void Outage_AfterAFailureToArchive_BeginsWithIt(string? failingFile, string start)
+    {
+        var primary = ProtectedSplits.Change(
+            SplitCluster.Primary("a", 1, 0x5000),
+            state => state with { Setup = new() { Archiver = new(false, 1, failingFile) } }
+        );
+        var before = LastPrimary.Update(null, new SplitCluster { Members = [primary], Comparisons = [] }.View);
+        var crash = Crash();
+
+        var assessment = LastPrimary.Update(before, crash.View)!.Apply(crash.Assessment, crash.View);
+
+        Assert.StartsWith(start, assessment.Headline.Summary, StringComparison.Ordinal);
+    }
+
+    static ClusterStep Crash(params string[] reports)
+    {
+        var polls = new PollingSequence("a,b,c");
+        polls.Look("a primary tl=1 lsn=0/5000", "b standby of=a tl=1 lsn=0/4000", "c standby of=a tl=1 lsn=0/3000");
+        return polls.Look(["a refused", "b standby tl=1 lsn=0/4000", "c standby tl=1 lsn=0/3000", .. reports]);
+    }
+}
