@@ -5,6 +5,8 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>No member accepts writes.</summary>
 internal static class NoPrimary
 {
+    internal const string MayStillRun = "Its host is down, or it is cut off and may still accept writes";
+
     const string Outage = "No reachable member accepts writes";
 
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
@@ -18,9 +20,11 @@ internal static class NoPrimary
 
     /// <summary>A summary begins with the outage itself unless a cause is known.</summary>
     static string NextStep(Verdict verdict) =>
-        verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0 || verdict.Primaries.Count > 0
+        verdict.Summary.Contains(MayStillRun, StringComparison.Ordinal)
+            ? "Give an HA manager time to fail over. Promote no standby by hand while the primary may still run."
+        : verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0 || verdict.Primaries.Count > 0
             ? "Check the cause that the summary names; the cluster accepts no writes."
-            : "Find out why no standby was promoted; the cluster accepts no writes.";
+        : "Find out why no standby was promoted; the cluster accepts no writes.";
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
@@ -90,6 +94,7 @@ internal static class NoPrimary
             $"{member.Id} is a standby at {member.State!.Lsn}"
                 + (view.Replication.UpstreamOf(member), member.State) switch
                 {
+                    ({ } silent, _) when view.IsUnreachable(silent) => $", waiting for {silent.Id}.",
                     ({ } upstream, _) => $", streaming from {upstream.Id}.",
                     (_, { Upstream: { IsStreaming: true } link }) =>
                         $", streaming from {link.Host ?? "a socket"}, which is not a declared member: add every instance to the configuration.",

@@ -8,6 +8,9 @@ namespace Primacy.Analysis.Detectors;
 /// </summary>
 internal static class PrimaryUnreachable
 {
+    /// <summary>A shorter time without a message is normal even for a busy primary.</summary>
+    public static TimeSpan PauseMax => TimeSpan.FromSeconds(3);
+
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("primary-unreachable", Severity.Warning, Detect)
@@ -29,16 +32,37 @@ internal static class PrimaryUnreachable
             return view.Standbys.Count > 0 ? Detection.None : new Detection.Undetermined("no standby is reachable");
         var suspects = view.UnreachablePrimaries;
         var names = suspects.Count > 0 ? HumanReadable.List(suspects.Select(m => m.Id)) : "The primary";
+        var (standbys, isOne) = (HumanReadable.List(streaming.Select(m => m.Id)), streaming.Length == 1);
         return new Verdict
         {
             Code = VerdictCode.PrimaryUnreachable,
-            Summary =
-                $"{names} cannot be reached by Primacy, but {HumanReadable.List(streaming.Select(m => m.Id))} still "
-                + $"{(streaming.Length == 1 ? "streams" : "stream")} from it.",
+            Summary = IsSilentToAll(view)
+                ? $"{names} cannot be reached by Primacy, and {standbys} {(isOne ? "has" : "have")} received nothing "
+                    + "from it since. It is idle, or its host is down."
+                : $"{names} cannot be reached by Primacy, but {standbys} still "
+                    + $"{(isOne ? "streams" : "stream")} from it.",
             Subjects = [.. suspects.Select(m => m.Id)],
             LazyEvidence = () => [.. view.Unreachable.Select(MemberEvidence.Unanswered), .. streaming.Select(Stream)],
         };
     }
+
+    /// <summary>
+    /// Checks that no standby has had a message from the primary since about its last answer to Primacy. A WAL
+    /// receiver reports that it streams from a dead host until wal_receiver_timeout.
+    /// </summary>
+    internal static bool IsSilentToAll(ClusterView view) =>
+        view.UnreachablePrimaries is [var primary]
+        && primary.Newest?.Failure is ProbeFailure.TimedOut or ProbeFailure.Unreachable or ProbeFailure.NameNotFound
+        && !IsHeardAfter(view, primary.LastKnown!.SeenAt)
+        && view.Standbys.Where(m => StreamsFromPrimary(view, m))
+            .All(m => m.State!.Upstream!.SecondsSinceMessage >= PauseMax.TotalSeconds);
+
+    /// <summary>Checks that a standby has had a message from the primary clearly after a time.</summary>
+    internal static bool IsHeardAfter(ClusterView view, DateTimeOffset time) =>
+        view.Standbys.Any(m =>
+            StreamsFromPrimary(view, m)
+            && m.State!.Upstream!.SecondsSinceMessage < (m.Newest!.At - time - PauseMax).TotalSeconds
+        );
 
     /// <summary>A standby that streams from another standby proves nothing about the primary.</summary>
     static bool StreamsFromPrimary(ClusterView view, Member standby) =>

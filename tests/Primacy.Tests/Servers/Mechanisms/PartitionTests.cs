@@ -95,7 +95,8 @@ public sealed class PartitionTests
         await cluster.ExpectNotificationAsync(
             new(VerdictCode.PrimaryUnreachable)
             {
-                Texts = ["node-1 cannot be reached by Primacy", "still stream from it"],
+                // The verb depends on whether the idle primary happens to write WAL after the cut.
+                Texts = ["node-1 cannot be reached by Primacy", "node-2 and node-3", "from it"],
             }
         );
     }
