@@ -52,7 +52,7 @@ internal sealed record Incident
     /// <summary>The cluster's other findings at an event, as sentences; null if there were none.</summary>
     public string? OtherFindings { get; init; }
 
-    /// <summary>The primary of a split that was left at its end; null before that, or if none was.</summary>
+    /// <summary>The only primary at its end; null before that, or if there was none.</summary>
     public InstanceId? Kept { get; init; }
 
     /// <summary>The transactions of a split that merges have applied or left out for good before its end.</summary>
@@ -73,14 +73,17 @@ internal sealed record Incident
     /// <summary>Distinguishes the incidents that a cluster can have at the same time.</summary>
     public string Topic => Loss is null ? Code.Slug : $"{Code.Slug}/{Loss.Label}";
 
-    /// <summary>Notes which of the primaries of a split is left in a view.</summary>
-    public Incident WithKept(ClusterView view) =>
-        Verdict.Split is not null && view.Primaries is [var only] && Verdict.Subjects.Contains(only.Id)
-            ? this with
-            {
-                Kept = only.Id,
-            }
-            : this;
+    /// <summary>Notes which primary is left in a view: one of those of a split, or else a writable one.</summary>
+    public Incident WithKept(ClusterView view)
+    {
+        if (view.Primaries is not [var only])
+            return this;
+        var isKept = Verdict.Split is not null
+            ? Verdict.Subjects.Contains(only.Id)
+            : this is { Phase: IncidentPhase.Resolved, FiredAt: not null, Code: not VerdictCode.MultiplePrimaries }
+                && only.State is { IsFenced: false, IsReadOnly: false };
+        return isKept ? this with { Kept = only.Id } : this;
+    }
 
     /// <summary>
     /// Checks for the first moments of a split, in which its WAL is compared. A fence waits for that, and a server

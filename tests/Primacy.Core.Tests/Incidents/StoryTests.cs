@@ -50,6 +50,18 @@ public sealed class StoryTests
         Assert.Contains("a does not follow b", _sent[1].Incident.OtherFindings, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("", "b")]
+    [InlineData("fenced", null)]
+    public void Outage_Ends_NamesThePrimaryIfItIsWritable(string state, string? primary)
+    {
+        Pass(30, Crash);
+        Pass(6, $"{Promotion[0]} {state}", Promotion[1]);
+
+        Assert.Equal("Fired NoPrimary, Resolved NoPrimary", Sent);
+        Assert.Equal(primary, _sent[1].Incident.Kept?.Name);
+    }
+
     [Fact]
     public void Crash_OfAHostUnderAManager_IsOneAlertThatIsNotDelayed()
     {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Topology;
 
 namespace Primacy.Notifications.Messages;
 
@@ -266,7 +267,10 @@ internal static class Headline
     public static string Of(Incident incident) =>
         incident.Cluster == TestIncident.Cluster ? "nothing is broken, this tests notifications"
         : StateOf(incident) is { } status ? TextSanitizer.ToSingleLine(status.Headline, SplitMax)
-        : incident.Code.Descriptor.Title(incident.Verdict, one => TextSanitizer.ToSingleLine(one.Name, NameMax));
+        : incident is { Phase: IncidentPhase.Resolved, Kept: { } kept } ? Resolution.TitleOf(incident, NameOf(kept))
+        : incident.Code.Descriptor.Title(incident.Verdict, NameOf);
+
+    static string NameOf(InstanceId member) => TextSanitizer.ToSingleLine(member.Name, NameMax);
 
     /// <summary>Returns the state of a split or a loss; null for other incidents.</summary>
     public static IncidentStatus? StateOf(Incident incident) =>
@@ -285,6 +289,7 @@ internal static class Headline
             { Phase: not IncidentPhase.Resolved } or { Code: VerdictCode.Failover } => null,
             _ when StateOf(incident) is { } status => status.Headline,
             { IsClusterRemoved: true } or { Cluster: TestIncident.Cluster } => null,
+            { Kept: { } kept } => Resolution.Describe(incident, NameOf(kept)),
             _ => $"Resolved: {Of(incident)}.",
         };
 

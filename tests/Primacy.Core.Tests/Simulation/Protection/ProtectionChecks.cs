@@ -186,7 +186,7 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
 
     void CheckResolution(Incident incident)
     {
-        if (incident.Kept is not { } name)
+        if (incident is not { Verdict.Split: not null, Kept: { } name })
             return;
         var (headline, kept) = (IncidentStatus.Of(incident).Headline, Cluster[name]);
         var lost =

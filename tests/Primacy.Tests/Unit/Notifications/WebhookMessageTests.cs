@@ -41,6 +41,24 @@ public sealed class WebhookMessageTests
     }
 
     [Fact]
+    public void Resolution_of_an_outage_names_the_primary_and_the_duration()
+    {
+        var resolved = TestIncidents.Resolved(TestIncidents.Firing("orders")) with
+        {
+            Verdict = new() { Code = VerdictCode.NoPrimary, Summary = "No member accepts writes." },
+            Since = TestIncidents.Start,
+            LastSeen = TestIncidents.Start.AddSeconds(31),
+            Kept = new("db2"),
+        };
+
+        Assert.Contains(
+            "db2 is the primary. The outage was observed for 31 s, until 2026-03-01 03:00:31 UTC.",
+            Readable(TestIncidents.ResolvedEvent(resolved)),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
     public void Split_brain_message_contains_kind_writes_and_votes()
     {
         var incident = Proofs.Split().Incidents.Single(i => i.Code is VerdictCode.MultiplePrimaries);
