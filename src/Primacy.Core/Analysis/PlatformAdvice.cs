@@ -85,7 +85,7 @@ internal static class PlatformAdvice
             // The command refuses a server that repmgrd watches.
             ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} Then start repmgrd.",
             ClusterPlatform.Pods =>
-                $"Once the rows of {loser} are saved, make it a standby of {keep.Id} in the way that its operator or "
+                $"{OnceSaved(loser)} make it a standby of {keep.Id} in the way that its operator or "
                     + "chart documents. Until then, keep its volume.",
             _ => $"On the host of {loser}, {rejoin}",
         };
@@ -115,6 +115,13 @@ internal static class PlatformAdvice
         platform.IsPods()
             ? $"Apply the change that this prints, and let the pods restart: primacy hooks install {cluster}"
             : "Run there: primacy hooks install";
+
+    /// <summary>Begins advice that discards the rows of a server.</summary>
+    public static string OnceSaved(InstanceId loser) => $"Once the rows of {loser} are saved,";
+
+    /// <summary>Restates such advice after the rows were saved.</summary>
+    public static string AfterSaving(string advice, InstanceId loser) =>
+        advice.Replace(OnceSaved(loser), $"The rows of {loser} are saved, so", StringComparison.Ordinal);
 
     public static string InstallCatchUp(ClusterPlatform platform) =>
         platform.IsPods()

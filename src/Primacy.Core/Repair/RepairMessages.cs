@@ -132,7 +132,7 @@ internal static class RepairMessages
 
     /// <summary>A suspended Patroni continues its old cycle, in which it may overwrite the leader key.</summary>
     public static string RestartPatroni(InstanceId loser) =>
-        $"Once the rows of {loser} are saved, kill that Patroni with SIGKILL and start it again: it then rewinds "
+        $"{PlatformAdvice.OnceSaved(loser)} kill that Patroni with SIGKILL and start it again: it then rewinds "
         + $"{loser}. Do not let the old process continue, because it may take the leader lock back.";
 
     public static string Recover(string cluster, InstanceId loser) =>

@@ -26,6 +26,12 @@ internal sealed record StateSection(ClusterSnapshot Snapshot, IncidentStatus Sta
             ? Plan?.Status?.Plan?.ManualRejoin
             : null;
 
+    /// <summary>The detail of the state, or the refusal without the advice that follows as the next step.</summary>
+    public string? Notice =>
+        ManualRejoin is { } next
+            ? Status.Refusal?.Replace($" {next}", "", StringComparison.Ordinal)
+            : Status.Detail ?? Status.Refusal;
+
     /// <summary>The stages of a repair, each with its state: done, begun, failed or waiting.</summary>
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [

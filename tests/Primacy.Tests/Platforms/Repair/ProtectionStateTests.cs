@@ -92,7 +92,7 @@ public sealed class ProtectionStateTests
         await service.NotifiedAsync("Patroni on node-1 does not answer");
         await service.PageShowsAsync(Page, "<li class=\"done\">data saved");
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => QueryAsync(1, "INSERT INTO sold VALUES ('late')"));
-        await service.PageShowsAsync(Page, "kill that Patroni with SIGKILL");
+        await service.PageShowsAsync(Page, "are saved, so kill that Patroni with SIGKILL");
         var page = await service.GetAsync(Page);
         Assert.DoesNotContain(">See how to rejoin node-1<", page, StringComparison.Ordinal);
         Assert.DoesNotContain("network partition", page, StringComparison.Ordinal);
