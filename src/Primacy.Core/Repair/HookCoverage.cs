@@ -31,6 +31,18 @@ internal sealed class HookCoverage(
     /// <summary>Checks that the operator has neither installed nor declined a hook.</summary>
     public bool IsUndecided(string hook) => members.Count > 0 && !Expected.Contains(hook) && !IsRemoved(hook);
 
+    /// <summary>Describes hosts whose manager runs pg_rewind, and that have never had the hook; else null.</summary>
+    public HookFault? FindNeverInstalled()
+    {
+        if (platform is not (ClusterPlatform.Patroni or ClusterPlatform.Repmgr) || !IsUndecided(MemberHooks.RewindName))
+            return null;
+        EquatableArray<InstanceId> hosts =
+        [
+            .. members.Where(one => one.Rewind is HookState.Missing).Select(one => one.Instance),
+        ];
+        return hosts.Count == 0 ? null : new(MemberHooks.RewindName, hosts, null, platform, cluster);
+    }
+
     public static bool IsHook(string storedName) => storedName.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>Counts a catch-up hook that the service would not serve as broken.</summary>

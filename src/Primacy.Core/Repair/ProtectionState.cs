@@ -162,6 +162,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfPodRouters(),
             .. OfFetch(),
             .. OfMissingCheck(),
+            .. OfHostHook(),
         ];
 
     /// <summary>Describes a member whose promotion Patroni could not confirm; null if it could.</summary>
@@ -301,6 +302,12 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         facts
             .Coverage.FindFaults()
             .Select(one => new ProtectionGap("hook", one.Detail, HookDelay, facts.Readiness!.At));
+
+    /// <summary>As in pods, this raises no warning, because nothing has become worse.</summary>
+    IEnumerable<ProtectionGap> OfHostHook() =>
+        facts.SavesRows && View.Members.Count > 1 && facts.Coverage.FindNeverInstalled() is { } missing
+            ? [new("hook", missing.Detail)]
+            : [];
 
     /// <summary>A role that cannot see the hooks cannot read their copies, or what a rewind leaves.</summary>
     IEnumerable<ProtectionGap> OfFetch()

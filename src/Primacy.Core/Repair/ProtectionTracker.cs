@@ -61,7 +61,8 @@ internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
     /// <summary>Returns the requirements that every checked member meets.</summary>
     static IEnumerable<string> FindMet(ProtectionState state, ProtectionFacts facts)
     {
-        if (state.Level is ProtectionLevel.Protected)
+        // Hosts that do without the hook still get every other warning.
+        if (state.Gaps is [] || (state.Gaps is [{ Name: "hook", WarnsAfter: null }] && !facts.View.InPods))
             return [Everything];
         var members = (facts.Readiness?.Members ?? []).Where(one => one.WasChecked).ToArray();
         if (state.Level is ProtectionLevel.Watched || members.Length == 0)

@@ -206,7 +206,8 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Commands("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
             return false;
         }
-        _screen.Commands($"Nothing is missing. Start the service{(_isRepeated ? ", unless it runs" : "")}:", [start]);
+        var result = checklist.LacksHook ? "Only the hook on the members is missing." : "Nothing is missing.";
+        _screen.Commands($"{result} Start the service{(_isRepeated ? ", unless it runs" : "")}:", [start]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
             _screen.Line($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return true;

@@ -20,11 +20,15 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     bool _isReady;
     bool _hasAlerted;
 
+    /// <summary>True if the last run has advised the hook. It is installed after the set-up, on other hosts.</summary>
+    public bool LacksHook { get; private set; }
+
     /// <summary>Returns true if nothing is missing.</summary>
     /// <param name="firesAlert">True to fire a test incident until all have accepted one; else it only ends.</param>
     public async Task<bool> RunAsync(bool firesAlert, CancellationToken cancellation)
     {
         _isReady = true;
+        LacksHook = false;
         var tester = new ReceiverTester(time) { IsQuiet = !firesAlert || _hasAlerted };
         var notifications = options.Notifications;
         tester.Use([.. ReceiverNames.Named(options.Webhooks), .. notifications.Receivers], notifications.ExternalUrl);
@@ -91,8 +95,22 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                     IsOptional = cluster.Repair is not RepairMode.Protect,
                 }
             );
+        CheckHooks(cluster, view, readiness);
         if (cluster.Repair >= RepairMode.Fence && _isReady)
             RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
+    }
+
+    void CheckHooks(ClusterOptions cluster, ClusterView view, RepairReadiness readiness)
+    {
+        if (view.InPods || view.Members.Count < 2 || !options.Splits.PolicyOf(cluster).ReadsRows)
+            return;
+        MemberHooks[] hooks = [.. readiness.Members.Select(one => one.Hooks).OfType<MemberHooks>()];
+        var coverage = new HookCoverage(hooks, [], null, view.Platform, cluster.Name);
+        foreach (var fault in coverage.FindFaults().Prepend(coverage.FindNeverInstalled()).OfType<HookFault>())
+        {
+            Write(Advice("hook", fault.Detail));
+            LacksHook = true;
+        }
     }
 
     /// <summary>Returns the points of a member. A dry run stands for the rejoin, which fails if that does.</summary>

@@ -321,6 +321,21 @@ public sealed class ProtectionTrackerTests
         Assert.Equal($"{level} Absent", Check(0));
     }
 
+    [Fact]
+    public void Hosts_UnderAManagerWithoutTheHook_ArePartlyProtected_UntilItIsInstalledOrDeclined()
+    {
+        _context = Protect with { Managers = new(true, HaManagers.Repmgr) };
+        _cluster = _cluster.With(Change(_cluster.Members[0], state => state with { Managers = HaManagers.Repmgr }));
+
+        Assert.Equal(("Partly Absent", "Partly Absent"), (Check(0), Check(1000)));
+        Assert.StartsWith("The rewind hook is missing on b and c", _tracker.State!.Advice, StringComparison.Ordinal);
+        Assert.Equal(("Partly Undetermined", "Partly Present"), (Check(1001, "images"), Check(1100, "images")));
+        _removed = ["rewind"];
+        Assert.Equal("Protected Absent", Check(1101));
+        (_removed, _hook) = ([], HookState.Installed);
+        Assert.Equal("Protected Absent", Check(1102));
+    }
+
     /// <summary>Completes a check in which these requirements fail on every member that answers.</summary>
     string Check(int second, params string[] failing)
     {

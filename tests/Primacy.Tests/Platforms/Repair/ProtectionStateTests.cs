@@ -82,7 +82,8 @@ public sealed class ProtectionStateTests
             "mode: protect",
             $"managers: {{ patroni: ['{patroni.Urls[0]}'] }}"
         );
-        await service.PageShowsAsync(Page, Protected);
+        // The page shows the first gap, and this is the last of all.
+        await service.PageShowsAsync(Page, "The rewind hook is missing on node-1");
 
         await patroni.FreezeManagerAsync(1, Cancellation);
         await service.PageShowsAsync(Page, "Patroni on node-1 does not answer");
