@@ -20,6 +20,9 @@ internal readonly record struct ManagerStatement(bool IsGiven, HaManagers Listed
     public Objection? Check(ClusterView view, RepairMode mode)
     {
         var unlisted = FindEvident(view) & ~Listed;
+        // The slots of pg_auto_failover may be left over from before a move to another manager.
+        if ((Listed & (HaManagers.Patroni | HaManagers.Repmgr)) is not HaManagers.None)
+            unlisted &= ~HaManagers.PgAutoFailover;
         var (name, setting) =
             unlisted.HasFlag(HaManagers.Patroni) ? ("Patroni", "patroni: [URL, …]")
             : unlisted.HasFlag(HaManagers.Repmgr) ? ("repmgr", "repmgr: true")

@@ -107,7 +107,7 @@ internal sealed record ServerState
     /// <summary>True if a person has approved its fence. The journal does not store this.</summary>
     public bool IsFenceChosen { get; init; }
 
-    /// <summary>The HA managers whose library or sessions are on the server.</summary>
+    /// <summary>The HA managers whose library, slots or sessions are on the server.</summary>
     public HaManagers Managers { get; init; }
 
     /// <summary>

@@ -70,11 +70,8 @@ internal sealed class ClientCounter(TimeProvider time)
     {
         var libraries = row.Text(6) ?? "";
         return (row.GetBoolean(5) ? HaManagers.Patroni : HaManagers.None)
-            | Loaded("repmgr", HaManagers.Repmgr)
-            | Loaded("pgautofailover", HaManagers.PgAutoFailover);
-
-        HaManagers Loaded(string library, HaManagers manager) =>
-            libraries.Contains(library, StringComparison.Ordinal) ? manager : HaManagers.None;
+            | (libraries.Contains("repmgr", StringComparison.Ordinal) ? HaManagers.Repmgr : HaManagers.None)
+            | (row.GetBoolean(9) ? HaManagers.PgAutoFailover : HaManagers.None);
     }
 
     static string? ReadAddresses(ResultRow row) =>

@@ -144,7 +144,8 @@ internal static class ProbeQuery
                     THEN current_setting('shared_preload_libraries') END,
                max(wait_event_type || ' ' || wait_event) FILTER (WHERE backend_type = 'startup'),
                array_to_string((array_agg(DISTINCT host(client_addr))
-                                    FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' ')
+                                    FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' '),
+               {SessionQueries.HasPgAutoFailover}
           FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id,
                        backend_type = 'client backend' AS is_client,
                        {SessionQueries.IsApplication} AND state <> 'starting'

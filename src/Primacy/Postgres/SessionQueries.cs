@@ -24,6 +24,13 @@ internal static class SessionQueries
 
     public const string IsRepmgr = $"(application_name IN ('repmgr', 'repmgrd') AND {IsPrivileged})";
 
+    /// <summary>
+    /// The members of pg_auto_failover have neither its library nor lasting sessions, but a slot for each other member.
+    /// A probe must not fail where the view pg_replication_slots is revoked.
+    /// </summary>
+    public const string HasPgAutoFailover =
+        "EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name LIKE 'pgautofailover_standby%')";
+
     public const string IsManager = $"({IsPatroni} OR {IsRepmgr})";
 
     /// <summary>A session of this or of another Primacy.</summary>

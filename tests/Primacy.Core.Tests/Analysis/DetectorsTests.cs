@@ -1,3 +1,4 @@
+using Primacy.Repair;
 using Primacy.Scenarios;
 using Primacy.Topology;
 using Xunit;
@@ -42,6 +43,17 @@ public sealed class DetectorsTests
             "a and b are primaries but refuse writes: default_transaction_read_only is on.",
             Assert.IsType<Detection.Present>(found.Of(VerdictCode.NoPrimary)).Verdict.Summary
         );
+    }
+
+    [Fact]
+    public void Read_only_primary_under_pg_auto_failover_is_left_to_it()
+    {
+        var primary = ProtectedSplits.Change(
+            SplitCluster.Primary("a", 2, 0x5000),
+            state => state with { IsReadOnly = true, Managers = HaManagers.PgAutoFailover }
+        );
+        var found = Analyzer.Analyze(new SplitCluster { Members = [primary], Comparisons = [] }.View, new());
+        Assert.Contains("Do not turn it off", found.Headline.Summary, StringComparison.Ordinal);
     }
 
     [Fact]

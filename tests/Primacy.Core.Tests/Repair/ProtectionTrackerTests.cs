@@ -100,6 +100,17 @@ public sealed class ProtectionTrackerTests
         );
     }
 
+    [Theory]
+    [InlineData(false, "Partly Absent")]
+    [InlineData(true, "Protected Absent")]
+    public void SlotsOfPgAutoFailover_LowerTheState_UnlessAnotherManagerIsListed(bool hasRepmgr, string expected)
+    {
+        _context = Protect with { Managers = new(true, hasRepmgr ? HaManagers.Repmgr : HaManagers.None) };
+        _cluster = _cluster.With(Change(_cluster.Members[0], one => one with { Managers = HaManagers.PgAutoFailover }));
+
+        Assert.Equal(expected, Check(0));
+    }
+
     [Fact]
     public void Probes_ThatRestartAPrimaryInASplit_LowerTheStateWithoutAWarning()
     {

@@ -57,7 +57,13 @@ internal static class NoPrimary
             view,
             $"{HumanReadable.List(primaries.Select(m => m.Id))} "
                 + (primaries.Count == 1 ? "is a primary but refuses" : "are primaries but refuse")
-                + " writes: default_transaction_read_only is on.",
+                + " writes: default_transaction_read_only is on."
+                + (
+                    view.Members.Any(m => m.State?.Managers.HasFlag(HaManagers.PgAutoFailover) is true)
+                        ? " pg_auto_failover sets that during a failover, until the old primary must have stopped. "
+                            + "Do not turn it off; 'pg_autoctl show state' shows the progress."
+                        : ""
+                ),
             [.. primaries.Select(m => m.Id)]
         );
 

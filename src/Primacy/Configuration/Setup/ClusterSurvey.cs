@@ -137,7 +137,7 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
                pg_postmaster_start_time() || current_setting('data_directory') AS identity,
                current_setting('cluster_name') AS cluster_name, current_setting('data_directory') AS directory,
                current_setting('server_version_num') AS version,
-               current_setting('shared_preload_libraries') ~ 'pgautofailover' AS has_monitor,
+               {SessionQueries.HasPgAutoFailover} AS has_monitor,
                current_setting('shared_preload_libraries') AS libraries,
                EXISTS (SELECT FROM pg_stat_activity WHERE {SessionQueries.IsPatroni}) AS has_patroni,
                coalesce((SELECT min(datname::text) FROM pg_stat_activity WHERE {SessionQueries.IsRepmgr}),

@@ -1,3 +1,4 @@
+using Primacy.Configuration.Setup;
 using Primacy.Evidence;
 using Primacy.Peers;
 using Primacy.Postgres;
@@ -40,6 +41,18 @@ public sealed class PgAutoFailoverClientTests : IClassFixture<PgAutoFailoverFixt
             report.Members.Select(member => member.Role!.Value)
         );
         Assert.Equal("primary", Assert.Single(report.Primaries()).State);
+    }
+
+    [Fact]
+    public async Task Survey_OfThePrimary_RecognisesTheManager()
+    {
+        var port = _cluster.Ports[await _cluster.PrimaryAsync(Cancellation) - 1];
+        var superuser = ProbeExtensions.Settings(port) with { User = "postgres" };
+
+        var server = await SurveyedServer.ReadAsync(superuser, Cancellation);
+
+        Assert.Null(server.Fault);
+        Assert.Equal("t", server["has_monitor"]);
     }
 
     [Fact]
