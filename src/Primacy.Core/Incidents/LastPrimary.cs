@@ -39,7 +39,9 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
         if (!IsArchiveFailing || assessment.Of(VerdictCode.NoPrimary) is not Detection.Present { Verdict: var outage })
             return assessment;
         var cause = $"{Instance} was failing to archive its WAL before it stopped answering: check its free space.";
-        return WithOutage(assessment, outage with { Summary = $"{cause} {outage.Summary}" });
+        // The reason why no standby is promoted comes first, because removing it ends the outage.
+        var summary = OutageCause.Find(view) is null ? $"{cause} {outage.Summary}" : $"{outage.Summary} {cause}";
+        return WithOutage(assessment, outage with { Summary = summary });
     }
 
     /// <summary>

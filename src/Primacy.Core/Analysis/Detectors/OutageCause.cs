@@ -12,11 +12,16 @@ internal static class OutageCause
     static string? Find(ClusterView view, ManagerReport report) =>
         report switch
         {
-            { Error: { } error } when error.Contains(ManagerReports.DcsFault, StringComparison.Ordinal) =>
-                $"{report.Manager} {error.TrimEnd('?', '.')}.",
+            // An error lists the answers of all addresses if they differ.
+            { Error: { } error } => error
+                .Split("; ")
+                .Where(answer => answer.Contains(ManagerReports.DcsFault, StringComparison.Ordinal))
+                .Select(answer => $"{report.Manager} {answer}.")
+                .FirstOrDefault(),
             // A manager that Primacy cannot reach may still work.
             _ when !report.IsFresh(view.At) => null,
-            { IsPaused: true } => $"{report.Manager} is paused, and promotes no standby.",
+            { IsPaused: true } when IsPausedEverywhere(view, report.Manager) =>
+                $"{report.Manager} is paused, and promotes no standby.",
             // The manager compares the standbys only when the lock of its leader has expired.
             _ when report.Members.Any(member => member.Role is ServerRole.Primary) => null,
             { Rules.LagBytesMax: var limit } when AllLackMoreThan(limit, view) =>
@@ -24,6 +29,12 @@ internal static class OutageCause
                     + $"{report.Manager} allows with maximum_lag_on_failover.",
             _ => null,
         };
+
+    /// <summary>Each member has a repmgrd of its own, and one that is not paused can still promote.</summary>
+    static bool IsPausedEverywhere(ClusterView view, string manager) =>
+        view
+            .Evidence.ManagerReports.Where(one => one.Manager == manager && one.IsFresh(view.At))
+            .All(one => one.IsPaused);
 
     static bool AllLackMoreThan(ulong bytes, ClusterView view) =>
         view.Standbys.Count > 0

@@ -92,13 +92,22 @@ public sealed class PartitionTests
 
         await cluster.BreakAsync(lab => lab.CutAsync(1, OneWayCut.Outside, MonitoredCluster.Cancellation));
 
-        await cluster.ExpectNotificationAsync(
+        var notified = cluster.ExpectNotificationAsync(
             new(VerdictCode.PrimaryUnreachable)
             {
-                // The verb depends on whether the idle primary happens to write WAL after the cut.
-                Texts = ["node-1 cannot be reached by Primacy", "node-2 and node-3", "from it"],
+                Texts = ["node-1 cannot be reached by Primacy", "still stream from it"],
             }
         );
+        // An idle primary would send nothing to its standbys.
+        await Eventually.Holds(
+            async () =>
+            {
+                await cluster.InsertOrdersAsync(1, count: 1);
+                return notified.IsCompleted;
+            },
+            "the alert is notified"
+        );
+        await notified;
     }
 
     [Theory]
