@@ -61,8 +61,11 @@ internal sealed record Incident
     /// <summary>The part of <see cref="MergedCommits"/> that was left out.</summary>
     public long SkippedCommits { get; init; }
 
-    /// <summary>True if the ledger had an open entry for a side of a split at its end.</summary>
+    /// <summary>True if the ledger had an open entry for this split or outage at its end.</summary>
     public bool HasOpenLoss { get; init; }
+
+    /// <summary>True if the ledger had proof at the end of an outage that its failover has lost no commit.</summary>
+    public bool IsLossless { get; init; }
 
     /// <summary>True if it ended because its cluster is no longer monitored. The fault may still exist.</summary>
     public bool IsClusterRemoved { get; init; }

@@ -1,11 +1,9 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 
 namespace Primacy.Incidents;
 
-/// <summary>
-/// Describes the state at the end of an incident other than a split or a loss. It does not rule out lost commits: they
-/// may only show when the old primary returns, and have an alert of their own.
-/// </summary>
+/// <summary>Describes the state at the end of an incident other than a split or a loss.</summary>
 internal static class Resolution
 {
     /// <summary>Returns the state in a few words.</summary>
@@ -19,13 +17,25 @@ internal static class Resolution
             var code => $"{primary} is the primary, and the alert {code.Slug} has ended",
         };
 
-    /// <summary>Returns the state as sentences, with the duration of an outage.</summary>
+    /// <summary>Returns the state as sentences, with the duration of an outage and what it has lost.</summary>
     public static string Describe(Incident resolved, string primary)
     {
         var title = TitleOf(resolved, primary);
         if (resolved.Code is not (VerdictCode.NoPrimary or VerdictCode.WritesBlocked))
-            return $"{title}.";
+            return resolved.Verdict.Subjects is [_, ..] subjects
+                ? $"{title}. The alert was about {HumanReadable.List(subjects)}."
+                : $"{title}.";
+        // A primary that was only cut off may have served the clients on its side.
+        var effect = resolved.Verdict.Summary.Contains(NoPrimary.MayStillRun, StringComparison.Ordinal)
+            ? "No reachable member accepted writes"
+            : "Writes failed";
+        var loss = resolved switch
+        {
+            { HasOpenLoss: true } => " Lost commits are not ruled out yet; they have an alert of their own.",
+            { IsLossless: true } => " No commit was lost.",
+            _ => "",
+        };
         var duration = HumanReadable.Elapsed(resolved.LastSeen - resolved.Since);
-        return $"{title}. The outage was observed for {duration}, until {HumanReadable.Utc(resolved.LastSeen)}.";
+        return $"{title}. {effect} for about {duration}, until {HumanReadable.Utc(resolved.LastSeen)}.{loss}";
     }
 }

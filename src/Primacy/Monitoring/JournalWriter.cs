@@ -194,8 +194,8 @@ internal sealed partial class JournalWriter(
             }
             Losses?.AddAbandoned(cluster, loss, ListCopies);
         }
-        if (Losses is not null && events.Count > 0)
-            events = [.. events.Select(Losses.LedgerOf(cluster).WithMerges)];
+        if (events.Count > 0 && Losses?.LedgerOf(cluster) is { } ledger)
+            events = [.. events.Select(ledger.WithMerges).Select(ledger.WithOutageLoss)];
         try
         {
             var isDeleted = state is { DeletedSystem: not null, LastKnown.Instances: [] };

@@ -27,7 +27,8 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredLoss? Loss = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] long SkippedCommits = 0
+    [property: JsonIgnore(Condition = WhenWritingDefault)] long SkippedCommits = 0,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLossless = false
 )
 {
     public static string Write(Incident incident) =>

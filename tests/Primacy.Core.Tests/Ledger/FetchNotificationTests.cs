@@ -170,6 +170,50 @@ public sealed class FetchNotificationTests
             )
         );
 
+    [Theory]
+    [InlineData(null, true, false)]
+    [InlineData(6, true, false)]
+    [InlineData(0, false, true)]
+    public void Outage_Ends_RulesOutALossOnlyAfterItsCount(int? commits, bool isOpen, bool isLossless)
+    {
+        if (commits is { } counted)
+            Decode(counted);
+        var outage = Newest with
+        {
+            Verdict = new() { Code = Analysis.VerdictCode.NoPrimary, Summary = "" },
+            Phase = IncidentPhase.Resolved,
+            Kept = new("b"),
+            Loss = null,
+        };
+
+        Assert.Equal((isOpen, isLossless), End(outage));
+        Assert.Equal((false, false), End(outage with { Since = outage.Since.AddHours(1) }));
+
+        (bool, bool) End(Incident incident)
+        {
+            var ended = _cluster.Ledger.WithOutageLoss(new(IncidentEventKind.Resolved, default, incident)).Incident;
+            return (ended.HasOpenLoss, ended.IsLossless);
+        }
+    }
+
+    [Fact]
+    public void AdviceOfAMerge_AfterTheRestWasRead_IsNoLongerShown()
+    {
+        Change(loss => loss.WithCount(2, isExact: false, to: new(0x5200)));
+        Wait(5);
+        Change(loss => loss.WithMerges([new("shop", default, Carried: 2, Held: 0, Exported: 2)]));
+        var merged = _cluster.Ledger.Incidents[0];
+        Assert.Contains("rescue its rows", Shown(), StringComparison.Ordinal);
+
+        Change(loss => loss.WithCount(2, isExact: true));
+
+        Assert.Equal("The merge has brought back 2 transactions of a.", Shown());
+
+        void Change(Func<Loss, Loss> change) => _cluster.Apply(_cluster.Ledger.Update(Newest.Key, change));
+
+        string? Shown() => _cluster.Ledger.FindCurrentEnd(merged)?.Verdict.Summary;
+    }
+
     [Fact]
     public void Loss_AfterASwitchover_IsMissingOnThePrimary()
     {

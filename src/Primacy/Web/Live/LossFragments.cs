@@ -1,3 +1,4 @@
+using Primacy.Ledger;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Web.Api;
@@ -20,6 +21,8 @@ internal sealed class LossFragments(ActiveMutes mutes, TimeProvider time, LossRe
         var open = (losses?.FiringOf(cluster) ?? []).Reverse();
         var ended = all.Where(one => one.FiredAt is not null && now - one.ResolvedAt < OutcomeKept)
             .MaxBy(one => one.ResolvedAt);
+        if (ended is not null)
+            ended = losses?.LedgerOf(cluster).FindCurrentEnd(ended);
         return
         [
             .. from section in open.Append(ended).Take(ShownMax).Select(LossSection.Of).OfType<LossSection>()

@@ -49,10 +49,11 @@ public sealed class WebhookMessageTests
             Since = TestIncidents.Start,
             LastSeen = TestIncidents.Start.AddSeconds(31),
             Kept = new("db2"),
+            IsLossless = true,
         };
 
         Assert.Contains(
-            "db2 is the primary. The outage was observed for 31 s, until 2026-03-01 03:00:31 UTC.",
+            "db2 is the primary. Writes failed for about 31 s, until 2026-03-01 03:00:31 UTC. No commit was lost.",
             Readable(TestIncidents.ResolvedEvent(resolved)),
             StringComparison.Ordinal
         );
