@@ -235,6 +235,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         )
         {
             Availability = availability,
+            IsDone = fence.Effect is FenceEffect.BlocksWrites && !repairCase.LoserSide.AcceptsWrites,
         };
     }
 

@@ -1,3 +1,5 @@
+using Primacy.Analysis;
+
 namespace Primacy.Repair;
 
 /// <summary>The steps that end a split. A plan is data; creating it has no side effects.</summary>
@@ -9,6 +11,8 @@ internal sealed record RepairPlan
     public string? Preparation { get; init; }
 
     public required EquatableArray<PlanStep> Steps { get; init; }
+
+    public IEnumerable<PlanStep> OpenSteps => Steps.Where(step => !step.IsDone);
 
     public bool Rejoins => Steps.Any(step => step.Kind is PlanStepKind.Rejoin);
 
@@ -38,6 +42,18 @@ internal sealed record RepairPlan
     /// that change on their own, such as WAL positions.
     /// </summary>
     public required EquatableArray<string> Basis { get; init; }
+
+    /// <summary>Restates the manual work for a loser whose rows are saved.</summary>
+    public RepairPlan AfterSaving()
+    {
+        return this with
+        {
+            RemainingWork = [.. RemainingWork.Select(Restate)],
+            ManualRejoin = ManualRejoin is null ? null : Restate(ManualRejoin),
+        };
+
+        string Restate(string advice) => PlatformAdvice.AfterSaving(advice, Case.Loser.Instance);
+    }
 }
 
 /// <summary>A step of a repair plan. Its sentences do not change as long as the situation does not.</summary>
@@ -48,6 +64,9 @@ internal sealed record PlanStep(PlanStepKind Kind, string? Method, string Precon
 {
     /// <summary>The action that was selected; null for steps that need none.</summary>
     public ActionAvailability.Possible? Availability { get; init; }
+
+    /// <summary>True if its effect holds already. It stays in the plan, because a run verifies that effect.</summary>
+    public bool IsDone { get; init; }
 
     /// <summary>The name in JSON: "keep-branch".</summary>
     public string Slug =>

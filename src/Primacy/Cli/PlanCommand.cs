@@ -249,7 +249,11 @@ internal static class PlanOutput
         );
         screen.Section(
             "Steps",
-            [.. (plan?.Steps ?? []).Select((step, index) => $"{index + 1}. {step.Title()}: {step.Action}")]
+            [
+                .. (plan?.Steps ?? [])
+                    .Where(step => !step.Done)
+                    .Select((step, index) => $"{index + 1}. {step.Title()}: {step.Action}"),
+            ]
         );
         screen.Section("Manual steps", plan?.Remains ?? []);
         if (report.Automation is { } automation)

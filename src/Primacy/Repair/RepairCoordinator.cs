@@ -321,6 +321,8 @@ internal sealed class RepairCoordinator(
         var run = GetLatestRun(snapshot.Cluster);
         var objection = policy.FindObjection(snapshot.Cluster) ?? FindRunInProgress(snapshot.Cluster);
         var mode = policy.GetMode(snapshot.Cluster);
+        if (proposal is PlanResult.Ready { Plan.Case.LoserSide.IsFenced: true } ready && log.HasSavedRows(snapshot))
+            proposal = new PlanResult.Ready(ready.Plan.AfterSaving());
         var status = new RepairStatus(snapshot.Cluster, snapshot.View.At, proposal, mode, objection, run);
         if (status is { Plan: { } plan, Hash: { } hash })
             _recentPlans.Add(hash, plan.Basis);

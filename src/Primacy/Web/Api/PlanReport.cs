@@ -146,10 +146,14 @@ internal sealed record PlanStepReport(
     string Effect
 )
 {
+    /// <summary>True if its effect holds already, so that a run only verifies it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Done { get; init; }
+
     public string Title() => Method is null ? Kind : $"{Kind} ({Method})";
 
     public static PlanStepReport From(PlanStep step) =>
-        new(step.Slug, step.Method, step.Precondition, step.Action, step.Effect);
+        new(step.Slug, step.Method, step.Precondition, step.Action, step.Effect) { Done = step.IsDone };
 }
 
 /// <summary>A reason why there is no plan, as the API returns it.</summary>

@@ -18,12 +18,6 @@ internal sealed record PlanSection(
     /// <summary>True if no row of the fenced server is left to export, with or without a run.</summary>
     public bool HasSavedRows { get; init; }
 
-    /// <summary>Returns advice of the plan without a condition that is met already.</summary>
-    public string Restate(string advice) =>
-        HasSavedRows && Status?.Plan?.Case is { LoserSide.IsFenced: true } fenced
-            ? Primacy.Analysis.PlatformAdvice.AfterSaving(advice, fenced.Loser.Instance)
-            : advice;
-
     /// <summary>The reasons why there is no plan, each with a remedy.</summary>
     public IEnumerable<Refusal> Refusals => ((Status?.Proposal as PlanResult.Refused)?.Refusals ?? []).Take(LinesMax);
 
