@@ -47,10 +47,11 @@ internal static class MemberPruning
     static async Task<bool> ConfirmAsync(CommandCall call, List<PrunedEntry> entries)
     {
         var prompt = new Prompt(call);
-        if (!prompt.MayAsk)
+        // The address of a service shows that the operator expects its check.
+        if (!prompt.MayAsk || call.Arguments.GetResult(SharedOptions.Url) is { Implicit: false })
             throw new RejoinException(
                 $"with --force or an age under {FetchDays}d, name the cluster, so that its open losses are checked. "
-                    + "If the service cannot be reached from here, run this command in a terminal, and confirm it"
+                    + "If the service cannot be reached from here, run this command in a terminal, without --url"
             );
         var rows = entries
             .FindAll(one => one.FreedBytes > 0)

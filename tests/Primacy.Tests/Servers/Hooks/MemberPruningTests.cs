@@ -54,6 +54,8 @@ public sealed class MemberPruningTests
         var inTerminal = $"TERM=dumb SHELL=/bin/sh script -qec '{alone}' /dev/null";
         Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync($"! echo y | {alone} 2>/dev/null"));
         Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync($"! echo n | {inTerminal}"));
+        var withService = inTerminal.Replace("--force", "--force --url http://127.0.0.1:1", StringComparison.Ordinal);
+        Assert.Equal("recent/pg_wal recent/rows\n", await ListAfterAsync($"! echo y | {withService}"));
         Assert.Equal("*/*\n", await ListAfterAsync($"echo y | {inTerminal}"));
 
         Task<string> ListAfterAsync(string command) =>
