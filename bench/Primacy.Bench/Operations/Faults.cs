@@ -43,6 +43,43 @@ internal static class Faults
         await WaitForPromotionAsync(site);
     }
 
+    /// <summary>With the archive, the shutdown of a demoted leader skips WAL that has no commit.</summary>
+    public static async Task PullCableAsync(Site site)
+    {
+        var old = site.Primary;
+        site.Note($"the cable of {old} is pulled");
+        await site.Hosts.UnplugAsync(old);
+        await WaitForPromotionAsync(site);
+        await site.Shop.WaitForCustomersAsync();
+        site.Note("the cable is back");
+        await site.Hosts.PlugAsync(old);
+    }
+
+    /// <summary>Unlike a crash, this closes no connection, so the standbys go on waiting for WAL.</summary>
+    public static async Task CutPowerAsync(Site site)
+    {
+        // The early alert needs a primary that has been busy for some time.
+        await site.DelayAsync(20);
+        var (old, cut) = (site.Primary, Timeline.Now);
+        site.Note($"{old} loses its power");
+        await site.Hosts.UnplugAsync(old);
+        await site.Hosts.PowerOffAsync(old);
+        await WaitForPromotionAsync(site);
+        site.Alerts.CheckOutageIsPaged(cut);
+        await site.Shop.WaitForCustomersAsync();
+        await site.Hosts.PlugAsync(old);
+        await site.Manager.BootAsync(old);
+    }
+
+    /// <summary>Patroni demotes its leader, and promotes no other member.</summary>
+    public static async Task StopEtcdAsync(Site site)
+    {
+        site.Note("etcd is unreachable");
+        await site.Hosts.UnplugAsync(StackHosts.Etcd);
+        await site.Alerts.CheckCauseIsNamedAsync("etcd");
+        await site.Hosts.PlugAsync(StackHosts.Etcd);
+    }
+
     static async Task CrashAsync(Site site, string[] cut)
     {
         var (old, recoversEarly) = (site.Primary, site.Random.Next(2) == 0);

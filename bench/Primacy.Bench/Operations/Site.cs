@@ -44,7 +44,7 @@ internal sealed class Site : IAsyncDisposable
         };
         Manager = options.Manager is PeerKind.Patroni ? new Patroni(this, stack) : new Repmgr(this, stack);
         (Receiver, Installation, Shop, Reports) = (new(Timeline), new(this), new(this), new(this));
-        (Backups, Subscriber, OnCall, Judge) = (new(this), new(this), new(this), new(this));
+        (Backups, Subscriber, OnCall, Judge, Alerts) = (new(this), new(this), new(this), new(this), new(this));
     }
 
     public YearOptions Options { get; }
@@ -74,6 +74,8 @@ internal sealed class Site : IAsyncDisposable
     public OnCall OnCall { get; }
 
     public YearJudge Judge { get; }
+
+    public AlertJudge Alerts { get; }
 
     public ManagedStack Stack => Manager.Stack;
 

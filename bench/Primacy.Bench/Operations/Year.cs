@@ -18,7 +18,11 @@ internal static class Year
     static readonly YearStep Switchover = new("switchover", PlannedWork.SwitchOverAsync);
     static readonly YearStep UnseenCrash = Fault("unseen-crash", Faults.CrashUnseenAsync);
     static readonly YearStep LaggingCrash = Fault("lagging-crash", Faults.CrashWithLagAsync);
-    static readonly YearStep HungPatroni = Fault("hung-patroni", Faults.FreezePatroniAsync);
+    static readonly YearStep[] FaultsOfPatroni =
+    [
+        Fault("hung-patroni", Faults.FreezePatroniAsync),
+        Fault("etcd-outage", Faults.StopEtcdAsync),
+    ];
 
     static readonly YearStep[] Work =
     [
@@ -43,7 +47,9 @@ internal static class Year
     [
         UnseenCrash,
         LaggingCrash,
-        HungPatroni,
+        .. FaultsOfPatroni,
+        Fault("pulled-cable", Faults.PullCableAsync),
+        Fault("power-cut", Faults.CutPowerAsync),
         Fault("partition", Faults.PartitionAsync),
         Fault("crash", Faults.CrashAsync),
         Fault("standby-crash", Faults.CrashStandbyAsync),
@@ -68,7 +74,7 @@ internal static class Year
         [
             .. Work,
             Switchover,
-            .. AllFaults.Where(one => one != HungPatroni || options.Manager is PeerKind.Patroni),
+            .. AllFaults.Where(one => !FaultsOfPatroni.Contains(one) || options.Manager is PeerKind.Patroni),
         ];
         random.Shuffle(steps);
         YearStep[] proofs = [LaggingCrash, UnseenCrash];

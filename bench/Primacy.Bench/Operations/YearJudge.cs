@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
@@ -9,6 +10,9 @@ internal sealed class YearJudge(Site site)
     public const int StatusSeconds = 90;
 
     readonly List<Footprint> _footprints = [];
+
+    /// <summary>The last time at which the primary lacked an acknowledged commit after a failover.</summary>
+    double _lostAt = double.MinValue;
 
     public List<string> Violations { get; } = [];
 
@@ -39,6 +43,8 @@ internal sealed class YearJudge(Site site)
         Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
         var dump = await site.Backups.DumpAsync();
         Require(dump.ExitCode == 0, $"dump: {dump.Output}");
+        if (step.IsFault && _lostAt < start)
+            site.Alerts.CheckNoLossIsPaged(start);
         // The first alert is the test of init, and the only one that planned work may cause.
         if (!step.IsFault)
             Violations.AddRange(
@@ -53,7 +59,7 @@ internal sealed class YearJudge(Site site)
     /// <summary>If Primacy could stream until a crash, the catch-up must supply all but the last moment.</summary>
     public async Task CheckPromotionAsync(double crashed, bool isStreamed)
     {
-        var missing = await site.Shop.FindMissingAsync(site.Primary);
+        var missing = await FindLostAsync();
         if (isStreamed)
             Require(!missing.Any(one => one.At < crashed - 1), $"catch-up: {site.Primary} lacks {Describe(missing)}");
         else
@@ -63,7 +69,7 @@ internal sealed class YearJudge(Site site)
     /// <summary>Before the merge, an open loss must list each acknowledged commit that the primary lacks.</summary>
     public async Task CheckLossIsNamedAsync()
     {
-        var missing = await site.Shop.FindMissingAsync(site.Primary);
+        var missing = await FindLostAsync();
         site.Note($"{missing.Length} acknowledged commits are missing");
         Lost += missing.Length;
         var isNamed =
@@ -187,6 +193,14 @@ internal sealed class YearJudge(Site site)
     static string Describe(Receipt[] receipts) =>
         $"{receipts.Length} commits, such as {string.Join(", ", receipts.Take(3).Select(one => $"{one.Mark} of {one.Server}"))}";
 
+    async Task<Receipt[]> FindLostAsync()
+    {
+        var missing = await site.Shop.FindMissingAsync(site.Primary);
+        if (missing is not [])
+            _lostAt = Timeline.Now;
+        return missing;
+    }
+
     async Task CheckStatusAsync()
     {
         string? fault = "it was not read";
@@ -213,7 +227,7 @@ internal sealed class YearJudge(Site site)
         Violations.AddRange(imbalances.Select(line => $"books: on {server}, {line}"));
     }
 
-    void Require(bool holds, string violation)
+    public void Require(bool holds, string violation)
     {
         if (!holds)
             Violations.Add(violation);

@@ -234,6 +234,11 @@ internal sealed class StackHosts : IAsyncDisposable
     public Task HealAsync(string host, IEnumerable<string> others) =>
         ChangeNeighboursAsync(host, others, to => $"neigh delete {to} dev eth0");
 
+    /// <summary>Takes a host off the switch, which also cuts it off from the clients.</summary>
+    public Task UnplugAsync(string host) => IpAsync("switch", [$"link set {host} nomaster"]);
+
+    public Task PlugAsync(string host) => IpAsync("switch", [$"link set {host} master switch"]);
+
     /// <summary>Waits for a condition, and throws after a deadline.</summary>
     public async Task UntilAsync(Func<Task<bool>> condition, string what)
     {
