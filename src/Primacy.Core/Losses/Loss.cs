@@ -189,20 +189,21 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// Returns the position up to which its export has an earlier branch; null if it has none of it. A member that is
     /// promoted on an abandoned branch, as by the Patroni of a site that returns, continues it on a new timeline.
     /// </summary>
-    public Lsn? FindSavedPartOf(Loss earlier) =>
-        IsOfSystem(earlier.Branch.System)
-        && Fork <= earlier.Fork
-        && Branch.Lineage is { Switches: [.., var last] } own
-        && own.Before(last) == earlier.Branch.Lineage
-        && last.At > earlier.Fork
-        && Count.To >= last.At
-        && Copies.Exports.Any(export =>
-            export is { HasAllRows: true } and ({ Host: null } or { IsOnReplica: true })
-            && export.Commits >= Count.Commits
-            && (earlier.GoesBeyond(last.At) || !(earlier.Count.Commits > export.Commits))
-        )
-            ? last.At
-            : null;
+    public Lsn? FindSavedPartOf(Loss earlier)
+    {
+        if (FindPromotionOn(earlier) is not { } promotion)
+            return null;
+        return Count.To >= promotion && Copies.Exports.Any(Covers) ? promotion : null;
+
+        bool Covers(LossExport export)
+        {
+            var isAtService = export is { Host: null } or { IsOnReplica: true };
+            var isComplete = export.HasAllRows && export.Commits >= Count.Commits;
+            // The counts are comparable only if the earlier branch ends at the promotion.
+            var lacksCommits = !earlier.GoesBeyond(promotion) && earlier.Count.Commits > export.Commits;
+            return isAtService && isComplete && !lacksCommits;
+        }
+    }
 
     /// <summary>Checks for known WAL after a position.</summary>
     public bool GoesBeyond(Lsn position) =>
@@ -239,6 +240,16 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
             (null, null) => Fork is null || other.Fork is null ? Outcome is null : Fork == other.Fork,
             _ => Fork == other.Fork && (Origin is LossOrigin.Rescue || other.Origin is LossOrigin.Rescue),
         };
+
+    /// <summary>Returns the position on an earlier branch at which its own timeline began; otherwise null.</summary>
+    Lsn? FindPromotionOn(Loss earlier) =>
+        IsOfSystem(earlier.Branch.System)
+        && Fork <= earlier.Fork
+        && Branch.Lineage is { Switches: [.., var last] } own
+        && own.Before(last) == earlier.Branch.Lineage
+        && last.At > earlier.Fork
+            ? last.At
+            : null;
 
     bool IsMergedDatabase(string database) =>
         Merges.Any(merge => merge.Database == database && merge.Exported >= Count.Commits);
