@@ -108,6 +108,7 @@ public sealed class ProtectModeTests
             _ => actions
         ).Decide();
 
+        Assert.Equal("fence a now", Outcome(Returned, context));
         Assert.Equal("fence a now", Outcome(cluster, context));
         Assert.Equal("fence a now", Outcome(cluster, context with { LastRun = new("earlier", Noon, false) }));
         var words =
