@@ -204,7 +204,7 @@ groups:
         annotations:
           summary: 'Primacy cannot reach the primary of {{ $labels.cluster }}, which is still running.'
           description: >-
-            Standbys of {{ $labels.cluster }} still stream from the primary. Until Primacy can reach it, a split-brain
+            Standbys of {{ $labels.cluster }} are still connected to the primary. Until Primacy can reach it, a split-brain
             would go undetected.
           runbook_url: http://primacy:9432/docs/paged#primary-unreachable
 

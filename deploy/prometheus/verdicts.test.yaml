@@ -261,7 +261,7 @@ tests:
             exp_annotations:
               summary: Primacy cannot reach the primary of orders, which is still running.
               description: >-
-                Standbys of orders still stream from the primary. Until Primacy can reach it, a split-brain would go
+                Standbys of orders are still connected to the primary. Until Primacy can reach it, a split-brain would go
                 undetected.
               runbook_url: http://primacy:9432/docs/paged#primary-unreachable
       - eval_time: 3m

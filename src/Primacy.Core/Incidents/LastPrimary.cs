@@ -62,8 +62,8 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
         if (!PrimaryUnreachable.IsSilentToAll(view))
             return assessment;
         var detail =
-            $"; no answer from {Instance}, which was writing steadily, and no standby has received anything from it "
-            + $"since. {NoPrimary.MayStillRun}";
+            $"{NoPrimary.NoAnswer} {Instance}, which was writing steadily, and no standby has received anything "
+            + $"from it since. {NoPrimary.MayStillRun}";
         return WithOutage(
             assessment.With(VerdictCode.PrimaryUnreachable, Detection.None),
             NoPrimary.DescribeOutage(view, detail)

@@ -25,17 +25,17 @@ internal static class Resolution
             return resolved.Verdict.Subjects is [_, ..] subjects
                 ? $"{title}. The alert was about {HumanReadable.List(subjects)}."
                 : $"{title}.";
-        // A primary that was only cut off may have served the clients on its side.
-        var effect = resolved.Verdict.Summary.Contains(NoPrimary.MayStillRun, StringComparison.Ordinal)
-            ? "No reachable member accepted writes"
-            : "Writes failed";
+        // A primary that was only cut off may have served the clients on its side, and its silence shows late.
+        var effect = resolved.Verdict.Summary.Contains(NoPrimary.NoAnswer, StringComparison.Ordinal)
+            ? "No reachable member accepted writes for at least"
+            : "Writes failed for about";
         var loss = resolved switch
         {
-            { HasOpenLoss: true } => " Lost commits are not ruled out yet; they have an alert of their own.",
+            { HasOpenLoss: true } => " If commits are missing, a separate alert reports them.",
             { IsLossless: true } => " No commit was lost.",
             _ => "",
         };
         var duration = HumanReadable.Elapsed(resolved.LastSeen - resolved.Since);
-        return $"{title}. {effect} for about {duration}, until {HumanReadable.Utc(resolved.LastSeen)}.{loss}";
+        return $"{title}. {effect} {duration}, until {HumanReadable.Utc(resolved.LastSeen)}.{loss}";
     }
 }

@@ -12,7 +12,9 @@ internal sealed record RepairPlan
 
     public required EquatableArray<PlanStep> Steps { get; init; }
 
-    public IEnumerable<PlanStep> OpenSteps => Steps.Where(step => !step.IsDone);
+    /// <summary>The steps that are not done, with the numbers that they have in a run.</summary>
+    public IEnumerable<(int Number, PlanStep Step)> OpenSteps =>
+        Steps.Index().Where(one => !one.Item.IsDone).Select(one => (one.Index + 1, one.Item));
 
     public bool Rejoins => Steps.Any(step => step.Kind is PlanStepKind.Rejoin);
 

@@ -251,8 +251,9 @@ internal static class PlanOutput
             "Steps",
             [
                 .. (plan?.Steps ?? [])
-                    .Where(step => !step.Done)
-                    .Select((step, index) => $"{index + 1}. {step.Title()}: {step.Action}"),
+                    .Index()
+                    .Where(one => !one.Item.Done)
+                    .Select(one => $"{one.Index + 1}. {one.Item.Title()}: {one.Item.Action}"),
             ]
         );
         screen.Section("Manual steps", plan?.Remains ?? []);

@@ -7,6 +7,8 @@ internal static class NoPrimary
 {
     internal const string MayStillRun = "Its host is down, or it is cut off and may still accept writes";
 
+    internal const string NoAnswer = "; no answer from";
+
     const string Outage = "No reachable member accepts writes";
 
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
@@ -14,13 +16,15 @@ internal static class NoPrimary
         new("no-primary", Severity.Critical, Detect)
         {
             FiresAfter = TimeSpan.FromSeconds(10),
-            Title = VerdictTitles.Fixed("no primary, writes fail"),
+            Title = (verdict, _) => IsOnlySilent(verdict) ? "the primary is silent" : "no primary, writes fail",
             NextStep = NextStep,
         };
 
+    static bool IsOnlySilent(Verdict verdict) => verdict.Summary.Contains(MayStillRun, StringComparison.Ordinal);
+
     /// <summary>A summary begins with the outage itself unless a cause is known.</summary>
     static string NextStep(Verdict verdict) =>
-        verdict.Summary.Contains(MayStillRun, StringComparison.Ordinal)
+        IsOnlySilent(verdict)
             ? "Give an HA manager time to fail over. Promote no standby by hand while the primary may still run."
         : verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0 || verdict.Primaries.Count > 0
             ? "Check the cause that the summary names; the cluster accepts no writes."
@@ -43,7 +47,7 @@ internal static class NoPrimary
             return Detection.NoneUnlessSilent(view.Unreachable);
         var unreachable =
             view.Unreachable.Count > 0
-                ? $"; no answer from {HumanReadable.List(view.Unreachable.Select(m => m.Id))}, and no standby streams from there"
+                ? $"{NoAnswer} {HumanReadable.List(view.Unreachable.Select(m => m.Id))}, and no standby streams from there"
                 : "";
         return DescribeOutage(view, unreachable);
     }

@@ -117,15 +117,6 @@ internal sealed class ClusterStatusReader(
         bool IsOtherLoss(Incident loss) => loss.Loss?.Branch.Split != split.Key;
     }
 
-    /// <summary>Drops the condition that the rows of fenced servers are saved, once they are.</summary>
-    string Restate(string advice, ClusterSnapshot snapshot) =>
-        log.HasSavedRows(snapshot)
-            ? snapshot
-                .View.Primaries.Where(one => one.State!.IsFenced)
-                .Select(one => one.Id)
-                .Aggregate(advice, PlatformAdvice.AfterSaving)
-            : advice;
-
     RepairProgress? ProgressOf(ClusterSnapshot snapshot, RepairRun? run)
     {
         if (snapshot.Assessment.Headline.Code is VerdictCode.Healthy)
@@ -138,7 +129,7 @@ internal sealed class ClusterStatusReader(
             if (status is { Objections: [{ Code: ObjectionCodes.RejoinWaits }] })
                 return new(status.Summary, $"Wait. {status.Summary}", RepairPhase.Fenced);
             if (run is null && status is { NeedsPerson: true })
-                return new(Restate(status.Summary, snapshot), "", RepairPhase.Declined);
+                return new(status.Summary, "", RepairPhase.Declined);
         }
         if (run is null || RepairDescription.Of(run) is not { } progress)
             return null;

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Topology;
@@ -75,12 +76,19 @@ internal sealed partial class RepairWorkers(
         try
         {
             var state = _workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial;
-            return AutomationStatus.Of(
+            var status = AutomationStatus.Of(
                 state,
                 contexts.ReadRuns(cluster.Name),
                 snapshot.View,
                 snapshot.Assessment.Split
             );
+            var fenced = snapshot.View.Primaries.Where(one => one.State!.IsFenced).Select(one => one.Id);
+            return log.HasSavedRows(snapshot)
+                ? status with
+                {
+                    Summary = fenced.Aggregate(status.Summary, PlatformAdvice.AfterSaving),
+                }
+                : status;
         }
         catch (JournalException fault)
         {

@@ -96,7 +96,7 @@ public sealed class ProtectionStateTests
         await service.PageShowsAsync(Page, "are saved, so kill that Patroni with SIGKILL");
         await service.PlanShowsAsync("are saved, so kill that Patroni");
         var page = await service.GetAsync(Page);
-        Assert.DoesNotContain("Once the rows", page, StringComparison.Ordinal);
+        Assert.DoesNotContain("Once the rows", (await service.RunAsync(["status"])).Out, StringComparison.Ordinal);
         Assert.DoesNotContain(". fence (sql)", page, StringComparison.Ordinal);
         Assert.DoesNotContain(">See how to rejoin node-1<", page, StringComparison.Ordinal);
         Assert.DoesNotContain("network partition", page, StringComparison.Ordinal);
