@@ -32,6 +32,7 @@ internal static class MergeSql
         "Definitions",
         "Rows",
         "Migrations",
+        "Reruns",
         "Counters",
         "Conflicts",
         "StepConflicts",

@@ -69,7 +69,7 @@ BEGIN
            SELECT r, g, id, array_agg(col::text) AS columns,
                   jsonb_object_agg(col, difference) FILTER (WHERE difference IS NOT NULL) AS added
              FROM merge_saved_shares WHERE col IS NOT NULL GROUP BY 1, 2, 3) AS s USING (r);
-    UPDATE merge_changes SET change = 'b', new = NULL WHERE g < carried_group();
+    UPDATE merge_changes SET change = 'b', new = NULL WHERE is_net_group(g);
     CALL stage_changes();
     CALL convert_all_values();
 END $$;

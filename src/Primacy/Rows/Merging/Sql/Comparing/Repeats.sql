@@ -160,7 +160,7 @@ BEGIN
         $query$, t.staged, original_of(t))
       USING t.staged, t.columns, ARRAY(
           SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c)
-          UNION SELECT col FROM merge_conflicts WHERE staged = t.staged AND is_time AND g < carried_group());
+          UNION SELECT col FROM merge_conflicts WHERE staged = t.staged AND is_time AND is_net_group(g));
 END $$;
 
 CREATE FUNCTION equal_change(columns name[]) RETURNS text LANGUAGE sql AS $$

@@ -1,4 +1,7 @@
 -- Finds the steps that are the cause if a net change is held back. The row is then folded again without them.
+--
+-- A stock is 10 at the fork. Two lost transactions take 3 and 4, and this server has 5 left. Their net change of -7
+-- violates stock >= 0. So the second one is blamed, and the row is folded again, to 2.
 
 CREATE TEMP TABLE merge_blamed (net int, g int);
 
@@ -7,10 +10,10 @@ CREATE TEMP TABLE merge_blamed (net int, g int);
 -- sum are spared. Null blames every change of the row.
 CREATE FUNCTION blame_steps(columns name[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    IF NOT EXISTS (SELECT FROM merge_held WHERE g < carried_group()) THEN
+    IF NOT EXISTS (SELECT FROM merge_held WHERE is_net_group(g)) THEN
         RETURN;
     END IF;
-    WITH failed AS (DELETE FROM merge_held WHERE g < carried_group() RETURNING net_group(g) AS net, reason, code, root),
+    WITH failed AS (DELETE FROM merge_held WHERE is_net_group(g) RETURNING net_of_group(g) AS net, reason, code, root),
     suspects AS (
         SELECT net, r, g, col = ANY (columns) AND (difference * sum(difference) OVER same_column < 0) IS NOT TRUE
                           AS is_likely

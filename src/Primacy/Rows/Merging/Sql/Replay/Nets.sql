@@ -13,8 +13,12 @@ CREATE TEMP TABLE merge_folds (
     LIKE merge_nets, r int, g int, transaction int8, removal "char", changed int[], written int[], sources jsonb,
     sums jsonb);
 
--- Returns the group of a net change, and the reverse.
-CREATE FUNCTION net_group(net int) RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT -1 - net $$;
+-- The groups of net changes are numbered below those of all transactions.
+CREATE FUNCTION net_group(net int) RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT carried_group() - net $$;
+
+CREATE FUNCTION net_of_group(g int) RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT carried_group() - g $$;
+
+CREATE FUNCTION is_net_group(g int) RETURNS bool IMMUTABLE LANGUAGE sql AS $$ SELECT g < carried_group() $$;
 
 CREATE TEMP VIEW merge_applied_steps AS
 SELECT * FROM merge_steps AS s WHERE NOT EXISTS (SELECT FROM merge_withdrawn WHERE g = s.g);
@@ -123,7 +127,7 @@ BEGIN
     ANALYZE merge_folded, merge_withdrawn;
     CALL fold_steps();
     PERFORM stage_nets(t, false) FROM merge_folded_tables;
-    DELETE FROM merge_places AS p WHERE g < carried_group() AND NOT EXISTS (SELECT FROM merge_folds WHERE net = p.r);
+    DELETE FROM merge_places AS p WHERE is_net_group(g) AND NOT EXISTS (SELECT FROM merge_folds WHERE net = p.r);
     INSERT INTO merge_renumbered
     SELECT DISTINCT net FROM merge_applied_steps WHERE folds_all AND r IN (TABLE merge_renumbered);
 END $$;

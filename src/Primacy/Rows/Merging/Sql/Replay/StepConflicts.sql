@@ -3,7 +3,7 @@
 -- A time of change is judged by the commit that has set it.
 CREATE PROCEDURE date_net_conflicts() LANGUAGE sql AS $$
     UPDATE merge_conflicts AS x SET transaction = s.transaction FROM merge_folds AS f, merge_steps AS s
-     WHERE x.g < carried_group() AND f.net = x.r AND s.r = (f.sources ->> x.col::text)::int
+     WHERE is_net_group(x.g) AND f.net = x.r AND s.r = (f.sources ->> x.col::text)::int
 $$;
 
 -- The conflict of a sum or of a time such as updated_at stays with the row, since any of its steps can be applied. If
@@ -27,7 +27,7 @@ $$;
 -- Until the next fold, only the steps have values, which rules and new keys then change.
 CREATE FUNCTION clear_nets(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    EXECUTE format('DELETE FROM %I WHERE "#group" < carried_group() AND "#change" IN (''i'', ''u'')', t.staged);
+    EXECUTE format('DELETE FROM %I WHERE is_net_group("#group") AND "#change" IN (''i'', ''u'')', t.staged);
 END $$;
 
 -- If this server has the value of a step, it may have passed through the earlier ones, too.

@@ -30,7 +30,7 @@ SELECT format('%s.%I', root, col) AS "changed on both sides", rule, count(DISTIN
 
 CREATE TEMP VIEW merge_overlap_report AS
 SELECT name AS table, key, loser, kept, CASE WHEN h.g IS NULL THEN 'merged'
-                                             WHEN net_group(g) IN (SELECT net FROM merge_folds) THEN 'partly merged'
+                                             WHEN net_of_group(g) IN (SELECT net FROM merge_folds) THEN 'partly merged'
                                              ELSE 'held back' END AS result
   FROM merge_overlaps JOIN merge_tables USING (staged) LEFT JOIN (
        SELECT g FROM merge_held UNION SELECT net_group(net) FROM merge_steps JOIN merge_held USING (g)) AS h USING (g);
