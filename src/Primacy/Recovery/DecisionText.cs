@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Rows.Exporting;
+using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
 
@@ -10,10 +11,10 @@ namespace Primacy.Recovery;
 /// </summary>
 internal sealed partial record DecisionText(string Text)
 {
-    /// <summary>The first words that Decisions.sql accepts, for a check without a server.</summary>
-    internal const string Verbs =
-        "reference plain add greatest kept loser omit migrations sequence into repeated independent consumer skip "
-        + "same distinct redone unrelated overwrite interim verbatim";
+    /// <summary>The first words of decisions, each with the kind of its names.</summary>
+    static readonly Dictionary<string, string> Verbs = ListedVerb()
+        .Matches(MergeSql.Read("Verbs"))
+        .ToDictionary(row => row.Groups[1].Value, row => row.Groups[2].Value);
 
     /// <summary>Returns the text for one database. Other lines are emptied, so that line numbers stay.</summary>
     public string For(string database) =>
@@ -53,7 +54,7 @@ internal sealed partial record DecisionText(string Text)
         {
             if (
                 line is { IsHeading: false, Words: [[not '#', ..] verb, ..] }
-                && !Verbs.Split(' ').Contains(verb.ToLowerInvariant())
+                && !Verbs.ContainsKey(verb.ToLowerInvariant())
             )
                 return (index + 1, verb);
         }
@@ -121,6 +122,9 @@ internal sealed partial record DecisionText(string Text)
     [GeneratedRegex(@"^\[(.*?)\]\s*(?:#.*)?$")]
     private static partial Regex Heading();
 
+    [GeneratedRegex(@"^ +\('(\w+)', '([^']+)'", RegexOptions.Multiline)]
+    private static partial Regex ListedVerb();
+
     sealed record Line(string Text, string? Database, bool IsHeading)
     {
         public static Line HeadingOf(string database) =>
@@ -130,7 +134,7 @@ internal sealed partial record DecisionText(string Text)
 
         public string[] Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
 
-        public bool IsAboutTransactions => Words is ["skip" or "same" or "distinct" or "redone" or "unrelated", ..];
+        public bool IsAboutTransactions => Words is [var verb, ..] && Verbs.GetValueOrDefault(verb) is "transaction";
 
         /// <summary>The time by which such a line names its copy.</summary>
         public string? Anchor => Words.SkipWhile(word => word is not "at").ElementAtOrDefault(1);

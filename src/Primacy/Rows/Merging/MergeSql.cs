@@ -12,6 +12,7 @@ internal static class MergeSql
         "Queries",
         "Troubles",
         "Owners",
+        "Verbs",
         "Decisions",
         "Target",
         "Locks",

@@ -36,16 +36,8 @@ public sealed class RecoverInputTests
     }
 
     [Fact]
-    public void Verbs_ThatAreCheckedWithoutAServer_AreThoseOfTheMerge()
-    {
-        var list = MergeSql.Read("Decisions").Split("result.verb NOT IN (")[1].Split(')')[0];
-
-        Assert.Equivalent(
-            list.Split(',').Select(verb => verb.Trim().Trim('\'')),
-            DecisionText.Verbs.Split(' '),
-            strict: true
-        );
-    }
+    public void Verbs_WithoutAServer_AreChecked() =>
+        Assert.Equal((3, "kep"), new DecisionText("reference a.b c.d\nunrelated 1 at 2\nkep a.b").FindUnknownVerb());
 
     [Fact]
     public void Decisions_Removed_AreOnlyThoseAboutTheColumn()

@@ -44,7 +44,7 @@ BEGIN
         CONTINUE WHEN is_version(c) OR NOT counts_updates(c);
         INSERT INTO merge_versions VALUES (c.root, c.name);
         CONTINUE WHEN EXISTS (SELECT FROM merge_decisions WHERE (root, col) = (c.root, c.name) AND NOT is_pattern
-                                 AND verb IN ('add', 'greatest', 'kept', 'loser'));
+                                 AND verb = ANY (value_rules()));
         INSERT INTO merge_decisions (place, verb, root, col, type, is_pattern)
         VALUES ('a version counter', 'add', c.root, c.name, c.type, false);
         INSERT INTO merge_inferences

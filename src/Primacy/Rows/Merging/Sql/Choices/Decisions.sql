@@ -16,19 +16,19 @@ DECLARE
           FROM regexp_matches(line, '''((?:[^'']|'''')*)''|([^\s#]\S*)|#.*', 'g') AS m WHERE num_nulls(m[1], m[2]) < 2);
     last int := cardinality(words);
     result merge_lines;
+    known merge_verbs;
 BEGIN
     IF last = 0 THEN
         RETURN;
     END IF;
     result.place := place;
     result.verb := lower(words[1]);
-    IF result.verb NOT IN ('reference', 'plain', 'add', 'greatest', 'kept', 'loser', 'omit', 'migrations',
-                           'sequence', 'into', 'repeated', 'independent', 'consumer', 'skip', 'overwrite',
-                           'interim', 'verbatim', 'same', 'distinct', 'redone', 'unrelated') THEN
+    SELECT * INTO known FROM merge_verbs WHERE verb = result.verb;
+    IF NOT FOUND THEN
         RAISE '%: % is not a decision', place, words[1]
-              USING ERRCODE = 'config_file_error',
-                    HINT = 'Begin a line with reference, plain, add, greatest, kept, loser, omit, migrations, into, '
-                           'sequence, repeated, independent, overwrite, interim, verbatim or consumer.';
+              USING ERRCODE = 'config_file_error', HINT = (
+                  SELECT format('Begin a line with one of: %s.', string_agg(verb, ', ')) FROM merge_verbs
+                   WHERE usage IS NOT NULL);
     END IF;
     LOOP
         IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
@@ -47,13 +47,11 @@ BEGIN
         result.parent := words[last];
         last := last - 1;
     END IF;
-    IF result.verb IN ('consumer', 'repeated', 'independent', 'interim', 'verbatim',
-                       'skip', 'same', 'distinct', 'redone', 'unrelated')
-       AND lower(words[last - 1]) = 'at' AND last > 3 THEN
+    IF known.anchor IS NOT NULL AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
         last := last - 2;
     END IF;
-    IF result.verb IN ('same', 'distinct', 'redone', 'unrelated') AND result.prefix IS NULL THEN
+    IF known.anchor = 'time' AND result.verb <> 'skip' AND result.prefix IS NULL THEN
         RAISE '%: % lacks the time of its transaction', place, result.verb
               USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
     END IF;
@@ -110,16 +108,12 @@ END $$;
 
 CREATE FUNCTION resolve_line(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    wanted text := CASE l.verb WHEN 'omit' THEN 'table' WHEN 'migrations' THEN 'table' WHEN 'add' THEN 'numeric column'
-                               WHEN 'into' THEN 'table'
-                               WHEN 'greatest' THEN 'column of numbers, times or texts'
-                               WHEN 'reference' THEN 'non-binary column' WHEN 'repeated' THEN 'table or column'
-                               WHEN 'independent' THEN 'table or column' WHEN 'interim' THEN 'table or column'
-                               ELSE 'column' END;
+    wanted text := (SELECT subject FROM merge_verbs WHERE verb = l.verb);
 BEGIN
     INSERT INTO merge_decisions
     SELECT DISTINCT l.place, l.verb, n.root, n.col, n.type, l.name LIKE '%*%', l.kind, l.kind_value,
-           CASE l.verb WHEN 'plain' THEN l.prefix ELSE nullif(l.prefix, '') END, p.root, p.col
+           CASE WHEN l.verb = 'plain' THEN l.prefix WHEN l.verb <> ALL (value_rules()) THEN nullif(l.prefix, '') END,
+           p.root, p.col
       FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
      WHERE ((n.col IS NULL) = (wanted = 'table') OR wanted = 'table or column')
        AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
@@ -139,7 +133,6 @@ END $$;
 
 CREATE PROCEDURE check_contradictions() LANGUAGE plpgsql AS $$
 DECLARE
-    rules CONSTANT text[] := '{add,greatest,kept,loser}';
     pair record;
 BEGIN
     -- A repeated reference would give a row a new key twice.
@@ -150,7 +143,7 @@ BEGIN
       FROM merge_decisions AS a
       JOIN merge_decisions AS b ON (a.root, coalesce(a.col, '')) = (b.root, coalesce(b.col, ''))
      WHERE a.ctid < b.ctid
-       AND ((ARRAY[a.verb, b.verb] <@ rules
+       AND ((ARRAY[a.verb, b.verb] <@ value_rules()
              OR ARRAY[a.verb, b.verb] <@ '{repeated,independent}' AND num_nulls(a.prefix, b.prefix) = 2)
                AND a.verb <> b.verb AND a.is_pattern = b.is_pattern
             OR a.verb = 'sequence' AND b.verb = 'sequence' AND a.parent IS DISTINCT FROM b.parent
@@ -173,7 +166,7 @@ BEGIN
     INSERT INTO merge_lines (place, verb, name)
     SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
     UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
-    DELETE FROM merge_lines WHERE verb IN ('consumer', 'repeated', 'independent', 'interim', 'verbatim')
+    DELETE FROM merge_lines WHERE verb IN (SELECT verb FROM merge_verbs WHERE anchor = 'fork')
        AND prefix IS NOT NULL AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
     CALL read_kept_skips();
     CALL read_pair_answers();
@@ -210,7 +203,7 @@ $$;
 -- Returns the rule for a column that both sides have changed. A name takes precedence over a pattern.
 CREATE FUNCTION rule_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT verb FROM merge_decisions
-     WHERE (root, col) = (c.root, c.name) AND verb IN ('add', 'greatest', 'kept', 'loser') ORDER BY is_pattern LIMIT 1
+     WHERE (root, col) = (c.root, c.name) AND verb = ANY (value_rules()) ORDER BY is_pattern LIMIT 1
 $$;
 
 -- Returns a condition for the staged rows (as "b") that a decision is about.

@@ -46,17 +46,7 @@ CREATE PROCEDURE draft_decisions() LANGUAGE sql AS $$
         '# Decisions for a merge. Copy this file, check and edit the copy, and pass it with -v decisions=FILE.',
         '# All lines below are guesses. One that begins with # is not in effect. A name may contain *.',
         '# If all references in this database have foreign keys, one line answers for all columns: plain *.*',
-        '#',
-        '#   reference TABLE.COLUMN... TABLE.KEY [when COLUMN = VALUE] [after PREFIX]   follows new keys',
-        '#   plain TABLE.COLUMN... [when COLUMN = VALUE] [after PREFIX]                 is not a reference',
-        '#   sequence TABLE.COLUMN... SEQUENCE|none        the client draws these keys from the sequence',
-        '#   add|greatest|kept|loser TABLE.COLUMN...       the result if both sides changed it',
-        '#   repeated|independent TABLE[.COLUMN]... [at FORK]   the same change is the same work, or is not',
-        '#   overwrite TABLE.COLUMN...                     a new value does not build on the former one',
-        '#   interim TABLE[.COLUMN]... [at FORK]           may come back although a held transaction took it back',
-        '#   consumer SLOT... [at FORK]                    may receive the merged rows',
-        '#   omit TABLE...                                 is not merged',
-        '#   migrations TABLE...                           records migrations')) FROM merge_options;
+        '#', (SELECT string_agg('#   ' || verb || ' ' || usage, E'\n') FROM merge_verbs))) FROM merge_options;
     INSERT INTO merge_draft (line)
     SELECT array_to_string(ARRAY['', as_comment(q.question), as_comment('Example: ' || example)]
                            || ARRAY(SELECT as_comment(unnest(work))) || lines, E'\n')
