@@ -38,7 +38,12 @@ internal sealed class ComparedColumn
     public bool IsNaming { get; init; }
 
     /// <summary>True if other work adds to it, so that a repeated update gives another value.</summary>
-    public bool IsSum { get; init; }
+    public bool IsSum { get; set; }
+
+    public bool IsNumber { get; init; }
+
+    /// <summary>True if a decision says what becomes of a value that both servers have changed.</summary>
+    public bool HasRule { get; init; }
 }
 
 /// <summary>A table with its partitions.</summary>

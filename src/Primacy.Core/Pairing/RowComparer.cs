@@ -8,10 +8,10 @@ internal enum Likeness
 
     Equal,
 
-    /// <summary>A key, a time, a secret, or a value that both rows lack.</summary>
+    /// <summary>A key, a time, or a value that both rows lack.</summary>
     Irrelevant,
 
-    /// <summary>A status that has moved on, a value that was filled in since, or a random code.</summary>
+    /// <summary>A status that has moved on, a value that was filled in since, a secret or a random code.</summary>
     Expected,
 
     /// <summary>A value that the primary may have changed since, or a copy of a row's former state.</summary>
@@ -60,7 +60,7 @@ internal sealed class RowComparer(ContentIndex index, Func<LostKey, string, bool
             return Likeness.Irrelevant;
         if (index.Primary.Contains((column, lost)))
             return lost == again ? Likeness.Distinctive : Likeness.Different;
-        return Guid.TryParseExact(lost, "D", out _) ? Likeness.Irrelevant : RateTokens(column);
+        return Guid.TryParseExact(lost, "D", out _) ? Likeness.Irrelevant : Likeness.Expected;
     }
 
     /// <summary>Without a gap in the sequence, the same number can be the key of different rows.</summary>
@@ -87,8 +87,9 @@ internal sealed class RowComparer(ContentIndex index, Func<LostKey, string, bool
         if (pattern.IsClockTime)
             return Likeness.Irrelevant;
         var differing = pattern.Parts.Except(index.PatternOf(column, again).Parts);
+        // A code may only look random, as a serial number does. So a person learns that it differs.
         if (differing.Any(part => part.Kind is PartKind.Token && !index.LostKeys.Contains(part.Text)))
-            return RateTokens(column);
+            return Likeness.Expected;
         if (pattern.IsToken && lost != again)
             return Likeness.Equal;
         var isText = column.Role is ColumnRole.Content or ColumnRole.Secret && (pattern.HasWords || pattern.IsToken);
@@ -96,10 +97,6 @@ internal sealed class RowComparer(ContentIndex index, Func<LostKey, string, bool
             ? Likeness.Distinctive
             : Likeness.Equal;
     }
-
-    /// <summary>A code may only look random, as a serial number does. So a person gets to see it.</summary>
-    static Likeness RateTokens(ComparedColumn column) =>
-        column.Role is ColumnRole.Secret ? Likeness.Irrelevant : Likeness.Expected;
 
     /// <summary>The same text for another customer is other work.</summary>
     Likeness ExplainParent(ComparedRow row, ComparedColumn column, string lost) =>

@@ -181,7 +181,9 @@ internal sealed class TwinSearch(ContentIndex index, TwinMap earlier)
             where kept is not null && !column.IsSum
             let likeness = comparer.Compare(lost, column, lost.ValueOf(column), kept!.ValueOf(column))
             where likeness > Likeness.Irrelevant
-            select new PairFinding(Likeness.Explained, lost, kept, column);
+            // Other work may have added to a number.
+            let isAmount = column is { IsNumber: true, Role: ColumnRole.Content }
+            select new PairFinding(isAmount ? Likeness.Expected : Likeness.Explained, lost, kept, column);
     }
 }
 

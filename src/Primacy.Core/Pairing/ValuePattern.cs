@@ -44,6 +44,9 @@ internal sealed partial record ValuePattern(string Wording, ValuePart[] Parts)
     public static bool LooksRandom(string value) =>
         Code().IsMatch(value) && ChangeOfClass().Count(value) >= Math.Max(3, value.Length / 6);
 
+    public static bool HasRandomPart(string value) =>
+        LooksRandom(value) || Part().Matches(value).Any(part => part.Groups["token"].Success);
+
     /// <summary>Checks for a value that an application leaves in a column until it has a real one.</summary>
     public static bool IsBlank(string? value) => value is null or "" or "0" or "0.00" or "false" or "{}" or "[]";
 
@@ -82,7 +85,7 @@ internal sealed partial record ValuePattern(string Wording, ValuePart[] Parts)
                       | 20\d\d[01]\d[0-3]\d[0-2]\d[0-5]\d[0-5]\d )
             | (?<epoch> [0-9]{10} (\d{3}){0,3} (\.\d+)? )
             | (?<token> [0-9A-Fa-f]{8} (-[0-9A-Fa-f]{4}){3} -[0-9A-Fa-f]{12}
-                      | (?=[A-Za-z]*\d) (?=\d*[A-Za-z]) [0-9A-Za-z]{20,} )
+                      | (?=[A-Za-z]*\d) (?=\d*[A-Za-z]) ([0-9A-Za-z]{16,} | [0-9a-f]{12,}) )
             | \d[0-9A-Za-z]* )
             (?![0-9A-Za-z])
             """,

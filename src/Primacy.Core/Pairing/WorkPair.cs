@@ -38,7 +38,9 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
     /// <summary>True if the content is equal, with the same unique key that a decision "repeated" names.</summary>
     public bool IsDecided =>
         LaterChanges is []
-        && Findings.All(one => one.Likeness <= Likeness.Irrelevant)
+        && Findings.All(one =>
+            one.Likeness <= Likeness.Irrelevant || one is { Column.Role: ColumnRole.Secret, IsRandom: true }
+        )
         && ListSharedKeys().Any(shared => shared.Key.ConfirmsPairs);
 
     /// <summary>True if a twin has the same address or token, which no other row can have.</summary>
@@ -76,4 +78,10 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
 internal sealed record PairFinding(Likeness Likeness, ComparedRow? Lost, ComparedRow? Again, ComparedColumn? Column)
 {
     public ComparedTable Table => (Lost ?? Again)!.Table;
+
+    /// <summary>True if the values differ only by what each server has drawn at random.</summary>
+    public bool IsRandom =>
+        this is { Likeness: Likeness.Expected, Lost: { } lost, Again: { } again, Column: { } column }
+        && ValuePattern.HasRandomPart(lost.ValueOf(column) ?? "")
+        && ValuePattern.HasRandomPart(again.ValueOf(column) ?? "");
 }

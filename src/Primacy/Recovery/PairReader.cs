@@ -74,7 +74,7 @@ internal sealed class PairReader(MergeSession session)
     async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
     {
         var columns = await session.ListAsync(
-            "SELECT root, name, full_name, role, parent, is_unique, is_naming, is_sum "
+            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number "
                 + "FROM merge_compared_columns ORDER BY number",
             row => (Table: row[0], Column: ToColumn(row))
         );
@@ -95,7 +95,9 @@ internal sealed class PairReader(MergeSession session)
                 Parent = row[4] is "" ? null : row[4],
                 IsUnique = row[5] is "t",
                 IsNaming = row[6] is "t",
-                IsSum = row[7] is "t",
+                IsSum = row[7] is "add",
+                HasRule = row[7] is not "",
+                IsNumber = row[8] is "t",
             };
     }
 

@@ -113,7 +113,7 @@ internal static class MergeDecisionCases
             },
             ["other_times_of_changes"] = new(
                 "CREATE TABLE t (id int PRIMARY KEY, x text, y text, unix int8, local timestamp, login timestamptz);"
-                    + "INSERT INTO t VALUES (1, '', '', 1700000000, '2024-01-01', NULL)",
+                    + "INSERT INTO t VALUES (1, '', '', 1700000000, '2024-01-01', '2024-01-01')",
                 Stamp("x = 'lost',"),
                 Stamp("y = 'kept',"),
                 "SELECT x, unix < date_part('epoch', now()) + 2 FROM t",

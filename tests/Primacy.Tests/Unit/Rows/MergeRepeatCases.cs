@@ -6,7 +6,7 @@ internal static class MergeRepeatCases
     const string Invoices = """
         CREATE TABLE invoice (name text PRIMARY KEY, status text DEFAULT 'open', paid_at timestamptz,
                               credited_at timestamptz, last_billed_at timestamptz DEFAULT now() - interval '30 days',
-                              updated_at timestamptz, lock_version int DEFAULT 0);
+                              updated_at timestamptz DEFAULT now(), lock_version int DEFAULT 0);
         CREATE TABLE payment (invoice text REFERENCES invoice); CREATE TABLE job (name text PRIMARY KEY);
         INSERT INTO invoice VALUES ('a'), ('b'), ('c'); INSERT INTO job VALUES ('a'), ('b'), ('c')
         """;

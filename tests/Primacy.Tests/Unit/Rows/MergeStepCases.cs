@@ -5,7 +5,8 @@ internal static class MergeStepCases
 {
     const string Schema = """
         CREATE TABLE person (name text PRIMARY KEY, role text DEFAULT 'member', seat text UNIQUE,
-                             credit int DEFAULT 100 CHECK (credit >= 0), updated_at timestamptz, expires timestamptz);
+                             credit int DEFAULT 100 CHECK (credit >= 0), updated_at timestamptz DEFAULT now(),
+                             expires timestamptz);
         CREATE TABLE post (slug text PRIMARY KEY, side text); CREATE TABLE job (id serial PRIMARY KEY, state text);
         CREATE TABLE history (job_id int); INSERT INTO person (name, seat) VALUES ('ann', 'front'), ('bob', NULL)
         """;

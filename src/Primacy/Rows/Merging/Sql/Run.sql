@@ -7,9 +7,11 @@
 CREATE PROCEDURE read_input() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_decisions();
+    CALL find_recorders();
     CALL find_version_counters();
     CALL convert_all_values();
     CALL read_available_catalog();
+    CALL classify_columns();
     CALL check_sums();
     CALL select_sequences();
     CALL find_fork_values();

@@ -76,7 +76,7 @@ END $$;
 
 -- Returns whether the lost transactions have set a column to the time of their commit.
 CREATE FUNCTION has_stamps(c merge_columns) RETURNS bool LANGUAGE sql AS $$
-    SELECT CASE WHEN c.type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN EXISTS (
+    SELECT CASE WHEN is_timestamp(c.type) THEN EXISTS (
         SELECT FROM merge_saved_rows JOIN merge_transactions ON id = transaction
          WHERE target = (SELECT rel FROM merge_tables WHERE staged = c.staged) AND c.name = ANY (changed)
            AND abs(as_seconds(loser ->> c.name::text, c.type) - date_part('epoch', committed)) < 60) END
@@ -112,7 +112,7 @@ BEGIN
          WHERE o."#change" IN ('o', 'd') AND o."#net" IS NULL AND NOT o."#is_held"
            AND (k."#row" IS NULL OR (false %4$s) AND (o."#columns" && $3 AND o."#columns" <@ $4) IS NOT TRUE)
             ON CONFLICT DO NOTHING
-        $query$, t.staged, describe_row('o', t.matched), describe_row('k', compared, is_changed),
+        $query$, t.staged, describe_row(t.staged, 'o', t.matched), describe_row(t.staged, 'k', compared, is_changed),
         list('OR ' || is_changed, compared, ' ')) USING t.name, sums, numbers_of(t.columns, sums), ruled;
 END $$;
 
@@ -178,7 +178,7 @@ BEGIN
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#change" = ''d''', parent.staged), trouble, 'trouble');
         EXECUTE format('INSERT INTO merge_held SELECT "#group", $2 || %2$s, ''referred-to'' FROM %1$I AS b '
                        'WHERE "#change" = ''d'' AND b.%3$I::text IN (SELECT unnest($1)) ON CONFLICT DO NOTHING',
-                       parent.staged, describe_row('b', ARRAY[parent.name]), parent.name)
+                       parent.staged, describe_row(parent.staged, 'b', ARRAY[parent.name]), parent.name)
           USING keys, format('%s.%I refers to the row of %s with ', d.root, d.col, d.parent);
     END LOOP;
 END $$;

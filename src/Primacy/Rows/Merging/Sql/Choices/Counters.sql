@@ -34,15 +34,15 @@ DECLARE
 BEGIN
     FOR c IN SELECT m.* FROM merge_columns AS m JOIN merge_tables AS t USING (staged)
               WHERE form = 'integer' AND number > 0 AND NOT is_generated AND is_named_as_version(m.name)
-                AND NOT records_migrations(t) AND NOT is_decided(m, 'reference')
+                AND staged NOT IN (SELECT staged FROM merge_recorders) AND NOT is_decided(m, 'reference')
                 AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.rel AND indisunique
                                    AND m.name = ANY (names(indrelid, indkey::int2[])))
                 AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = t.rel AND contype = 'f'
                                    AND m.name = ANY (names(conrelid, conkey)))
     LOOP
         EXECUTE format('ANALYZE %I ("#row", "#change")', c.staged);
-        CONTINUE WHEN is_version(c) OR NOT counts_updates(c);
-        INSERT INTO merge_versions VALUES (c.root, c.name);
+        CONTINUE WHEN NOT counts_updates(c);
+        UPDATE merge_columns SET role = 'version' WHERE (root, name) = (c.root, c.name);
         CONTINUE WHEN EXISTS (SELECT FROM merge_decisions WHERE (root, col) = (c.root, c.name) AND NOT is_pattern
                                  AND verb = ANY (value_rules()));
         INSERT INTO merge_decisions (place, verb, root, col, type, is_pattern)

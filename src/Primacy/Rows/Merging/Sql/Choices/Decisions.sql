@@ -193,13 +193,6 @@ CREATE FUNCTION is_decided(c merge_columns, verb text) RETURNS bool LANGUAGE sql
     SELECT EXISTS (SELECT FROM merge_decisions AS d WHERE (root, col, d.verb) = (c.root, c.name, $2))
 $$;
 
--- The columns that count the versions of their rows (Counters.sql).
-CREATE TEMP TABLE merge_versions (root regclass, col name);
-
-CREATE FUNCTION is_version(c merge_columns) RETURNS bool LANGUAGE sql AS $$
-    SELECT (c.root, c.name) IN (TABLE merge_versions)
-$$;
-
 -- Returns the rule for a column that both sides have changed. A name takes precedence over a pattern.
 CREATE FUNCTION rule_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT verb FROM merge_decisions

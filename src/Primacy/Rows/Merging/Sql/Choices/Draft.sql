@@ -21,10 +21,6 @@ CREATE FUNCTION for_transactions(verb text, ids int8[]) RETURNS text LANGUAGE sq
      WHERE id = ids[1]
 $$;
 
-CREATE FUNCTION printable(words text) RETURNS text LANGUAGE sql AS $$
-    SELECT regexp_replace(words, '[[:cntrl:]]', ' ', 'g')
-$$;
-
 CREATE FUNCTION as_comment(words text) RETURNS text LANGUAGE sql AS $$
     SELECT '# ' || printable(left(words, 2000))
 $$;

@@ -30,24 +30,16 @@ BEGIN
                       nullif(count(*), 1) || ' rows of ', $1, ': ', excerpt(min(%s), 1, 120))
           FROM %I AS b WHERE "#transaction" IN (SELECT unnest($2)) AND "#change" IN ('i', 'u', 'd', 'm') GROUP BY 1, 2
         $query$,
-        describe_row('b', t.columns, 'CASE "#change" WHEN ''u'' THEN %2$s = ANY ("#columns") '
-                                     'ELSE length(b.%1$I) > 0 AND %1$L <> ALL ($3) END AND %1$L <> ALL ($4)'),
+        describe_row(t.staged, 'b', t.columns, 'CASE "#change" WHEN ''u'' THEN %2$s = ANY ("#columns") '
+                                               'ELSE length(b.%1$I) > 0 AND %1$L <> ALL ($3) END'),
         original_of(t))
       USING t.name, ids,
-            ARRAY(SELECT name FROM columns_of(t) WHERE type = ANY ('{uuid,timestamp,timestamptz}'::regtype[])),
-            ARRAY(SELECT name FROM columns_of(t) WHERE is_named_as_secret(name));
+            ARRAY(SELECT name FROM columns_of(t) WHERE type = ANY ('{uuid,timestamp,timestamptz}'::regtype[]));
 END $$;
 
 CREATE FUNCTION describe_work(ids int8[]) RETURNS TABLE (id int8, content text) LANGUAGE sql AS $$
     SELECT id, printable(string_agg(content, '; ' ORDER BY change <> 'i', content))
       FROM merge_tables AS t, describe_changes(t, ids) WHERE ids <> '{}' GROUP BY id
-$$;
-
--- Returns a part of a value, around a place.
-CREATE FUNCTION excerpt(value text, place int, size int = 60) RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT CASE WHEN start > 1 THEN '...' ELSE '' END || substr(value, start, size)
-           || CASE WHEN length(value) >= start + size THEN '...' ELSE '' END
-      FROM greatest(1, least(place - size / 2, length(value) - size + 1)) AS start
 $$;
 
 -- Returns the place of a key in a value: after its prefix if it has one, and not within a longer word or number.
@@ -56,21 +48,6 @@ CREATE FUNCTION place_of(value text, prefix text, key text) RETURNS int LANGUAGE
                           THEN '(?<=' || quote_pattern(prefix) || ')' ELSE '(?<![0-9A-Za-z])' END,
                           quote_pattern(key)), ''))
 $$;
-
--- Returns the beginning of a staged row, with one column first. Of that column, it shows the part with a key.
-CREATE FUNCTION example_of(staged text, r int, first name, prefix text = NULL, key text = NULL) RETURNS text
-LANGUAGE plpgsql AS $$
-DECLARE
-    result text;
-BEGIN
-    EXECUTE format('SELECT concat_ws('', '', %s) FROM %I '
-                   'WHERE ("#row" = $1) IS NOT FALSE AND "#change" IN (''i'', ''u'')',
-                   list('%1$L || ''='' || excerpt(%1$I::text, CASE WHEN %1$L = $2 AND $4 IS NOT NULL '
-                        'THEN place_of(%1$I::text, $3, $4) ELSE 1 END)', ARRAY(
-                       SELECT name FROM merge_columns AS c WHERE c.staged = $1 ORDER BY name <> first, number LIMIT 9)),
-                   staged) INTO result USING r, first, prefix, key;
-    RETURN result;
-END $$;
 
 -- Returns a value of a slot before and after it has followed the new keys of a parent; null if none would change.
 CREATE FUNCTION preview(s merge_slots, parent regclass, parent_col name) RETURNS text LANGUAGE plpgsql AS $$
@@ -82,7 +59,7 @@ BEGIN
     SELECT staged, r, value, k.root, k.col INTO m
       FROM merge_mentions, origin_of(parent, parent_col) AS o JOIN merge_keys AS k USING (root, col)
      WHERE slot = s.slot AND old::text = value ORDER BY r LIMIT 1;
-    IF NOT FOUND THEN
+    IF NOT FOUND OR hint_in(m.staged, s.col) = 'secret' THEN
         RETURN NULL;
     END IF;
     EXECUTE format('SELECT %I::text FROM %I WHERE "#row" = $1 AND "#change" IN (''i'', ''u'')', s.col, m.staged)
@@ -156,7 +133,8 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
         INSERT INTO merge_doubts
         SELECT 'reference ' || subject,
                format('%s has the value %s, which is also the key of a lost row. %s', subject,
-                      left(example[3], 60), CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
+                      show_value(example[3], hint_in(example[1], col)),
+                      CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
                       ELSE 'Should it follow the key of a table? Files and other systems keep the old number.' END),
                example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups,
                -- An answer about the whole column, its sum or its table may settle this, too.
@@ -178,7 +156,7 @@ $$;
 
 -- The rows have their new keys by now, so may_be_sum no longer sees that a column is set to them.
 CREATE FUNCTION may_be_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
-    SELECT may_be_sum(c) AND (is_named_as_sum(c.name) OR NOT EXISTS (
+    SELECT may_be_sum(c) AND (c.hint = 'sum' OR NOT EXISTS (
                SELECT FROM merge_slots JOIN merge_candidates USING (slot)
                 WHERE (root, col) = (c.root, c.name) AND 2 * close > matches))
 $$;

@@ -8,7 +8,7 @@ CREATE TEMP TABLE merge_conflicts (
 
 -- Returns a value as seconds since 1970, if it can be a time. A number may count seconds or thousandths of them.
 CREATE FUNCTION as_seconds(value text, type regtype) RETURNS float8 STABLE LANGUAGE sql AS $$
-    SELECT CASE WHEN type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN date_part('epoch', value::timestamptz)
+    SELECT CASE WHEN is_timestamp(type) THEN date_part('epoch', value::timestamptz)
                 WHEN is_number(type) AND value ~ '^\d{10}(\d{3}){0,3}([.]\d+)?$'
                 THEN value::float8 / 10 ^ (length(split_part(value, '.', 1)) - 10) END
 $$;
@@ -74,8 +74,8 @@ CREATE FUNCTION explains_write(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT format('o.%1$I::text IS DISTINCT FROM k.%1$I::text '
                   'AND (o.%1$I IS NOT NULL OR %2$s = ANY (o."#columns") OR length(k.%1$I::text) <= 200) '
                   'AND o."#row" NOT IN (SELECT r FROM merge_conflicts WHERE col = %1$L AND is_time AND '
-                  '(fork IS NOT NULL OR is_named_as_stamp(col)))', c.name, coalesce(c.number, 0))
-     WHERE NOT c.is_generated AND NOT is_version(c)
+                  '(fork IS NOT NULL OR %3$L))', c.name, coalesce(c.number, 0), c.is_touched)
+     WHERE NOT c.is_generated AND c.role <> 'version'
 $$;
 
 -- A row that was written since the fork is changed, even if it has the old values again: a right was granted once more,
@@ -87,8 +87,7 @@ DECLARE
                                  'OR ((o."#row", v.col::name) IN (TABLE merge_reopened)) IS TRUE';
     is_changed text;
     is_explained text;
-    stamps name[] := ARRAY(SELECT name FROM columns_of(t)
-                            WHERE type = ANY ('{timestamp,timestamptz}'::regtype[]) AND is_named_as_stamp(name));
+    stamps name[] := ARRAY(SELECT name FROM columns_of(t) WHERE is_touched);
 BEGIN
     SELECT string_agg(format('o.%1$I::text IS DISTINCT FROM k.%1$I::text', name), ' OR ')
                FILTER (WHERE number > 0 AND NOT is_generated AND rule_of(c) IS DISTINCT FROM 'loser'),
@@ -103,7 +102,8 @@ BEGIN
       WHERE change::"char" = ANY (t.modifications);
     PERFORM blame_steps('{}');
     PERFORM add_conflicts(t, is_conflict);
-    PERFORM add_conflicts(t, format('NOT (%s) AND %s AND (%s) IS NOT TRUE AND v.col <> ALL (%L::text[])',
+    PERFORM add_conflicts(t, format('NOT (%s) AND %s AND (%s) IS NOT TRUE '
+                                    'AND (v.col <> ALL (%L::text[]) OR v.fork IS NULL)',
                                     is_conflict, is_rewritten, is_explained, stamps))
       WHERE EXISTS (SELECT FROM merge_disputed WHERE is_written);
 END $$;
@@ -122,8 +122,8 @@ BEGIN
                WHEN is_known AND fork IS NOT DISTINCT FROM loser AND ((net, col) IN (
                         SELECT net, col FROM merge_cells JOIN merge_passed_cells USING (r, col))) IS NOT TRUE
                THEN 'kept'
-               -- Repeated work has moved the status on, as when it has completed a job that this step claims.
-               WHEN is_named_as_status(c.name)
+               -- Repeated work has moved a state on, as when it has completed a job that this step claims.
+               WHEN (NOT is_number(c.type) OR c.role = 'reference')
                     AND (r, col, hashtextextended(kept COLLATE "C", 0)) IN (TABLE merge_passed_cells) THEN 'kept'
                WHEN decided = 'add' AND (num_nulls(fork, loser, kept) > 0 OR net IS NOT NULL) THEN NULL
                WHEN decided = 'loser' AND NOT is_known THEN NULL
@@ -164,9 +164,6 @@ END $$;
 -- conflict, unless they are references or come from the same migration: each side may have taken 5 from a balance.
 CREATE FUNCTION hold_conflicts(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    advice text := format(CASE WHEN (SELECT is_psql FROM merge_options) THEN 'decide it, as with -v %s=%s'
-                               ELSE 'decide it, as with the decision ''%s %s''' END,
-                          propose_rule(c), name_of(c.root, c.name));
     is_amount bool := is_number(c.type) AND is_reference(c) IS NOT TRUE;
 BEGIN
     IF NOT is_amount OR EXISTS (TABLE merge_reruns) THEN
@@ -181,12 +178,12 @@ BEGIN
     SELECT p.g, format('may be a step of the repeated migration; repeat this without the decision ''add %s''',
                        name_of(c.root, c.name)), 'migration', c.root
       FROM merge_options, merge_conflicts AS x JOIN merge_migration_parts AS p ON p.id = x.transaction
-     WHERE definitions_applied AND (staged, col, rule) = (c.staged, c.name, 'add') AND NOT is_version(c)
+     WHERE definitions_applied AND (staged, col, rule) = (c.staged, c.name, 'add') AND c.role <> 'version'
        -- After clients have changed the row, too, only its form shows such a step: unlike an order, it inserts nothing.
        AND (loser = kept OR EXISTS (TABLE merge_reruns) AND p.id NOT IN (SELECT find_seeding_parts()))
         ON CONFLICT DO NOTHING;
     INSERT INTO merge_held
-    SELECT g, CASE WHEN is_known THEN format('both sides changed %s.%I; %s', c.root, c.name, advice)
+    SELECT g, CASE WHEN is_known THEN format('both sides changed %s.%I', c.root, c.name)
                    ELSE format('the value of %s.%I at the fork is unknown', c.root, c.name) END, 'conflict', c.root
       FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND rule IS NULL ON CONFLICT DO NOTHING;
 END $$;
@@ -197,7 +194,7 @@ DECLARE
 BEGIN
     FOR d IN SELECT place, c FROM merge_decisions AS m JOIN merge_columns AS c ON (c.root, c.name) = (m.root, m.col)
               WHERE verb = 'add' LOOP
-        IF rule_of(d.c) = 'add' AND NOT is_version(d.c) AND NOT may_be_sum(d.c) THEN
+        IF rule_of(d.c) = 'add' AND (d.c).role <> 'version' AND NOT may_be_sum(d.c) THEN
             RAISE '%: % is a key or a reference, or looks like one', d.place, name_of((d.c).root, (d.c).name)
                   USING ERRCODE = 'config_file_error',
                         HINT = 'If it is a sum, also name it in plain. Otherwise use kept or loser.';

@@ -19,8 +19,9 @@ BEGIN
          WHERE o."#change" IN ('o', 'd', 'm') AND o."#row" IN (SELECT r FROM merge_disputed)
            AND (k."#row" IS NULL OR o."#row" IN (SELECT r FROM merge_disputed WHERE is_written) %5$s)
            AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = o."#group" AND h.state <> 'held')
-        $query$, t.staged, describe_row('o', t.matched), describe_row('b', t.columns, '%2$s = ANY (b."#columns")'),
-        describe_row('k', t.columns, is_changed_here), list('OR ' || is_changed_here, t.columns, ' '))
+        $query$, t.staged, describe_row(t.staged, 'o', t.matched),
+        describe_row(t.staged, 'b', t.columns, '%2$s = ANY (b."#columns")'),
+        describe_row(t.staged, 'k', t.columns, is_changed_here), list('OR ' || is_changed_here, t.columns, ' '))
       USING t.staged, (SELECT first_transaction FROM merge_source),
             ARRAY(SELECT unnest(t.columns) EXCEPT SELECT name FROM columns_of(t) WHERE NOT is_generated);
 END $$;

@@ -34,13 +34,14 @@ SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, colum
 -- The conflicts whose result is not a write of its own. "is_sign" excludes times of change and unknown values.
 -- If one side has paid an order, and the other has paid and shipped it, only its status shows the common step.
 CREATE TEMP VIEW merge_agreements AS
-SELECT x.*, root, is_known AND fork IS DISTINCT FROM loser
+SELECT x.*, root, hint,
+       is_known AND fork IS DISTINCT FROM loser
                   AND (transaction IN (TABLE merge_untied_reruns)) IS NOT TRUE
-                  AND (NOT is_time OR is_named_as_event(col) OR fork IS NULL AND NOT is_named_as_stamp(col)) AS is_sign
-  FROM merge_conflicts AS x JOIN merge_tables USING (staged)
+                  AND (NOT is_time OR hint = 'event' OR fork IS NULL AND NOT is_touched) AS is_sign
+  FROM merge_conflicts AS x JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col)
  WHERE (rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept
-        OR rule <> 'add' AND is_named_as_status(col) AND kept IS DISTINCT FROM fork)
-   AND (root, col) NOT IN (TABLE merge_versions);
+        OR rule <> 'add' AND hint = 'status' AND kept IS DISTINCT FROM fork)
+   AND role <> 'version';
 
 CREATE FUNCTION find_repeats(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -50,32 +51,14 @@ BEGIN
                coalesce(a.columns, '{NULL}'), "#row", "#group", "#transaction", concat_ws(', ', %2$s, a.changes)
           FROM %1$I AS o LEFT JOIN (
                SELECT r, array_agg(col ORDER BY col) AS columns,
-                      string_agg(format('%%I=%%s', col, coalesce(left(kept, 60), 'NULL')), ', ' ORDER BY col) AS changes
+                      string_agg(format('%%I=%%s', col, show_value(kept, hint)), ', ' ORDER BY col) AS changes
                  FROM merge_agreements WHERE staged = $1 AND is_sign GROUP BY r) AS a ON a.r = "#row"
          WHERE "#change" = 'o' AND a.r IS NOT NULL
             OR ("#change" = 'd' OR "#change" = 'o' AND "#net" IS NOT NULL) AND "#group" >= carried_group()
                AND "#row" IN (SELECT r FROM merge_disputed WHERE is_missing) AND $3
-        $query$, t.staged, describe_row('o', t.matched)) USING t.staged, t.root, (identity_of(t)).rel IS NOT NULL;
+        $query$, t.staged, describe_row(t.staged, 'o', t.matched))
+      USING t.staged, t.root, (identity_of(t)).rel IS NOT NULL;
 END $$;
-
--- Returns the columns in which a repetition has the same values. It has its own keys, secrets and times of writing.
-CREATE FUNCTION content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
-    SELECT * FROM columns_of(t) AS c
-     WHERE number > 0 AND NOT is_generated AND NOT is_version(c)
-       AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials)
-       AND NOT (form = 'text' AND is_named_as_secret(name)) IS TRUE
-       AND NOT (type = 'uuid'::regtype AND NOT has_foreign_key(c)
-                AND (has_default OR name IN (SELECT unnest(keys) FROM merge_indexes WHERE rel = t.rel)))
-$$;
-
--- The content by which rows without a common key are compared. A repetition refers to its own new rows.
-CREATE FUNCTION keyless_content_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
-    SELECT * FROM content_of(t)
-     WHERE NOT (type = ANY ('{timestamp,timestamptz}'::regtype[])
-                AND (has_default OR is_named_as_stamp(name) OR name ~* 'creat|insert'))
-       AND name NOT IN (SELECT unnest(child_columns) FROM merge_foreign_keys WHERE child = ANY (t.ancestors)
-                           AND oid IN (SELECT fk FROM merge_links WHERE child_group = parent_group))
-$$;
 
 -- The condition for this server's own rows changes with each commit, but ask_once needs the same query again.
 CREATE TEMP TABLE merge_recent (staged text, condition text, rewritten text);
@@ -92,7 +75,7 @@ DECLARE
                       'xmin::text::int8, %s FROM %s) AS a (content, "#transaction", also) WHERE also OR %s)', inserts,
                       string_agg(typed, ', '), string_agg(quote_ident(name), ', '), also, whole(t.root),
                       (SELECT condition FROM merge_recent AS n WHERE n.staged = t.staged))
-          FROM columns_of(t) WHERE name IN (SELECT name FROM keyless_content_of(t) UNION ALL SELECT unnest(keys)));
+          FROM columns_of(t) WHERE name IN (SELECT name FROM content_of(t) UNION ALL SELECT unnest(keys)));
 BEGIN
     IF has_rows('SELECT ' || inserts) THEN
         RETURN QUERY SELECT ask_once(t.root, query)::int;
@@ -122,7 +105,7 @@ BEGIN
         RETURN;
     END IF;
     FOR m IN
-        SELECT t, ARRAY(SELECT name FROM keyless_content_of(t) ORDER BY 1) AS columns,
+        SELECT t, ARRAY(SELECT name FROM content_of(t) ORDER BY 1) AS columns,
                CASE WHEN (t).staged IN (SELECT staged FROM merge_serials) THEN enclosed ELSE inside END AS rewritable
           FROM merge_writable, merge_options
          WHERE definitions_applied OR (t).staged IN (TABLE merge_new_tables)
@@ -130,7 +113,8 @@ BEGIN
         CONTINUE WHEN m.columns = '{}';
         EXECUTE format('INSERT INTO merge_repeats SELECT ''migration'', $1, $2, $3, "#row", "#group", "#transaction", '
                        '%s FROM %I AS b WHERE "#row" IN (SELECT unnest($4)) '
-                       'AND "#group" NOT IN (SELECT g FROM merge_held)', describe_row('b', m.columns), (m.t).staged)
+                       'AND "#group" NOT IN (SELECT g FROM merge_held)',
+                       describe_row((m.t).staged, 'b', m.columns), (m.t).staged)
           USING (m.t).staged, (m.t).root, m.columns, ARRAY(
               SELECT find_equal_rows(m.t, later)
               UNION SELECT find_equal_rows(m.t, m.rewritable, rewritten) FROM merge_recent
@@ -159,14 +143,15 @@ BEGIN
                    SELECT a.g, a.col::text, l.new -> a.col::text FROM merge_agreements AS a JOIN lost AS l USING (r))
         $query$, t.staged, original_of(t))
       USING t.staged, t.columns, ARRAY(
-          SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR is_version(c)
+          SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR c.role = 'version'
           UNION SELECT col FROM merge_conflicts WHERE staged = t.staged AND is_time AND is_net_group(g));
 END $$;
 
 CREATE FUNCTION equal_change(columns name[]) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN bool_or(is_named_as_status(col) AND loser IS DISTINCT FROM kept) THEN 'changed'
+    SELECT CASE WHEN bool_or(hint = 'status' AND loser IS DISTINCT FROM kept) THEN 'changed'
                 ELSE 'made the same change to' END
-      FROM merge_conflicts WHERE col = ANY (columns) AND rule IS NOT NULL
+      FROM merge_conflicts AS x JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col)
+     WHERE col = ANY (columns) AND rule IS NOT NULL
 $$;
 
 CREATE PROCEDURE hold_repeats() LANGUAGE plpgsql AS $$

@@ -19,10 +19,6 @@ CREATE FUNCTION is_named_as_sum(name text) RETURNS bool IMMUTABLE LANGUAGE sql A
            AND NOT is_named_as_key(name)
 $$;
 
-CREATE FUNCTION is_named_as_secret(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
-    SELECT singular(name) ~ '(^|_)(password|passwd|salt|secret|token|nonce|random|session_key)(_|$)'
-$$;
-
 CREATE FUNCTION is_named_as_cache(root regclass) RETURNS bool STABLE LANGUAGE sql AS $$
     SELECT root::text ~* 'cache(?!d)|session'
 $$;
@@ -130,16 +126,17 @@ CREATE FUNCTION is_set_to_new_keys(c merge_columns) RETURNS bool LANGUAGE sql AS
                   c.name, c.staged, sets(c)) AS updates
 $$;
 
--- Returns whether a numeric column is a key or a reference, by its definition, a decision or its name.
+-- Returns whether a column is a key or a reference, by its definition or a decision.
 CREATE FUNCTION is_reference(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT has_foreign_key(c) OR is_decided(c, 'reference')
         OR EXISTS (SELECT FROM merge_tables JOIN merge_indexes USING (rel)
                     WHERE staged = c.staged AND is_primary AND c.name = ANY (keys))
-        OR is_named_as_key(c.name) AND NOT is_decided(c, 'plain')
 $$;
 
+-- Returns whether a person may decide to add up a column.
 CREATE FUNCTION may_be_sum(c merge_columns) RETURNS bool LANGUAGE sql AS $$
-    SELECT NOT is_reference(c) AND (is_decided(c, 'plain') OR is_named_as_sum(c.name) OR NOT is_set_to_new_keys(c))
+    SELECT NOT is_reference(c) AND (is_decided(c, 'plain') OR c.hint = 'sum'
+                                    OR NOT is_named_as_key(c.name) AND NOT is_set_to_new_keys(c))
 $$;
 
 -- Checks whether both runs of a migration explain all conflicts of a column. Their changes must not be added.
@@ -150,10 +147,4 @@ CREATE FUNCTION is_set_by_migration(c merge_columns) RETURNS bool LANGUAGE sql A
     SELECT bool_and(loser IS NOT DISTINCT FROM kept AND g NOT IN (TABLE with_other_work)) IS TRUE
       FROM merge_conflicts, merge_options
      WHERE definitions_applied AND (staged, col) = (c.staged, c.name) AND rule IS NULL
-$$;
-
-CREATE FUNCTION propose_rule(c merge_columns) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN is_number(c.type) AND is_named_as_sum(c.name) AND NOT is_reference(c)
-                     AND NOT is_decided(c, 'add') AND NOT is_set_by_migration(c) THEN 'add'
-                WHEN c.type = ANY ('{timestamp,timestamptz}'::regtype[]) THEN 'greatest' ELSE 'kept' END
 $$;

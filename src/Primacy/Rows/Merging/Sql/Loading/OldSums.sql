@@ -19,7 +19,8 @@ BEGIN
         SELECT DISTINCT i.r FROM merge_increments AS i JOIN %I AS o ON o."#row" = i.r AND o."#change" = 'o'
          WHERE o."#unknown" IS NOT NULL OR o."#group" IN (SELECT g FROM merge_held)
             OR cardinality(i.transactions) > 1
-               AND CASE WHEN i.differences IS NULL THEN NOT i.is_stamp OR is_named_as_event($1[i.number])
+               AND CASE WHEN i.differences IS NULL THEN NOT i.is_stamp
+                                                        OR hint_of($1[i.number], 'timestamptz'::regtype) = 'event'
                         ELSE $1[i.number] = ANY ($2) OR is_named_as_key($1[i.number]) END
         $query$, t.staged) USING t.columns, ARRAY(
             SELECT unnest(names(conrelid, conkey)) FROM pg_constraint WHERE conrelid = t.rel AND contype = 'f');

@@ -94,11 +94,3 @@ BEGIN
     EXECUTE format('SELECT EXISTS (%s)', query) INTO result;
     RETURN result;
 END $$;
-
--- Returns an expression that shows values of a staged row on one line, as in: id=7, name=Ann. The condition selects
--- the columns, and is formatted with the name and the number of each.
-CREATE FUNCTION describe_row(alias text, columns name[], condition text = 'true') RETURNS text LANGUAGE sql AS $$
-    SELECT format($text$regexp_replace(array_to_string(ARRAY[%s]::text[], ', '), '[[:cntrl:]]', ' ', 'g')$text$,
-                  list('CASE WHEN ' || condition || ' THEN quote_ident(%1$L) || ''='' || '
-                       || 'coalesce(left(' || alias || '.%1$I::text, 60), ''NULL'') END', columns))
-$$;

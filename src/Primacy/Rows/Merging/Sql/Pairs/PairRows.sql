@@ -70,12 +70,12 @@ $$;
 
 -- Returns a name of ColumnRole.
 CREATE FUNCTION role_of(c merge_columns, is_unique bool) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN is_named_as_status(c.name) THEN 'Status'
+    SELECT CASE WHEN c.hint = 'status' THEN 'Status'
                 WHEN has_foreign_key(c) THEN 'Reference'
                 WHEN (c.staged, c.name) IN (SELECT staged, col FROM merge_serials)
                      OR c.name = 'id' AND (c.staged, c.name) IN (SELECT staged, col FROM merge_supposed_serials)
                      OR c.name = 'id' AND c.type = 'uuid'::regtype THEN 'Key'
-                WHEN is_named_as_secret(c.name) AND NOT is_named_as_key(c.name) THEN 'Secret'
+                WHEN c.hint = 'secret' AND NOT is_named_as_key(c.name) THEN 'Secret'
                 WHEN is_named_as_key(c.name) AND c.form IN ('integer', 'whole') AND NOT is_unique
                      AND c.name !~* '^_|^uuid$|request|trace|correlation|event' THEN 'Reference'
                 ELSE 'Content' END
@@ -87,10 +87,10 @@ tables AS MATERIALIZED (
     SELECT staged, rel, naming_columns(t) AS naming FROM merge_tables AS t JOIN merge_compared_tables USING (staged))
 SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, role_of(c, is_unique) AS role,
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
-       is_number(type) AND (is_named_as_sum(c.name) OR is_decided(c, 'add')) AS is_sum
+       rule_of(c) AS rule, is_number(type) AS is_number
   FROM tables AS t JOIN merge_columns AS c USING (staged),
        LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)
- WHERE number > 0 AND NOT is_generated AND NOT is_version(c) AND type <> 'tsvector'::regtype;
+ WHERE c.role NOT IN ('derived', 'version') AND type <> 'tsvector'::regtype;
 
 -- The unique keys. With the decision "repeated", an equal row with the same key needs no confirmation, unless the key
 -- has a counted number.
@@ -162,7 +162,7 @@ CREATE FUNCTION growing_column(root regclass) RETURNS merge_columns LANGUAGE sql
                SELECT FROM merge_serials AS s JOIN pg_sequence ON seqrelid = seq
                 WHERE (s.root, col) = (m.root, name) AND seqincrement > 0)) AS s (is_serial)
      WHERE root = $1
-       AND (is_serial OR (c).type = ANY ('{timestamp,timestamptz}'::regtype[]) AND name ~* '^(date_?)?(creat|insert)')
+       AND (is_serial OR is_timestamp((c).type) AND name ~* '^(date_?)?(creat|insert)')
      ORDER BY NOT has_ordered_index(c), NOT is_serial, number LIMIT 1
 $$;
 

@@ -13,7 +13,7 @@ CREATE PROCEDURE split_net_conflicts() LANGUAGE sql AS $$
         DELETE FROM merge_conflicts AS x USING merge_folds AS f
          WHERE f.net = x.r AND (f.sums ->> x.col::text IS NULL OR num_nulls(fork, loser, kept) > 0)
            AND NOT (is_time AND (x.staged, x.col) IN (SELECT (c).staged, (c).name FROM merge_contested
-                                                       WHERE is_named_as_stamp((c).name) AND rule_of(c) IS NULL))
+                                                       WHERE (c).is_touched AND rule_of(c) IS NULL))
         RETURNING x.*)
     INSERT INTO merge_conflicts (staged, col, r, g, transaction, is_known, fork, loser, kept, is_time, net)
     SELECT x.staged, x.col, s.r, s.g, s.transaction, is_known, fork, loser, kept, is_time, s.net

@@ -57,11 +57,11 @@ CREATE FUNCTION cell_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
                            WHEN is_number(c.type) AND rule IS DISTINCT FROM 'add'
                            THEN 'CASE WHEN b.%1$I > 1000000000 THEN as_seconds(b.%1$I::text, ''int8'') END'
                            ELSE 'NULL' END, c.name),
-               format(CASE WHEN is_named_as_stamp(c.name) THEN 'true'
-                           WHEN is_named_as_event(c.name) OR NOT (is_time OR is_number(c.type)) THEN 'false'
+               format(CASE WHEN c.is_touched THEN 'true'
+                           WHEN c.hint = 'event' OR NOT (is_time OR is_number(c.type)) THEN 'false'
                            ELSE '(o.%1$I <= b.%1$I) IS TRUE' END, c.name))
       FROM rule_of(c) AS rule, LATERAL (
-           SELECT c.is_generated OR is_version(c), c.type = ANY ('{timestamp,timestamptz}'::regtype[])
+           SELECT c.is_generated OR c.role = 'version', is_timestamp(c.type)
            ) AS x (is_touch, is_time)
 $$;
 

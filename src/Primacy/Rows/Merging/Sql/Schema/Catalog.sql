@@ -20,20 +20,6 @@ CREATE FUNCTION is_number(type oid) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
     SELECT type = ANY ('{int2,int4,int8,numeric,float4,float8}'::regtype[])
 $$;
 
--- A time such as updated_at or last_seen only dates a change or a visit. One such as paid_at records an event.
-CREATE FUNCTION is_named_as_stamp(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
-    SELECT name ~* ('updat|modif|(?<!ex)change|(?<!cr|exp)edit|seen|touch|log(ged)?_?in|access|sync|mtime'
-                    '|last_?(activ|use|visit|view|read|sign|heartbeat|request)')
-$$;
-
-CREATE FUNCTION is_named_as_event(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
-    SELECT name ~* '(ed|paid|sent|run)_?(at|on|date|time)?$' AND NOT is_named_as_stamp(name)
-$$;
-
-CREATE FUNCTION is_named_as_status(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
-    SELECT name ~ '((^|_)(status|state)|Status|State)(_id|Id)?$'
-$$;
-
 CREATE FUNCTION columns_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
     SELECT * FROM merge_columns WHERE staged = t.staged ORDER BY number, name
 $$;

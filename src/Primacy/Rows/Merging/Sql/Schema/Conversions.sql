@@ -147,7 +147,7 @@ DECLARE
 BEGIN
     INSERT INTO merge_record_tables
     SELECT rel FROM catalog_tables JOIN pg_class ON oid = rel
-     WHERE is_record_table(rel::text, rel) AND relpages <= pages_max
+     WHERE recording_of(rel::text, rel) = 'known' AND relpages <= pages_max
        AND NOT (is_partition OR is_partitioned OR relrowsecurity)
        AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'USAGE')
        AND NOT EXISTS (SELECT FROM pg_locks WHERE relation = rel AND mode = 'AccessExclusiveLock')

@@ -1,14 +1,6 @@
 -- Holds back the changes that do not fit the definitions of this server.
 
--- Tools for migrations often commit their record apart from the definitions, before or after them.
-CREATE FUNCTION records_migrations(t merge_tables) RETURNS bool LANGUAGE sql AS $$
-    SELECT t.name ~* 'migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version|databasechangelog'
-        OR t.name ~* 'evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$'
-        OR EXISTS (SELECT FROM unnest(t.columns) AS c WHERE c ~* 'migration|(schema|db)_?version')
-        OR t.root IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
-$$;
-
--- The transactions that may belong to a migration. Such a tool also commits each change of rows on its own, between
+-- The transactions that may belong to a migration. A tool also commits each change of rows on its own, between
 -- the first definitions and the last record. Of a table that only looks like its records, the next write counts.
 CREATE TEMP TABLE merge_migration_parts (g int, id int8, committed timestamptz);
 
@@ -32,10 +24,8 @@ BEGIN
         SELECT g, id, committed FROM bounded
          WHERE changes_definitions OR may_record OR defined < next_certain
             OR defined > coalesce(recorded, '-infinity') AND next_possible IS NOT NULL
-        $query$, is_writer_of(ARRAY(SELECT staged FROM merge_tables AS t WHERE records_migrations(t))),
-        is_writer_of(ARRAY(
-            SELECT staged FROM merge_repeatable_columns WHERE is_record
-            UNION SELECT staged FROM merge_tables WHERE name ~* '([._]|pg)(migrations?|schema_revisions)"?$')));
+        $query$, is_writer_of(ARRAY(SELECT staged FROM merge_recorders)),
+        is_writer_of(ARRAY(SELECT staged FROM merge_recorders WHERE is_likely)));
 END $$;
 
 -- A migration that has updated or deleted rows will do so again, and would then also hit the rows that followed it.
@@ -67,7 +57,7 @@ BEGIN
         PERFORM hold(format('SELECT "#group" FROM %I', staged),
                      format('may record a migration in %s, whose definitions are held back', name),
                      'migration', root)
-           FROM merge_tables AS t WHERE records_migrations(t);
+           FROM merge_tables JOIN merge_recorders USING (staged);
         CALL hold_migration_parts();
     END IF;
 END $$;

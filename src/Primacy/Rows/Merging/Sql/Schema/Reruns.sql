@@ -13,24 +13,15 @@ CREATE TEMP VIEW merge_new_tables AS
 SELECT staged FROM merge_tables JOIN pg_type AS y ON typrelid = rel, first_after_fork() AS first
  WHERE without_epoch(y.xmin::text::int8 - first) < count_ids_from(first);
 
--- Checks for the table in which a known tool records its migrations, or one that a decision names.
-CREATE FUNCTION is_record_table(name text, rel regclass) RETURNS bool LANGUAGE sql AS $$
-    SELECT $1 ~* ('[.]"?_*(((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_)?migrations|schema_version'
-                  '|flyway_schema_history|alembic_version|goose_db_version|databasechangelog|sequelizemeta'
-                  '|efmigrationshistory|doctrine_migration_versions)"?$')
-        OR $2 IN (SELECT root FROM merge_decisions WHERE verb = 'migrations')
-$$;
-
 -- The columns in which two runs of a migration write the same. A tool's record also describes the run itself.
 CREATE TEMP VIEW merge_repeatable_columns AS
 SELECT c.staged, c.name, c.number, is_record,
-       ((c.staged, c.name) IN (SELECT staged, col FROM merge_serials)
-        OR c.type = ANY ('{uuid,timestamp,timestamptz}'::regtype[])) AND NOT is_record AS is_drawn
+       (role = 'key' OR c.type = ANY ('{uuid,timestamp,timestamptz}'::regtype[])) AND NOT is_record AS is_drawn
   FROM merge_tables AS t JOIN merge_columns AS c USING (staged), LATERAL (
-       SELECT is_record_table(t.name, t.root)
+       SELECT recording_of(t.name, t.root) = 'known'
               AND NOT EXISTS (SELECT FROM merge_foreign_keys WHERE parent = t.root)) AS r (is_record)
- WHERE c.number > 0 AND NOT is_generated
-   AND NOT (c.type = ANY ('{timestamp,timestamptz}'::regtype[]) AND (has_default OR is_record))
+ WHERE role <> 'derived'
+   AND NOT (is_timestamp(c.type) AND (has_default OR is_record))
    AND NOT (is_record AND (c.name ~* '^(execution_time|installed_by|deployment_id|batch)$'
                            OR c.name = 'id' AND (has_default OR t.name ~ '_prisma_migrations')));
 
@@ -96,7 +87,7 @@ $$;
 CREATE PROCEDURE find_doubled_seeds() LANGUAGE sql AS $$
     INSERT INTO merge_doubled
     SELECT (t).root, id::int8 FROM merge_writable, LATERAL (
-           SELECT string_agg(typed, ', '), string_agg(quote_ident(name), ', ') FROM keyless_content_of(t)
+           SELECT string_agg(typed, ', '), string_agg(quote_ident(name), ', ') FROM content_of(t)
            HAVING count(*) > 0) AS content (lost, kept), ask_owner((t).rel, format($query$
            WITH merged (content, ids) AS (
                SELECT ROW(%1$s)::text COLLATE "C", array_agg("#transaction") FROM %3$I
@@ -141,7 +132,7 @@ BEGIN
                         'AND "#transaction" IN (TABLE merge_reruns)', staged, sets(c)),
                  format('is a migration that both sides have run, and ''add %s'' would count it twice; repeat this '
                         'without that decision', name_of(root, name)), 'migration', root)
-       FROM merge_columns AS c WHERE rule_of(c) = 'add' AND NOT is_version(c);
+       FROM merge_columns AS c WHERE rule_of(c) = 'add' AND c.role <> 'version';
     DELETE FROM merge_reruns WHERE id IN (SELECT find_seeding_parts());
 END $$;
 

@@ -29,11 +29,13 @@ BEGIN
 END $$;
 
 -- A partition keeps its name when its table is retired. But the row of a table in pg_type changes with its name, and a
--- successor was created or renamed since the fork, too, and has most of the columns.
+-- successor was created or renamed since the fork, too, and has most of the columns. Only its creator has written
+-- the system columns of a table.
 CREATE PROCEDURE find_swapped_roots() LANGUAGE sql AS $$
     WITH renamed AS MATERIALIZED (
         SELECT rel, ARRAY(SELECT attname FROM pg_attribute
-                           WHERE attrelid = rel AND attnum > 0 AND NOT attisdropped) AS columns
+                           WHERE attrelid = rel AND attnum > 0 AND NOT attisdropped) AS columns,
+               y.xmin <> (SELECT xmin FROM pg_attribute WHERE attrelid = rel AND attnum = -1) AS is_renamed
           FROM catalog_tables JOIN pg_type AS y ON typrelid = rel, first_after_fork() AS first
          WHERE NOT is_partition AND EXISTS (SELECT FROM merge_tables AS t WHERE t.rel <> root)
            AND without_epoch(y.xmin::text::int8 - first) < count_ids_from(first))
@@ -41,8 +43,9 @@ CREATE PROCEDURE find_swapped_roots() LANGUAGE sql AS $$
     SELECT DISTINCT ON (staged) staged, t.rel, next.rel, false
       FROM merge_tables AS t JOIN renamed AS own ON own.rel = root JOIN renamed AS next ON next.rel <> root,
            LATERAL (SELECT count(*) FROM unnest(own.columns) AS c WHERE c = ANY (next.columns)) AS same (n)
-     WHERE t.rel <> root AND 2 * n > cardinality(own.columns) AND staged NOT IN (SELECT staged FROM merge_swaps)
-       AND NOT is_chosen(t.rel) ORDER BY staged, n DESC, next.rel DESC
+     WHERE t.rel <> root AND own.is_renamed AND 2 * n > cardinality(own.columns)
+       AND staged NOT IN (SELECT staged FROM merge_swaps) AND NOT is_chosen(t.rel)
+     ORDER BY staged, n DESC, next.rel DESC
 $$;
 
 CREATE PROCEDURE hold_swapped_tables() LANGUAGE plpgsql AS $$

@@ -50,7 +50,8 @@ BEGIN
                AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state = 'earlier')
              ORDER BY "#row" LIMIT $2
             $query$,
-            describe_row('b', t.columns, 'b."#change" <> ''u'' OR %2$s = ANY (b."#columns") OR %1$L = ANY ($3)'),
+            describe_row(t.staged, 'b', t.columns,
+                         'b."#change" <> ''u'' OR %2$s = ANY (b."#columns") OR %1$L = ANY ($3)'),
             t.staged) USING t.name, limit_per_table, t.matched;
     END LOOP;
 END $$;
