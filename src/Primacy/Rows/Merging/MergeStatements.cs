@@ -71,11 +71,14 @@ internal static class MergeStatements
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
-                                       file, decided, kept_merges, is_psql)
+                                       file, decided, kept_merges, is_psql, file_origin)
             VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
                     {options.IsOtherBranch}, {options.IsOtherCluster},
                     {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))},
-                    {options.KeptMerges}, false)
+                    {options.KeptMerges}, false, '{(options.AreDecisionsKept ? "kept" : "file")}');
+            INSERT INTO merge_further_lines
+            SELECT 'answer', unnest({SqlText.ArrayOf(options.Answers, "text")})
+            UNION ALL SELECT 'proposal', unnest({SqlText.ArrayOf(options.Proposals, "text")})
             """
         );
     }
@@ -103,6 +106,15 @@ internal sealed record MergeOptions
 
     /// <summary>The name of that file in error messages.</summary>
     public string DecisionsName { get; init; } = "decisions";
+
+    /// <summary>True for the kept answers, of which one that no longer fits the schema is only a warning.</summary>
+    public bool AreDecisionsKept { get; init; }
+
+    /// <summary>Further lines of decisions, from the dialogue.</summary>
+    public IReadOnlyList<string> Answers { get; init; } = [];
+
+    /// <summary>The lines of the accepted proposals. A merge saves them for later runs, until it is undone.</summary>
+    public IReadOnlyList<string> Proposals { get; init; } = [];
 
     /// <summary>The number of the database's last merges that an undo passes over.</summary>
     public int KeptMerges { get; init; }

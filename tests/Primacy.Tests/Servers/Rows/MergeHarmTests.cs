@@ -18,7 +18,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
         CREATE TABLE products (id int PRIMARY KEY, stock int CHECK (stock >= 0), changed timestamptz);
         CREATE TABLE orders (id serial PRIMARY KEY, who text UNIQUE, state text);
         CREATE TABLE parcels (sent int REFERENCES orders ON DELETE CASCADE); CREATE TABLE notes (order_id int);
-        INSERT INTO products VALUES (1, 100); SELECT setval('orders_id_seq', 1000)
+        INSERT INTO products VALUES (1, 100, now()); SELECT setval('orders_id_seq', 1000)
         """;
 
     /// <summary>The transactions before the fork, on the loser and on the kept side, separated by "|".</summary>

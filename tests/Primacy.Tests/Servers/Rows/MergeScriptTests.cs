@@ -68,7 +68,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         await AssertFailsAsync("has no transaction 1", "skip=1");
         await Lab.RunAsync(Kept, Database, "UPDATE account SET balance = 101 WHERE id = 2");
         Assert.Contains(
-            "-v add=public.account.balance",
+            "both sides changed public.account.balance",
             await Lab.MergeAsync(Database, "dry_run=1"),
             StringComparison.Ordinal
         );

@@ -83,7 +83,7 @@ internal static class MergeDecisionCases
                 $"{Bob}; UPDATE desk SET t = 40 * id - 39",
                 "TABLE desk",
                 "(1,1,a) (2,41,)",
-                "-v kept=public.desk.t"
+                "both sides changed public.desk.t"
             )
             {
                 Decisions = "independent desk.t",

@@ -167,7 +167,7 @@ internal static class UncertainMigrationCases
                 $"{Recorded}; ALTER TABLE t RENAME n TO total",
                 "CREATE INDEX ON t (total) | UPDATE t SET total = 5 | INSERT INTO schema_migrations VALUES ('a')",
                 "(1,5)",
-                "-v kept=public.t.total"
+                "both sides changed public.t.total"
             ) with
             {
                 Query = "TABLE t",
@@ -178,7 +178,7 @@ internal static class UncertainMigrationCases
                 $"{Sale}; INSERT INTO orders VALUES ('ann') | ALTER TABLE t ALTER id TYPE int8; {Multiply}",
                 $"{Sale}; INSERT INTO orders VALUES ('bob') | ALTER TABLE t ALTER id TYPE int8; {Multiply}",
                 "(9,1)",
-                "-v add=public.t.stock"
+                "both sides changed public.t.stock"
             )
             {
                 Query = "SELECT stock, (SELECT count(*) FROM orders) FROM t",

@@ -21,7 +21,8 @@ BEGIN
     LOOP
         CALL check_history_owner();
         TRUNCATE merge_journal;
-        EXECUTE format('INSERT INTO merge_journal SELECT * FROM %s WHERE entry NOT IN (''row'', ''sum'')', old.journal);
+        EXECUTE format('INSERT INTO merge_journal SELECT * FROM %s WHERE entry NOT IN (''row'', ''sum'', ''proposal'')',
+                       old.journal);
         CALL drop_journal(old.journal);
         CALL create_journal('pruned_' || to_char(old.number, 'FM000000'), 'TABLE merge_journal',
                             'The transactions and keys of a merge, without its rows.');

@@ -25,6 +25,7 @@ BEGIN
     CALL hold_transactions();
     CALL hold_skipped();
     CALL leave_out_repeated();
+    CALL hold_unconfirmed();
 END $$;
 
 -- A skipped change of definitions is not waited for, so this follows the choices.

@@ -208,17 +208,30 @@ END $$;
 
 -- The service reads the last line of the fullest export of a branch, so that is repeated with the new counts. That
 -- export may be of another branch with the same fork and timeline, so the line also names the end of the undone one.
-CREATE PROCEDURE publish_undo(undone int8) LANGUAGE sql AS $$
+CREATE PROCEDURE publish_undo(undone int8, reopened int8) LANGUAGE sql AS $$
     WITH last AS (
         SELECT field[1]::int8 AS carried, field[2]::int8 AS held, field[3]::int8 AS exported, field[4] AS lsn
           FROM regexp_matches(obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'), describe_branch()
                               || ' time=\d+ carried=(\d+) held=(\d+) exported=(\d+)(?: end=(\S+))?', 'g')
                WITH ORDINALITY AS line (field, number)
          ORDER BY exported DESC, number DESC LIMIT 1)
-    SELECT publish_result(greatest(carried - undone, 0), held + undone, exported, lsn, concat(
+    SELECT publish_result(greatest(carried - undone, 0), held + undone + reopened, exported, lsn, concat(
                ' undone=', undone, ' of=' || (SELECT facts ->> 'end' FROM merge_journal WHERE entry = 'run')))
       FROM last
 $$;
+
+-- Opens the transactions that the merge's proposals have left out, and returns their number.
+CREATE FUNCTION reopen_pairs() RETURNS int8 LANGUAGE plpgsql AS $$
+DECLARE
+    paired int8[] := ARRAY(
+        SELECT number FROM merge_comment_lines
+         WHERE verb = 'same' AND substring(line FROM 'skipped=.*') IN (
+                   SELECT name FROM merge_journal WHERE entry = 'paired'));
+BEGIN
+    EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', (
+        SELECT string_agg(line, E'\n' ORDER BY number) FROM merge_comment_lines WHERE number <> ALL (paired)));
+    RETURN cardinality(paired);
+END $$;
 
 -- The journal keeps what was held back, for another undo. The undo gets a journal of its own, by which an export
 -- recognises it if a failover loses it.
@@ -248,7 +261,8 @@ BEGIN
          WHERE entry IN ('run', 'transaction', 'dispute') AND NOT EXISTS (SELECT FROM merge_held WHERE g = j.g)
         $query$, 'The transactions that an undo has taken back.');
     CALL protect_history();
-    CALL publish_undo(summary.carried);
+    -- A transaction that stays may have followed a pair to its twin.
+    CALL publish_undo(summary.carried, CASE WHEN summary.held = 0 THEN reopen_pairs() ELSE 0 END);
 END $$;
 
 CREATE PROCEDURE prepare_steps() LANGUAGE plpgsql AS $$

@@ -51,6 +51,7 @@ CREATE FUNCTION check_rows(t merge_tables) RETURNS void LANGUAGE sql AS $$
     SELECT hold_as_owner(t.rel, violations_of(t, k), format('a row of %s would violate %I', t.name, conname), 'check'),
            blame_steps(names(conrelid, conkey))
       FROM pg_constraint AS k WHERE conrelid = t.rel AND contype = 'c' AND is_enforced(k);
+    SELECT check_limits($1, c) FROM merge_checked_sums WHERE (c).staged = $1.staged;
     SELECT check_partition(t), blame_steps(partition_keys(t.ancestors)) WHERE t.rel <> t.root;
 $$;
 

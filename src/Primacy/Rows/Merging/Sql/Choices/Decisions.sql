@@ -1,7 +1,17 @@
 -- Reads the operator's decisions from the file and the options.
 
 -- One row for each name in a decision. "kind" and "kind_value" are its condition. After "at", "prefix" is the fork.
-CREATE TEMP TABLE merge_lines (place text, verb text, name text, parent text, kind name, kind_value text, prefix text);
+-- "arguments" are the further words of "sum" and "later". The "origin" of a line is one of:
+--   file      a file or an option of this run
+--   kept      the kept answers
+--   answer    the dialogue of this run
+--   proposal  a proposal that this run accepts
+--   accepted  a proposal that an earlier merge of this loss has accepted
+CREATE TEMP TABLE merge_lines (
+    place text, verb text, name text, parent text, kind name, kind_value text, prefix text, arguments text[],
+    origin text DEFAULT 'file');
+-- The lines of the last three origins.
+CREATE TEMP TABLE merge_further_lines (origin text, line text);
 -- The names by which a decision can mean a table, or a column.
 CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
 CREATE INDEX ON merge_names (name);
@@ -9,7 +19,7 @@ CREATE TEMP TABLE merge_decisions (
     place text, verb text, root regclass, col name, type oid, is_pattern bool, kind name, kind_value text, prefix text,
     parent regclass, parent_col name);
 
-CREATE FUNCTION parse_line(place text, line text) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
+CREATE FUNCTION parse_line(origin text, place text, line text) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
 DECLARE
     words text[] := ARRAY(
         SELECT coalesce(replace(m[1], '''''', ''''), m[2])
@@ -21,6 +31,7 @@ BEGIN
     IF last = 0 THEN
         RETURN;
     END IF;
+    result.origin := origin;
     result.place := place;
     result.verb := lower(words[1]);
     SELECT * INTO known FROM merge_verbs WHERE verb = result.verb;
@@ -29,6 +40,10 @@ BEGIN
               USING ERRCODE = 'config_file_error', HINT = (
                   SELECT format('Begin a line with one of: %s.', string_agg(verb, ', ')) FROM merge_verbs
                    WHERE usage IS NOT NULL);
+    END IF;
+    IF result.verb IN ('sum', 'later') THEN
+        result.arguments := words[3:];
+        last := least(last, 2);
     END IF;
     LOOP
         IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
@@ -43,7 +58,7 @@ BEGIN
             EXIT;
         END IF;
     END LOOP;
-    IF result.verb IN ('reference', 'sequence') OR result.verb = 'same' AND lower(words[last - 2]) = 'at' THEN
+    IF result.verb IN ('reference', 'sequence') OR result.verb IN ('same', 'wait') AND lower(words[last - 2]) = 'at' THEN
         result.parent := words[last];
         last := last - 1;
     END IF;
@@ -64,6 +79,13 @@ BEGIN
         RETURN NEXT result;
     END LOOP;
 END $$;
+
+CREATE TEMP VIEW merge_given_lines AS
+SELECT l.* FROM merge_options, unnest(string_to_array(decided, E'\n')) WITH ORDINALITY AS n (line, i),
+                parse_line(file_origin, format('%s, line %s', file, i), line) AS l
+UNION ALL
+SELECT l.* FROM (SELECT *, row_number() OVER (PARTITION BY origin) AS i FROM merge_further_lines) AS n,
+                parse_line(n.origin, format('%s %s', n.origin, i), line) AS l;
 
 -- Returns a name as the catalog spells it. People type other capitals, the quotes of SQL, and commas between names.
 CREATE FUNCTION spelling_of(typed text) RETURNS text STRICT LANGUAGE sql AS $$
@@ -117,7 +139,7 @@ BEGIN
       FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
      WHERE ((n.col IS NULL) = (wanted = 'table') OR wanted = 'table or column')
        AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
-       AND CASE l.verb WHEN 'add' THEN is_number(n.type)
+       AND CASE l.verb WHEN 'add' THEN is_number(n.type) WHEN 'sum' THEN is_number(n.type)
                        WHEN 'greatest' THEN y.oid < 16384 AND typcategory IN ('N', 'D', 'T', 'S', 'B')
                        WHEN 'reference' THEN n.type <> 'bytea'::regtype ELSE true END;
     IF NOT FOUND AND l.place = '--add' THEN
@@ -129,6 +151,14 @@ BEGIN
               USING ERRCODE = 'config_file_error',
                     HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN wanted <> 'table' THEN '.COLUMN' END);
     END IF;
+    PERFORM read_sum(l) WHERE l.verb = 'sum';
+    PERFORM read_renewal(l) WHERE l.verb = 'later';
+EXCEPTION WHEN config_file_error THEN
+    -- The schema may have changed since a line was stored.
+    IF l.origin IN ('file', 'answer') THEN
+        RAISE;
+    END IF;
+    RAISE WARNING '%, so that line is not used', SQLERRM;
 END $$;
 
 CREATE PROCEDURE check_contradictions() LANGUAGE plpgsql AS $$
@@ -160,9 +190,7 @@ CREATE PROCEDURE read_decisions() LANGUAGE plpgsql AS $$
 DECLARE
     options merge_options := (SELECT o FROM merge_options AS o);
 BEGIN
-    INSERT INTO merge_lines
-    SELECT l.* FROM unnest(string_to_array(options.decided, E'\n')) WITH ORDINALITY AS n (line, i),
-                    parse_line(format('%s, line %s', options.file, i), line) AS l;
+    INSERT INTO merge_lines TABLE merge_given_lines;
     INSERT INTO merge_lines (place, verb, name)
     SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
     UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
@@ -193,10 +221,17 @@ CREATE FUNCTION is_decided(c merge_columns, verb text) RETURNS bool LANGUAGE sql
     SELECT EXISTS (SELECT FROM merge_decisions AS d WHERE (root, col, d.verb) = (c.root, c.name, $2))
 $$;
 
--- Returns the rule for a column that both sides have changed. A name takes precedence over a pattern.
-CREATE FUNCTION rule_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
+-- Returns the answer for a column that both sides have changed. A name takes precedence over a pattern.
+CREATE FUNCTION answer_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT verb FROM merge_decisions
      WHERE (root, col) = (c.root, c.name) AND verb = ANY (value_rules()) ORDER BY is_pattern LIMIT 1
+$$;
+
+-- Beside "sum", the answer applies only to the rows that their children do not explain (Sums.sql).
+CREATE FUNCTION rule_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE verb WHEN 'sum' THEN 'add' ELSE verb END FROM merge_decisions
+     WHERE (root, col) = (c.root, c.name) AND (verb = 'sum' OR verb = ANY (value_rules()))
+     ORDER BY verb <> 'sum', is_pattern LIMIT 1
 $$;
 
 -- Returns a condition for the staged rows (as "b") that a decision is about.

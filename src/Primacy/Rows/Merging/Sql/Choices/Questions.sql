@@ -1,9 +1,10 @@
 -- Lists what only a person can decide. Each question has an example, and its answers as lines of decisions.
 
 -- The first question holds back most. "subject" is the same in each run. "work" describes the transactions that a
--- choice would leave out.
+-- choice would leave out. "overview" is the question as a heading and a small table.
 CREATE TEMP TABLE merge_questions (
-    number int, subject text, question text, example text, transactions int8, is_cause bool, work text[]);
+    number int, subject text, question text, example text, transactions int8, is_cause bool, work text[],
+    overview text[]);
 -- The choices have a fixed order, so that habit gives no wrong answer. One that does not apply leaves its number out.
 -- "is_proposed" means that the name of a key points to exactly one table.
 CREATE TEMP TABLE merge_choices (question int, number int, label text, line text, is_proposed bool);
@@ -13,12 +14,12 @@ CREATE TEMP TABLE merge_items (
 -- Questions before they are ordered. One that is not a cause may go away with the answers to the others.
 CREATE TEMP TABLE merge_doubts (
     subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
-    is_first_proposed bool DEFAULT false, shown int8[]);
+    is_first_proposed bool DEFAULT false, shown int8[], overview text[]);
 
--- The transactions that an answer could bring back.
+-- The transactions that an answer could bring back. One that waits as a pair has its own question.
 CREATE TEMP VIEW merge_open AS
 SELECT g, id, committed FROM merge_transactions JOIN merge_held USING (g)
- WHERE state = 'held' AND code <> 'repeated-merge' AND id NOT IN (TABLE merge_skipped);
+ WHERE state = 'held' AND code NOT IN ('repeated-merge', 'unconfirmed') AND id NOT IN (TABLE merge_skipped);
 
 -- Describes the changes of transactions to a table, by the first row of each kind.
 CREATE FUNCTION describe_changes(t merge_tables, ids int8[]) RETURNS TABLE (id int8, change "char", content text)
@@ -161,21 +162,31 @@ CREATE FUNCTION may_be_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
                 WHERE (root, col) = (c.root, c.name) AND 2 * close > matches))
 $$;
 
+CREATE FUNCTION quote_value(value text, hint text) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN value IS NULL THEN 'NULL' ELSE quote_literal(show_value(value, hint)) END
+$$;
+
+-- That a column is a sum holds for later losses, too. Which side wins holds only for this one.
 CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[], OUT lines text[]) LANGUAGE sql AS $$
-    SELECT array_agg(label ORDER BY place), array_agg(verb || ' ' || name_of(c.root, c.name) ORDER BY place)
+    SELECT array_agg(label ORDER BY place),
+           array_agg(CASE verb WHEN 'add' THEN line ELSE for_this_loss(line) END ORDER BY place)
       FROM (VALUES
             (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL
                             WHEN x.is_known AND may_be_added(c) AND NOT is_set_by_migration(c)
                             THEN 'Add both changes, giving ' || x.kept::numeric + x.loser::numeric - x.fork::numeric
                        END),
-            (2, 'kept', 'Keep the value of the current primary, and apply the rest'),
-            (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value' END),
-            (4, 'greatest', CASE WHEN is_number(c.type) OR c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
-                            THEN 'Take the greater value' END)) AS rules (place, verb, label)
+            (2, 'kept', format('Keep the value of the current primary, %s, and apply the rest',
+                               quote_value(x.kept, c.hint))),
+            (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value, ' || quote_value(x.loser, c.hint) END),
+            (4, 'greatest', 'Take the greater value, ' || CASE
+                    WHEN is_number(c.type) THEN greatest(x.kept::numeric, x.loser::numeric)::text
+                    WHEN c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
+                    THEN greatest(x.kept COLLATE "C", x.loser) END)) AS rules (place, verb, label),
+           concat(verb, ' ', name_of(c.root, c.name)) AS line
 $$;
 
--- A column that has a rule is not asked about again: a second rule would contradict it. Only the transactions that the
--- question shows can be left out.
+-- A column that has an answer is not asked about again: a second one would contradict it. Only the transactions that
+-- the question shows can be left out.
 CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
     WITH open AS MATERIALIZED (
         SELECT root, col, x, c, x.g, id, committed FROM merge_conflicts AS x
@@ -183,20 +194,24 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
          WHERE rule IS NULL)
     INSERT INTO merge_doubts
     SELECT 'conflict ' || name,
-           format(CASE WHEN (x).is_known AND (x).fork IS NOT DISTINCT FROM (x).kept
-                       THEN 'The current primary has written a row since the fork, and may have set %s back: '
-                       ELSE 'Both servers changed %s: ' END
-                      || '%s before, %L in the lost row, %L now. Which value is right?', name,
-                  CASE WHEN (x).is_known THEN quote_nullable(left((x).fork, 40)) ELSE 'unknown' END,
-                  left((x).loser, 40), left((x).kept, 40)),
+           format('%s: %s before, %s in the lost row, %s now. Which value is right?', heading, before, lost, present),
            example_of((x).staged, (x).r, ''), groups, true,
            labels || format('Leave out transaction %s for good', array_to_string(shown, ', ')),
-           lines || for_transactions('skip', shown), false, shown
+           lines || for_transactions('skip', shown), false, shown,
+           ARRAY[concat(heading, ' in ' || nullif(rows, 1) || ' rows', '. Which value is right?'),
+                 'before  ' || before, 'lost    ' || lost, 'now     ' || present]
       FROM (SELECT DISTINCT ON (root, col) root, col, x, c FROM open
              ORDER BY root, col, num_nulls((x).fork, (x).loser, (x).kept), id, (x).r) AS first
-      JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups, (array_agg(DISTINCT id))[:3] AS shown FROM open
-             GROUP BY 1, 2) AS held USING (root, col), name_of(root, col) AS name, rules_for(c, x)
-     WHERE rule_of(c) IS NULL
+      JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups, (array_agg(DISTINCT id))[:3] AS shown,
+                   count(DISTINCT coalesce((x).net, (x).r)) AS rows FROM open GROUP BY 1, 2) AS held USING (root, col),
+           name_of(root, col) AS name, rules_for(c, x), LATERAL (
+           SELECT format(CASE WHEN (x).is_known AND (x).fork IS NOT DISTINCT FROM (x).kept
+                              THEN 'The current primary has written a row since the fork, and may have set %s back'
+                              ELSE 'Both servers changed %s' END, name),
+                  CASE WHEN (x).is_known THEN quote_value((x).fork, (c).hint) ELSE 'unknown' END,
+                  quote_value((x).loser, (c).hint), quote_value((x).kept, (c).hint)
+           ) AS words (heading, before, lost, present)
+     WHERE answer_of(c) IS NULL
 $$;
 
 -- One question lists each transaction with a sign, and all that it wrote. Its answers are about this loss only.
@@ -265,6 +280,7 @@ BEGIN
     END IF;
     CALL doubt_references();
     CALL doubt_conflicts();
+    CALL doubt_limits();
     CALL doubt_repeats();
     PERFORM doubt_consumer(slot) FROM merge_consumers GROUP BY slot;
     CALL doubt_overwrites();
@@ -281,7 +297,8 @@ BEGIN
     questions AS (
         INSERT INTO merge_questions
         SELECT number, subject, printable(question), printable(coalesce(example, '')), transactions, is_cause,
-               ARRAY(SELECT format('Transaction %s %s', id, content) FROM described WHERE id = ANY (shown) ORDER BY id)
+               ARRAY(SELECT format('Transaction %s %s', id, content) FROM described WHERE id = ANY (shown) ORDER BY id),
+               ARRAY(SELECT printable(unnest(overview)))
           FROM ordered)
     INSERT INTO merge_choices
     SELECT number, i, printable(label), line, i = 1 AND is_first_proposed IS TRUE

@@ -7,6 +7,8 @@ CREATE TEMP VIEW merge_verbs (verb, subject, anchor, usage) AS VALUES
     ('plain', 'column', NULL, 'TABLE.COLUMN... [when COLUMN = VALUE] [after PREFIX]: is not a reference'),
     ('sequence', 'column', NULL, 'TABLE.COLUMN... SEQUENCE|none: the client draws these keys from the sequence'),
     ('add', 'numeric column', NULL, 'TABLE.COLUMN...: the changes of both sides are added'),
+    ('sum', 'numeric column', NULL, 'TABLE.COLUMN +|- CHILD.AMOUNT|1 where CHILD.LINK = TABLE.KEY: a checked add'),
+    ('later', 'column', NULL, 'TABLE.COLUMN by SECONDS: of two renewals by this time, the later one wins'),
     ('greatest', 'column of numbers, times or texts', 'fork', 'TABLE.COLUMN... [at FORK]: the greater value wins'),
     ('kept', 'column', 'fork', 'TABLE.COLUMN... [at FORK]: the value of the current primary wins'),
     ('loser', 'column', 'fork', 'TABLE.COLUMN... [at FORK]: the lost value wins'),
@@ -21,6 +23,7 @@ CREATE TEMP VIEW merge_verbs (verb, subject, anchor, usage) AS VALUES
     ('migrations', 'table', NULL, 'TABLE...: records migrations'),
     ('skip', 'transaction', 'time', NULL),
     ('same', 'transaction', 'time', NULL),
+    ('wait', 'transaction', 'time', NULL),
     ('distinct', 'transaction', 'time', NULL),
     ('redone', 'transaction', 'time', NULL),
     ('unrelated', 'transaction', 'time', NULL);

@@ -2,9 +2,10 @@
 
 -- Values that both sides have changed, or whose value at the fork is unknown. Those without a rule are held back.
 -- "is_time" is the result of is_stamp. That of a step has the values of its "net" change (StepConflicts.sql).
+-- "verdict" is the rule that the evidence of this one row gives (Sums.sql, Renewals.sql).
 CREATE TEMP TABLE merge_conflicts (
     staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text,
-    is_time bool DEFAULT false, net int);
+    is_time bool DEFAULT false, net int, verdict text);
 
 -- Returns a value as seconds since 1970, if it can be a time. A number may count seconds or thousandths of them.
 CREATE FUNCTION as_seconds(value text, type regtype) RETURNS float8 STABLE LANGUAGE sql AS $$
@@ -114,7 +115,7 @@ SELECT c FROM merge_columns AS c WHERE (staged, name) IN (SELECT staged, col FRO
 -- Gives each conflict of a column its rule, and the staged row the resulting value.
 CREATE FUNCTION apply_rules(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    decided text := rule_of(c);
+    decided text := answer_of(c);
     change record;
 BEGIN
     PERFORM set_current_table(c.root);
@@ -125,6 +126,7 @@ BEGIN
                -- Repeated work has moved a state on, as when it has completed a job that this step claims.
                WHEN (NOT is_number(c.type) OR c.role = 'reference')
                     AND (r, col, hashtextextended(kept COLLATE "C", 0)) IN (TABLE merge_passed_cells) THEN 'kept'
+               WHEN verdict IS NOT NULL THEN verdict
                WHEN decided = 'add' AND (num_nulls(fork, loser, kept) > 0 OR net IS NOT NULL) THEN NULL
                WHEN decided = 'loser' AND NOT is_known THEN NULL
                WHEN decided IS NOT NULL THEN decided
@@ -153,6 +155,9 @@ BEGIN
     IF EXISTS (SELECT FROM merge_disputed) THEN
         CALL index_transactions();
         PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
+        ANALYZE merge_conflicts;
+        PERFORM explain_conflicts(c, key) FROM merge_checked_sums;
+        PERFORM judge_renewals(c, seconds) FROM merge_renewed_columns;
         CALL split_net_conflicts();
         ANALYZE merge_conflicts;
     END IF;

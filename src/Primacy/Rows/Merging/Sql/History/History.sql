@@ -25,6 +25,9 @@ BEGIN
             SELECT j.g, m.id, bool_and(m.id IS NOT NULL) OVER () AS is_covered FROM %1$s AS j
               LEFT JOIN merge_transactions AS m ON (m.id, m.committed) = (j.transaction, j.committed)
              WHERE entry = 'transaction'),
+        proposals AS (
+            INSERT INTO merge_further_lines SELECT 'accepted', name FROM %1$s
+             WHERE entry = 'proposal' AND EXISTS (SELECT FROM carried WHERE id IS NOT NULL)),
         keys AS (
             INSERT INTO merge_keys SELECT rel, col, before::int8, after::int8 FROM %1$s
              WHERE entry = 'key' AND g IN (SELECT g FROM carried WHERE id IS NOT NULL))

@@ -57,7 +57,7 @@ SELECT c, coalesce('(' || decided || ') IS NOT TRUE', 'true') AS undecided, unde
               string_agg(condition_of(d), ' OR ') FILTER (WHERE prefix = '') AS needs_prefix,
               bool_or(kind IS NULL AND prefix IS NULL) AS is_complete
          FROM merge_decisions AS d
-        WHERE (d.root, d.col) = (c.root, c.name) AND verb IN ('reference', 'plain', 'add')) AS d
+        WHERE (d.root, d.col) = (c.root, c.name) AND verb IN ('reference', 'plain', 'add', 'sum')) AS d
  WHERE form IS NOT NULL AND number > 0 AND NOT is_generated AND is_complete IS NOT TRUE AND NOT has_foreign_key(c)
    AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials WHERE is_drawn);
 

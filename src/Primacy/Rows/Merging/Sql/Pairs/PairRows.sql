@@ -1,7 +1,7 @@
 -- Reads the rows among which "primacy recover" searches for repeated work. Only its dry run loads this, after its
 -- steps. Each query is limited, so that neither its time nor the client's memory grows with the size of a table.
 
--- The lost transactions that are compared: the latest ones, up to 4 MB, without bulk loads. Those that share a group
+-- The lost transactions that are compared: the latest ones, up to 16 MB, without bulk loads. Those that share a group
 -- are not: their common row is staged with its last writer, so a pair would leave out an edit in place of the insert.
 CREATE TEMP TABLE merge_compared (id int8 PRIMARY KEY);
 -- The tables of which not all lost or newer rows are compared.
@@ -29,7 +29,7 @@ BEGIN
         INSERT INTO merge_compared
         SELECT id FROM (SELECT id, sum(bytes) OVER (ORDER BY committed DESC, id)
                           FROM open JOIN single USING (g) WHERE rows <= 1000) AS o
-         WHERE sum <= 4e6 RETURNING id)
+         WHERE sum <= 16e6 RETURNING id)
     INSERT INTO merge_uncompared
     SELECT DISTINCT root FROM merge_sizes JOIN (SELECT id FROM open EXCEPT TABLE chosen) AS others USING (id)
      WHERE has_inserts;
@@ -87,7 +87,7 @@ tables AS MATERIALIZED (
     SELECT staged, rel, naming_columns(t) AS naming FROM merge_tables AS t JOIN merge_compared_tables USING (staged))
 SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, role_of(c, is_unique) AS role,
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
-       rule_of(c) AS rule, is_number(type) AS is_number
+       coalesce(rule_of(c), CASE WHEN is_decided(c, 'later') THEN 'later' END) AS rule, is_number(type) AS is_number
   FROM tables AS t JOIN merge_columns AS c USING (staged),
        LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)
  WHERE c.role NOT IN ('derived', 'version') AND type <> 'tsvector'::regtype;
@@ -97,7 +97,8 @@ SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, role_o
 CREATE TEMP VIEW merge_compared_keys AS
 SELECT t.root, json_agg(m.name) AS columns,
        bool_or(is_decided(c, 'repeated') AND NOT is_decided(c, 'independent'))
-           AND bool_and(NOT is_number((c).type) OR role = 'Reference') AS confirms_pairs
+           AND bool_and(NOT is_number((c).type) OR role = 'Reference') AS confirms_pairs,
+       bool_or(i.condition <> 'true') AS is_partial
   FROM merge_compared_tables JOIN merge_tables AS t USING (root, staged) JOIN merge_indexes AS i USING (rel)
   JOIN merge_compared_columns AS m ON m.root = t.root AND m.name = ANY (i.columns)
  WHERE i.is_unique GROUP BY t.root, i.name

@@ -3,6 +3,8 @@
 --
 --   same 740 at TIME '{"timeline":"00000002","twins":[["public.orders",{"id":"17"},{"id":"10001"}]]}'
 
+-- The transactions that only a proposal of this run leaves out. An undo opens them again.
+CREATE TEMP TABLE merge_proposed_pairs (id int8);
 -- "lost" has the values that identify an inserted row, and "again" those of its twin.
 CREATE TEMP TABLE merge_named_twins (name text, lost jsonb, again jsonb);
 -- The keys of the rows that repeated transactions have inserted. "new" is null for a row without a twin.
@@ -31,17 +33,30 @@ EXCEPTION WHEN data_exception THEN
 END $$;
 
 -- Branches use the same IDs, so a line applies only if one of its transactions was committed at its time.
+-- A person's answer takes precedence over a proposal.
 CREATE PROCEDURE read_pair_answers() LANGUAGE plpgsql AS $$
 DECLARE
     contradicted int8;
 BEGIN
     PERFORM parse_twins(place, parent) FROM merge_lines WHERE verb = 'same';
-    WITH lines AS (DELETE FROM merge_lines WHERE verb IN ('same', 'distinct', 'redone', 'unrelated') RETURNING *),
+    DELETE FROM merge_lines WHERE (origin, verb) = ('accepted', 'same') AND (SELECT replaces FROM merge_choice);
+    ANALYZE merge_lines, merge_transactions;
+    WITH lines AS (
+        DELETE FROM merge_lines WHERE verb IN (SELECT verb FROM merge_verbs WHERE subject = 'transaction') RETURNING *),
+    given AS (
+        SELECT origin, place, verb, parent, array_agg(id ORDER BY id) AS ids,
+               verb = 'wait' OR origin IN ('proposal', 'accepted') AS yields
+          FROM lines JOIN merge_transactions ON id::text = name
+         GROUP BY origin, place, verb, parent, prefix HAVING bool_or(exact_time(committed) = prefix)),
     own AS (
-        SELECT place, verb, parent, array_agg(id) AS ids FROM lines JOIN merge_transactions ON id::text = name
-         GROUP BY place, verb, parent, prefix HAVING bool_or(exact_time(committed) = prefix)),
-    twins AS (INSERT INTO merge_named_twins SELECT DISTINCT t.* FROM own, parse_twins(place, parent) AS t)
-    INSERT INTO merge_pair_answers SELECT DISTINCT unnest(ids), verb FROM own;
+        SELECT * FROM given WHERE NOT yields OR NOT ids && ARRAY(
+            SELECT unnest(ids) FROM given WHERE verb IN ('same', 'distinct') AND NOT yields)),
+    waits AS (INSERT INTO merge_waits SELECT DISTINCT ON (ids) ids, parent FROM own WHERE verb = 'wait'),
+    proposed AS (
+        INSERT INTO merge_proposed_pairs SELECT unnest(ids) FROM own WHERE (origin, verb) = ('proposal', 'same')),
+    twins AS (
+        INSERT INTO merge_named_twins SELECT DISTINCT t.* FROM own, parse_twins(place, parent) AS t WHERE verb = 'same')
+    INSERT INTO merge_pair_answers SELECT DISTINCT unnest(ids), verb FROM own WHERE verb <> 'wait';
     ANALYZE merge_pair_answers, merge_named_twins;
     SELECT id INTO contradicted FROM merge_pair_answers GROUP BY id
     HAVING array_agg(verb) @> '{same,distinct}' OR array_agg(verb) @> '{redone,unrelated}';

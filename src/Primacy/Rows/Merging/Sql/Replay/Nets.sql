@@ -99,8 +99,10 @@ CREATE PROCEDURE open_nets() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM list_steps(t) FROM merge_replayed;
     ANALYZE merge_steps, merge_cells, merge_held;
+    PERFORM explain_lost_changes(t, c, key) FROM merge_checked_sums;
     IF EXISTS (TABLE merge_steps) THEN
         CALL classify_cells();
+        CALL free_renewals();
         CALL find_bases();
         INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id);
         INSERT INTO merge_folded TABLE merge_nets;

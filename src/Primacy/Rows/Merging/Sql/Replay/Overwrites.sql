@@ -79,7 +79,7 @@ CREATE PROCEDURE doubt_overwrites() LANGUAGE sql AS $$
       FROM asked AS a LEFT JOIN merge_columns AS c ON (c.staged, c.name) = (a.staged, col),
            name_of(a.root, col) AS subject,
            concat(CASE code WHEN 'overwrites' THEN 'overwrite ' ELSE 'interim ' END, subject) AS decision,
-           LATERAL (SELECT CASE WHEN is_number(c.type) AND rule_of(c) IS NULL THEN may_be_added(c) END
+           LATERAL (SELECT CASE WHEN is_number(c.type) AND answer_of(c) IS NULL THEN may_be_added(c) END
                    ) AS choices (is_addable)
-     WHERE rule_of(c) IS DISTINCT FROM 'add'
+     WHERE answer_of(c) IS DISTINCT FROM 'add'
 $$;

@@ -15,8 +15,8 @@ CREATE PROCEDURE split_net_conflicts() LANGUAGE sql AS $$
            AND NOT (is_time AND (x.staged, x.col) IN (SELECT (c).staged, (c).name FROM merge_contested
                                                        WHERE (c).is_touched AND rule_of(c) IS NULL))
         RETURNING x.*)
-    INSERT INTO merge_conflicts (staged, col, r, g, transaction, is_known, fork, loser, kept, is_time, net)
-    SELECT x.staged, x.col, s.r, s.g, s.transaction, is_known, fork, loser, kept, is_time, s.net
+    INSERT INTO merge_conflicts (staged, col, r, g, transaction, is_known, fork, loser, kept, is_time, net, verdict)
+    SELECT x.staged, x.col, s.r, s.g, s.transaction, is_known, fork, loser, kept, is_time, s.net, nullif(verdict, 'add')
       FROM split AS x JOIN merge_applied_cells AS c ON (c.net, c.col) = (x.r, x.col) JOIN merge_steps AS s ON s.r = c.r;
     INSERT INTO merge_disputed
     SELECT r, true, false FROM merge_applied_steps

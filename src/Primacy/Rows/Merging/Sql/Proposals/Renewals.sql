@@ -1,0 +1,36 @@
+-- Decides a time that each use renews, such as the end of a session.
+--
+--   later sessions.expires_at by 1209600
+--
+-- It covers only a lost value that lies these seconds after its commit, and extends a time that had not yet passed.
+
+CREATE TEMP TABLE merge_renewals (root regclass, col name, seconds float8);
+
+CREATE TEMP VIEW merge_renewed_columns AS
+SELECT c, seconds FROM merge_renewals AS n JOIN merge_columns AS c ON (c.root, name) = (n.root, col);
+
+CREATE FUNCTION read_renewal(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF array_to_string(l.arguments, ' ') !~* '^by [0-9]{1,12}$' THEN
+        RAISE '%: later lacks its seconds', l.place
+              USING ERRCODE = 'config_file_error', HINT = 'Write, for example: later sessions.expires_at by 3600';
+    END IF;
+    INSERT INTO merge_renewals SELECT root, col, l.arguments[2]::float8 FROM find_names(l.name);
+END $$;
+
+-- A renewal does not build on the one before it.
+CREATE PROCEDURE free_renewals() LANGUAGE sql AS $$
+    UPDATE merge_cells SET kind = 'free', is_touch = true FROM merge_renewed_columns
+     WHERE (staged, col) = ((c).staged, (c).name) AND kind = 'value' AND is_renewed AND abs(ahead - seconds) < 10
+$$;
+
+-- If this server has not extended the time, it may have ended the session, and so its value stays.
+CREATE FUNCTION judge_renewals(c merge_columns, seconds float8) RETURNS void LANGUAGE sql AS $$
+    WITH times AS MATERIALIZED (
+        SELECT r, transaction, as_seconds(fork, c.type) AS fork, as_seconds(loser, c.type) AS loser,
+               as_seconds(kept, c.type) AS kept FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name))
+    UPDATE merge_conflicts AS x SET verdict = CASE WHEN t.kept > t.fork THEN 'greatest' ELSE 'kept' END
+      FROM times AS t JOIN merge_transactions ON id = transaction
+     WHERE (x.r, x.col) = (t.r, c.name) AND abs(t.loser - date_part('epoch', committed) - seconds) < 10
+       AND t.fork BETWEEN (SELECT date_part('epoch', min(committed)) FROM merge_transactions) AND t.loser
+$$;
