@@ -51,7 +51,8 @@ internal sealed record ComparedTable(string Name, ComparedColumn[] Columns, Uniq
 
 /// <summary>The columns of a unique index.</summary>
 /// <param name="ConfirmsPairs">True if the decision "repeated" names it.</param>
-internal sealed record UniqueKey(ComparedColumn[] Columns, bool ConfirmsPairs);
+/// <param name="IsPartial">True if it covers only some rows, such as the open ones.</param>
+internal sealed record UniqueKey(ComparedColumn[] Columns, bool ConfirmsPairs, bool IsPartial = false);
 
 /// <summary>A row of either server, with a text for each column of its table.</summary>
 internal sealed class ComparedRow(ComparedTable table, long transaction, string?[] values)
@@ -68,6 +69,16 @@ internal sealed class ComparedRow(ComparedTable table, long transaction, string?
 
     public IEnumerable<(ComparedColumn Column, string Value)> Cells =>
         table.Columns.Zip(values).Where(cell => cell.Second is not null).Select(cell => (cell.First, cell.Second!));
+
+    /// <summary>A row without a key is identified by all of its values.</summary>
+    public (ComparedTable, string) Identity
+    {
+        get
+        {
+            string?[] key = [.. Cells.Where(cell => cell.Column.IsNaming).Select(cell => cell.Value)];
+            return (table, string.Join('\0', key is [] ? values : key));
+        }
+    }
 
     public string? ValueOf(ComparedColumn column) => values[Array.IndexOf(table.Columns, column)];
 }

@@ -20,7 +20,7 @@ internal sealed class RowUses
             from reference in ListReferences(cell.Column, cell.Value)
             select (Reference: reference, row.Transaction)
         ).ToLookup(one => one.Reference, one => one.Transaction);
-        _changes = index.Work.Values.SelectMany(work => work.Modifications).ToLookup(one => IdentityOf(one.Before));
+        _changes = index.Work.Values.SelectMany(work => work.Modifications).ToLookup(one => one.Before.Identity);
     }
 
     /// <summary>Nobody misses rows that the loser has deleted again, so an equal row is new work.</summary>
@@ -49,7 +49,7 @@ internal sealed class RowUses
             Dependents = rows.SelectMany(FindDependents).Except(own).Count(),
             LaterChanges =
             [
-                .. rows.SelectMany(row => _changes[IdentityOf(row)]).Where(IsMoreThanATouch).Select(CompleteMove),
+                .. rows.SelectMany(row => _changes[row.Identity]).Where(IsMoreThanATouch).Select(CompleteMove),
             ],
             NeededRows =
             [
@@ -60,13 +60,13 @@ internal sealed class RowUses
         };
     }
 
-    bool IsRemoved(ComparedRow row) => _changes[IdentityOf(row)].Any(one => one.After is null);
+    bool IsRemoved(ComparedRow row) => _changes[row.Identity].Any(one => one.After is null);
 
     /// <summary>A move to another partition is a deletion, and an insert with the same generated key.</summary>
     IEnumerable<ComparedRow> ListOtherPlaces(ComparedRow row) =>
         from key in _index.KeysOf(row)
         from same in _index.LostKeys[key.Value]
-        where same.Column == key.Column && IdentityOf(same.Row) != IdentityOf(row)
+        where same.Column == key.Column && same.Row.Identity != row.Identity
         where
             _index
                 .Work[same.Row.Transaction]
@@ -96,7 +96,7 @@ internal sealed class RowUses
     IEnumerable<long> FindDependents(ComparedRow row) =>
         row
             .Cells.SelectMany(cell => _references[(cell.Column.FullName, cell.Value)])
-            .Concat(_changes[IdentityOf(row)].Select(one => one.Before.Transaction));
+            .Concat(_changes[row.Identity].Select(one => one.Before.Transaction));
 
     bool IsMoreThanATouch(LostModification change) =>
         change.After is not { } after
@@ -125,7 +125,7 @@ internal sealed class RowUses
             return column.Role is not ColumnRole.Secret || _references.Contains((column.FullName, lost));
         var isUpdatedTime = _index.IsUpdated(column) && _index.PatternOf(column, lost).Parts.Any(part => part.IsTime);
         return finding.Likeness <= Likeness.Irrelevant
-            && _changes.Contains(IdentityOf(finding.Lost))
+            && _changes.Contains(finding.Lost.Identity)
             && column.Role is not ColumnRole.Secret
             && again.Length <= NamedLengthMax
             && !isUpdatedTime;
@@ -133,13 +133,6 @@ internal sealed class RowUses
 
     static bool IsPartOfKey(ComparedRow row, ComparedColumn column) =>
         column.Role is ColumnRole.Key || row.Table.Keys.Any(key => key.Columns.Contains(column));
-
-    /// <summary>A row without a key is identified by all of its values.</summary>
-    static (ComparedTable, string) IdentityOf(ComparedRow row)
-    {
-        string?[] key = [.. row.Cells.Where(cell => cell.Column.IsNaming).Select(cell => cell.Value)];
-        return (row.Table, string.Join('\0', key is [] ? row.Values : key));
-    }
 }
 
 /// <summary>A lost row whose twin a merge has to know, by these columns.</summary>

@@ -15,6 +15,16 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
 
     public int Cost => Findings.Sum(one => CostOf(one.Likeness));
 
+    /// <summary>The table of its rarest content, and a parent before its children.</summary>
+    public ComparedTable MainTable =>
+        Findings
+            .Where(one => one.Likeness <= Likeness.Equal)
+            .GroupBy(one => one.Table)
+            .OrderBy(table => table.Min(one => one.Likeness))
+            .ThenBy(table => table.Key.Columns.Any(IsLinkToOwnRow))
+            .First()
+            .Key;
+
     public bool IsOld => Twins.All.Values.First().IsOld;
 
     /// <summary>Equal content is enough. Any difference needs distinctive words that outweigh it.</summary>
@@ -69,6 +79,9 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
         let equal = row.Where(one => key.Columns.Contains(one.Column)).ToArray()
         where equal.Length == key.Columns.Length
         select (key, equal.Any(one => one.Likeness is Likeness.Distinctive));
+
+    bool IsLinkToOwnRow(ComparedColumn link) =>
+        Twins.All.Keys.Any(row => row.Table.Columns.Any(key => key.FullName == link.Parent));
 
     int CountColumns(Likeness likeness) =>
         Findings.Where(one => one.Likeness == likeness).DistinctBy(one => (one.Table, one.Column)).Count();

@@ -21,6 +21,9 @@ internal sealed class ConsoleOutput(TextWriter output)
 
     readonly bool _isTerminal = IsTerminal(output);
 
+    /// <summary>True for texts with values of rows, of which no part may look like a command to copy.</summary>
+    public bool ShowsValues { get; init; }
+
     int TextWidth => _isTerminal ? TerminalWidth : 80;
 
     /// <summary>See https://no-color.org.</summary>
@@ -74,7 +77,8 @@ internal sealed class ConsoleOutput(TextWriter output)
     public void Paragraph(string text, string label = "")
     {
         var margin = new string(' ', label.Trim().Length == 0 ? label.Length + 2 : label.Length);
-        foreach (var (index, part) in CommandText.Split(Sanitize(text)).Index().Where(one => one.Item.Length > 0))
+        var parts = ShowsValues ? [Sanitize(text)] : CommandText.Split(Sanitize(text));
+        foreach (var (index, part) in parts.Index().Where(one => one.Item.Length > 0))
         {
             if (index % 2 == 1)
             {

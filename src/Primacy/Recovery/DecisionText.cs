@@ -20,11 +20,12 @@ internal sealed partial record DecisionText(string Text)
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
 
-    /// <summary>Returns the decisions for one database, without comments and those about transactions.</summary>
-    public IReadOnlyList<string> List(string database) =>
+    /// <summary>Returns the decisions for one loss, without comments and those about transactions.</summary>
+    public IReadOnlyList<string> List(string database, string fork) =>
         [
             .. Parse()
                 .Where(line => line.AppliesTo(database) && line is { Text: [not '#', ..], IsAboutTransactions: false })
+                .Where(line => line.Anchor?.Equals(fork, StringComparison.OrdinalIgnoreCase) ?? true)
                 .Select(line => line.Text),
         ];
 
@@ -136,7 +137,7 @@ internal sealed partial record DecisionText(string Text)
 
         public bool IsAboutTransactions => Words is [var verb, ..] && Verbs.GetValueOrDefault(verb) is "transaction";
 
-        /// <summary>The time by which such a line names its copy.</summary>
+        /// <summary>The time or the fork by which a line names its loss.</summary>
         public string? Anchor => Words.SkipWhile(word => word is not "at").ElementAtOrDefault(1);
 
         public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);

@@ -2,22 +2,23 @@ using System.Globalization;
 using System.Text.Json;
 using Primacy.Pairing;
 using Primacy.Postgres;
+using Primacy.Proposals;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
 
-/// <summary>Reads the rows of both servers after a dry run, and adds the question about repeated work.</summary>
-internal sealed class PairReader(MergeSession session)
+/// <summary>Reads the rows of both servers after a dry run, and adds the pairs and the proposals.</summary>
+internal sealed class EvidenceReader(MergeSession session)
 {
     const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
 
-    /// <summary>Pairs are only proposals, so a failed search does not fail the recovery.</summary>
-    public async Task<MergeResult> AddPairsAsync(MergeResult result)
+    /// <summary>A failed search does not fail the recovery, which then has no proposals.</summary>
+    public async Task<MergeResult> AddEvidenceAsync(MergeResult result, LossEvidence? known)
     {
         await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
         try
         {
-            return await SearchAsync(result);
+            return await AddAsync(result, known ?? await SearchAsync(result.Held > 0));
         }
         catch (ServerErrorException fault)
         {
@@ -27,7 +28,7 @@ internal sealed class PairReader(MergeSession session)
         }
     }
 
-    async Task<MergeResult> SearchAsync(MergeResult result)
+    async Task<LossEvidence> SearchAsync(bool holdsAny)
     {
         await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
         var tables = await ReadTablesAsync();
@@ -36,32 +37,64 @@ internal sealed class PairReader(MergeSession session)
             "SELECT id FROM merge_sizes WHERE id > 0 EXCEPT SELECT id FROM merge_carried "
                 + "EXCEPT TABLE merge_compared LIMIT 1"
         );
-        var pairs = primary is []
-            ? []
-            : PairFinder.Find(await ReadLostAsync(tables), primary, isWholeLoss: others is []);
-        var question = await ReadAnswersAsync();
-        var open = pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided);
-        result = result with
+        var lost = holdsAny || primary is not [] ? await ReadLostAsync(tables) : [];
+        return LossEvidence.Of(lost, primary, isWholeLoss: others is []) with
         {
             PartlyCompared = await ListAsync("SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"),
-            ImpliedDecisions = [.. open[true].Select(question.FormatSame)],
         };
-        return open.Contains(false)
-            ? result with
-            {
-                Questions =
-                [
-                    question.Create([.. open[false]], result),
-                    .. result.Questions.Select(later => later with { Dependent = true }),
-                ],
-            }
-            : result;
+    }
+
+    async Task<MergeResult> AddAsync(MergeResult result, LossEvidence evidence)
+    {
+        var question = await ReadAnswersAsync();
+        var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided);
+        WorkPair[] open = [.. byDecision[false]];
+        List<MergeQuestion> questions =
+        [
+            .. open.GroupBy(pair => pair.MainTable)
+                .Select(pairs => question.Create([.. pairs], evidence.Chance[pairs.Key], result)),
+        ];
+        if (await ReadOtherWaitsAsync(open) is [_, ..] others)
+            questions.Add(PairQuestion.OfEarlierPairs(others));
+        return result with
+        {
+            Evidence = evidence,
+            PartlyCompared = evidence.PartlyCompared,
+            ImpliedDecisions = [.. byDecision[true].Select(question.FormatSame)],
+            Proposals =
+            [
+                .. result.Held > 0 || open is not [] ? evidence.Columns : [],
+                .. question.Propose(open, evidence.Unique),
+            ],
+            Questions =
+            [
+                .. questions,
+                .. result.Questions.Select(later => later with { Dependent = later.Dependent || questions is not [] }),
+            ],
+        };
+    }
+
+    /// <summary>Reads the pairs that wait, but whose twins have changed or become common since.</summary>
+    Task<IReadOnlyList<QuestionItem>> ReadOtherWaitsAsync(WorkPair[] found)
+    {
+        var ids = SqlText.ArrayOf(found.SelectMany(pair => pair.Work).Select(work => $"{work.Id}"), "int8");
+        return session.ListAsync(
+            $"SELECT * FROM list_waits({ids})",
+            row => new QuestionItem(
+                [.. row[0].Split(' ').Select(Number)],
+                DateTimeOffset.Parse(row[1], CultureInfo.InvariantCulture),
+                row[2],
+                row[3],
+                row[4]
+            )
+        );
     }
 
     async Task<PairQuestion> ReadAnswersAsync()
     {
         var answers = await session.ListAsync(
-            "SELECT verb, id FROM merge_pair_answers UNION ALL SELECT 'skip', id FROM merge_skipped",
+            "SELECT verb, id FROM merge_pair_answers UNION ALL SELECT 'skip', id FROM merge_skipped "
+                + "UNION ALL SELECT 'wait', unnest(ids) FROM merge_waits",
             row => (Verb: row[0], Id: Number(row[1]))
         );
         var twins = await session.ListAsync(
@@ -84,7 +117,11 @@ internal sealed class PairReader(MergeSession session)
         return names.ToDictionary(name => name, name => new ComparedTable(name, [.. byTable[name]], [.. keys[name]]));
 
         UniqueKey ToKey(string[] row) =>
-            new([.. byTable[row[0]].IntersectBy(ToTexts(JsonElement.Parse(row[1])), one => one.Name)], row[2] is "t");
+            new(
+                [.. byTable[row[0]].IntersectBy(ToTexts(JsonElement.Parse(row[1])), one => one.Name)],
+                row[2] is "t",
+                row[3] is "t"
+            );
 
         static ComparedColumn ToColumn(string[] row) =>
             new()

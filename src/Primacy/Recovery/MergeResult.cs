@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Primacy.Proposals;
 
 namespace Primacy.Recovery;
 
@@ -68,6 +69,20 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> ImpliedDecisions { get; init; } = [];
 
+    /// <summary>The proposals of this run, accepted or not.</summary>
+    public IReadOnlyList<Proposal> Proposals { get; init; } = [];
+
+    /// <summary>What a dry run has found in the rows of both servers.</summary>
+    [JsonIgnore]
+    public LossEvidence? Evidence { get; init; }
+
+    [JsonIgnore]
+    public IReadOnlyList<DecidedColumn> DecidedColumns { get; init; } = [];
+
+    /// <summary>The word after "at" in the decisions that hold only for this loss.</summary>
+    [JsonIgnore]
+    public string Fork { get; init; } = "";
+
     public IReadOnlyList<MergeInference> Inferences { get; init; } = [];
 
     /// <summary>Changes that are not rows, such as definitions and truncations.</summary>
@@ -110,6 +125,10 @@ internal sealed record MergedTable(
 
 internal sealed record HeldTransactions(string Reason, IReadOnlyList<long> Transactions);
 
+/// <param name="Proposed">The rows in which a proposal decides a conflict.</param>
+/// <param name="Overwritten">The rows in which an answer replaces a newer value by the lost one.</param>
+internal sealed record DecidedColumn(string Name, long Proposed, long Overwritten);
+
 internal sealed record NewKey(string Table, string Column, long Old, long New);
 
 /// <param name="Lost">The change of the former primary.</param>
@@ -133,11 +152,26 @@ internal sealed record MergeQuestion(
     /// <summary>True if answers to earlier questions may make this one unnecessary.</summary>
     public bool Dependent { get; init; }
 
+    /// <summary>True if only an answer about pairs can do that.</summary>
+    [JsonIgnore]
+    public bool IsCause { get; init; }
+
     /// <summary>All that the first transactions of a conflict have written, one sentence each.</summary>
     public IReadOnlyList<string> Work { get; init; } = [];
 
     /// <summary>Work that may have been done twice, which can be answered one by one.</summary>
     public IReadOnlyList<QuestionItem> Items { get; init; } = [];
+
+    /// <summary>The number of these pairs that chance alone would give; null if it is unknown.</summary>
+    public double? Chance { get; init; }
+
+    /// <summary>The table of these pairs.</summary>
+    [JsonIgnore]
+    public string? Table { get; init; }
+
+    /// <summary>A conflict as a heading, and a line each for the former, the lost and the present value.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> Overview { get; init; } = [];
 
     /// <summary>True for the pairs, which only a dry run searches for.</summary>
     [JsonIgnore]

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Proposals;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -10,7 +11,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     public async Task<MergeResult> ReadCountsAsync()
     {
         var summaries = await session.ListAsync(
-            "SELECT carried, held, earlier, first_commit, last_commit, omitted, skipped FROM merge_summary",
+            "SELECT carried, held, earlier, first_commit, last_commit, omitted, skipped, fork FROM merge_summary",
             row => new MergeResult(database)
             {
                 Applied = Number(row[0]),
@@ -20,6 +21,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 LastCommit = Time(row[4]),
                 Omitted = row[5] is "" ? null : row[5],
                 Skipped = Number(row[6]),
+                Fork = row[7],
             }
         );
         var held = await session.ListAsync(
@@ -71,6 +73,10 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 """SELECT code, "table", caveat, array_to_string(transactions, ',') FROM merge_caveat_report""",
                 row => new MergeCaveat(row[0], row[1], row[2], [.. row[3].Split(',').Select(Number)])
             ),
+            DecidedColumns = await session.ListAsync(
+                "TABLE merge_column_report ORDER BY 1",
+                row => new DecidedColumn(row[0], Number(row[1]), Number(row[2]))
+            ),
             Questions = await ReadQuestionsAsync(),
             Inferences = await session.ListAsync(
                 "SELECT line, reason FROM merge_inferences ORDER BY 1",
@@ -81,7 +87,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         };
 
     /// <summary>Adds what a real run has no time for, since it holds locks.</summary>
-    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing)
+    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing, LossEvidence? evidence)
     {
         var result = await ReadMergeAsync(rowsPerTable);
         var choice = await session.ListAsync(
@@ -101,7 +107,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })
             result = result with { Questions = [] };
         if (!result.NeedsChoice && result.Applied + result.Held > 0)
-            result = await new PairReader(session).AddPairsAsync(result);
+            result = await new EvidenceReader(session).AddEvidenceAsync(result, evidence);
         if (listing is MergeListing.None && result.Restore is null)
             return result;
         await session.RunAsync(new MergeStatement(MergeSql.Read("Listing")));
@@ -172,12 +178,14 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 )
         );
         return await session.ListAsync(
-            "SELECT number, subject, question, example, transactions, is_cause, array_to_string(work, chr(10)) "
-                + "FROM merge_questions ORDER BY number",
+            "SELECT number, subject, question, example, transactions, is_cause, array_to_string(work, chr(10)), "
+                + "array_to_string(overview, chr(10)) FROM merge_questions ORDER BY number",
             row => new MergeQuestion(row[1], row[2], row[3], Number(row[4]), [.. byQuestion[row[0]]])
             {
                 Dependent = row[5] is not "t",
+                IsCause = row[5] is "t",
                 Work = row[6].Split('\n', StringSplitOptions.RemoveEmptyEntries),
+                Overview = row[7].Split('\n', StringSplitOptions.RemoveEmptyEntries),
                 Items = [.. items.Where(one => one.Subject == row[1]).Select(one => one.Item)],
             }
         );

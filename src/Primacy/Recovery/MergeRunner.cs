@@ -1,6 +1,7 @@
 using System.Globalization;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
+using Primacy.Proposals;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -20,11 +21,13 @@ internal sealed class MergeRunner(
 
     static readonly TimeSpan SlowCommit = TimeSpan.FromSeconds(3);
 
+    /// <param name="evidence">That of an earlier dry run, which spares another search.</param>
     public Task<MergeResult> DryRunAsync(
         SavedScript script,
         MergeOptions options,
         int rowsPerTable = 0,
-        MergeListing listing = MergeListing.None
+        MergeListing listing = MergeListing.None,
+        LossEvidence? evidence = null
     ) =>
         RunAsync(
             script.Database,
@@ -33,7 +36,7 @@ internal sealed class MergeRunner(
                 IsDryRun = true,
             },
             given => MergeStatements.ForMerge(script.Path, given),
-            reader => reader.ReadDryRunAsync(rowsPerTable, listing),
+            reader => reader.ReadDryRunAsync(rowsPerTable, listing, evidence),
             _ => false
         );
 

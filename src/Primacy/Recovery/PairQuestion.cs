@@ -2,11 +2,12 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Primacy.Analysis;
 using Primacy.Pairing;
+using Primacy.Proposals;
 
 namespace Primacy.Recovery;
 
-/// <summary>Turns pairs into one question, with the lines of decisions that Twins.sql reads.</summary>
-/// <param name="answers">The transactions that are decided as "same" or "distinct", or left out by "skip".</param>
+/// <summary>Turns pairs into questions and proposals, with the lines of decisions that Twins.sql reads.</summary>
+/// <param name="answers">The transactions that are decided as "same", "distinct", "wait" or "skip".</param>
 /// <param name="namedTwins">The lost rows whose twins these decisions name.</param>
 internal sealed class PairQuestion(
     string timeline,
@@ -19,17 +20,48 @@ internal sealed class PairQuestion(
         !pair.Work.Any(work => answers.Contains(("distinct", work.Id)))
         && !(pair.Work.All(work => answers.Contains(("skip", work.Id))) && pair.NeededRows.All(IsNamed));
 
-    public MergeQuestion Create(WorkPair[] pairs, MergeResult result)
+    /// <summary>Asks about the pairs of one table.</summary>
+    public MergeQuestion Create(WorkPair[] pairs, double chance, MergeResult result)
     {
         HashSet<long> held = [.. result.HeldBack.SelectMany(one => one.Transactions)];
-        QuestionItem[] items = [.. pairs.Select(pair => ToItem(pair, held))];
-        var count = pairs.Sum(pair => pair.Work.Count);
-        return new(
-            $"pairs {pairs[0].Work[0].Id}",
-            $"The current primary has newer rows with the content of {HumanReadable.Count(count, "lost transaction")}. "
-                + "Was the same work done again?",
+        var count = HumanReadable.Count(pairs.Sum(pair => pair.Work.Count), "lost transaction");
+        var table = pairs[0].MainTable.Name;
+        var expected = Math.Min(pairs.Length, (long)Math.Round(chance, MidpointRounding.AwayFromZero));
+        var question = Create(
+            $"The current primary has newer rows with the content of {count}, in {table}. "
+                + $"Chance alone would give {(expected == 0 ? "none" : $"about {expected}")}.",
+            [.. pairs.Select(pair => ToItem(pair, held))]
+        );
+        return question with { Table = table, Chance = chance };
+    }
+
+    public static MergeQuestion OfEarlierPairs(IReadOnlyList<QuestionItem> items) =>
+        Create("An earlier run has found newer rows with the content of these lost transactions.", items);
+
+    /// <summary>Proposes something for each pair that nothing decides yet.</summary>
+    public IEnumerable<Proposal> Propose(IEnumerable<WorkPair> open, IReadOnlySet<long> unique) =>
+        from pair in open
+        where !pair.Work.All(work => answers.Contains(("wait", work.Id)) || answers.Contains(("skip", work.Id)))
+        group pair by unique.Contains(pair.Work[0].Id) into pairs
+        let tables = string.Join(", ", pairs.Select(pair => pair.MainTable.Name).Distinct())
+        orderby pairs.Key descending
+        select pairs.Key
+            ? new Proposal(Proposal.Unique, tables, "equal rows have their unique keys", [.. pairs.Select(FormatSame)])
+            : new Proposal(
+                Proposal.Wait,
+                tables,
+                "newer rows have their content",
+                [.. pairs.Select(pair => FormatWithTwins("wait", pair))]
+            );
+
+    public string FormatSame(WorkPair pair) => FormatWithTwins("same", pair);
+
+    static MergeQuestion Create(string finding, IReadOnlyList<QuestionItem> items) =>
+        new(
+            $"pairs {items[0].Transactions[0]}",
+            $"{finding} Was the same work done again?",
             "",
-            count,
+            items.Sum(one => one.Transactions.Count),
             [
                 new(1, "Yes: leave them out for good", string.Join('\n', items.Select(one => one.Same))),
                 new(2, "No: each is other work", string.Join('\n', items.Select(one => one.Other))),
@@ -39,20 +71,19 @@ internal sealed class PairQuestion(
             Items = items,
             IsAboutPairs = true,
         };
-    }
 
     /// <summary>JSON escapes single quotes and control characters, so the twins are one word.</summary>
-    public string FormatSame(WorkPair pair)
+    string FormatWithTwins(string verb, WorkPair pair)
     {
         if (pair.NeededRows is [])
-            return FormatLine("same", pair);
+            return FormatLine(verb, pair);
         var twins = pair.NeededRows.Select(needed => new JsonArray(
             needed.Row.Table.Name,
             ToJson(needed.Row, needed.Columns.Where(column => column.IsNaming)),
             ToJson(pair.Twins.All[needed.Row], needed.Columns)
         ));
         var json = new JsonObject { ["timeline"] = timeline, ["twins"] = new JsonArray([.. twins]) };
-        return $"{FormatLine("same", pair)} '{json.ToJsonString()}'";
+        return $"{FormatLine(verb, pair)} '{json.ToJsonString()}'";
     }
 
     /// <summary>Returns a time as the function exact_time does.</summary>

@@ -6,7 +6,7 @@ using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Merges a saved copy, after a dry run and questions for each database and one confirmation.</summary>
+/// <summary>Merges a saved copy, after a dry run in each database and one confirmation.</summary>
 /// <remarks>No transaction is open while the operator is asked.</remarks>
 internal sealed class CopyMerge(
     CommandCall call,
@@ -16,18 +16,9 @@ internal sealed class CopyMerge(
     KeptAnswers answers
 )
 {
-    /// <summary>The rows of each table that the answer "show" prints.</summary>
-    const int RowsShown = 20;
-
     readonly RecoveryOutput _output = new(call);
     readonly TransactionOutput _transactions = new(call);
-    readonly MergeOptions _options = RecoverOptions.ReadMergeOptions(call);
-
-    /// <summary>The lines that follow from other decisions. Each applies only to its own transaction.</summary>
-    readonly List<string> _implied = [];
-
-    /// <summary>The transactions that answers about conflicts leave out, by database.</summary>
-    readonly Dictionary<string, long[]> _leftOut = [];
+    readonly SummaryOutput _summary = new(call);
 
     /// <summary>The choice for the copy that is being merged; null if none was stated.</summary>
     MergeSkips? _skips;
@@ -61,8 +52,7 @@ internal sealed class CopyMerge(
         if (copy.Staleness is { } reason)
             dialog.Warn($"{copy.Directory} is stale: {reason}");
         _skips = choice?.Select(TransactionChoice.ReadIds(scripts));
-        _leftOut.Clear();
-        var results = await PrepareAllAsync(scripts);
+        var merges = await PrepareAllAsync(scripts);
         var report = new CopyReport
         {
             Gaps = copy.IsProvenComplete ? [] : ExportedCopy.ReadGaps(copy.Directory),
@@ -70,51 +60,60 @@ internal sealed class CopyMerge(
             // A script that was copied alone has only its own list.
             NotApplied = copy.ListUnapplied(call.GetValue(RecoverOptions.Database)) is [_, ..] listed
                 ? listed
-                : [.. results.SelectMany(one => one.NotApplied)],
-            Databases = results,
+                : [.. merges.SelectMany(one => one.Result.NotApplied)],
         };
-        _output.WriteMissing(report);
-        if (results.Exists(one => one.Tables.Any(table => table.Inserted > 0)))
-            _output.WriteBlindSpot(results);
-        results.ForEach(_output.WriteExpectedWait);
-        if (RecoverOptions.IsDryRun(call))
-            return report;
-        if (!await ConfirmAsync(results))
-            return report with { Declined = true };
-        foreach (var (index, script) in scripts.Index())
+        WriteResults(report, merges);
+        var isDryRun = RecoverOptions.IsDryRun(call);
+        // Without anything to confirm, only an answer can help.
+        if (
+            dialog.MayAsk
+            && merges.Exists(one => one.Result.Questions is not [])
+            && (isDryRun ? await dialog.ConfirmAsync("Answer the open questions now?") : ChangesNothing(merges))
+        )
+            await DecideAsync(report, merges);
+        var isDeclined = !isDryRun && !(await ConfirmAsync(report, merges) && await ApplyAsync(merges));
+        if (merges.Exists(one => one.HasAnswers) && await dialog.ConfirmAsync("Keep your answers for the next run?"))
         {
-            if (SkipsOf(script.Database) is not null && results[index] is { Error: null, ChangesChoice: true })
-                await answers.KeepSkipsAsync(results[index]);
-            if (IsWorthApplying(results[index]))
-            {
-                results[index] = WithPairsOf(results[index], await ApplyAsync(script, results[index]));
-                if (results[index] is { Error: null, Committed: false })
-                    return report with { Declined = true };
-            }
+            foreach (var merge in merges)
+                await merge.KeepAnswersAsync();
         }
-        return report;
+        return report with { Databases = merges.ConvertAll(one => one.Result), Declined = isDeclined };
     }
 
-    /// <summary>A real run does not search for pairs, because writers would wait for that.</summary>
-    static MergeResult WithPairsOf(MergeResult dryRun, MergeResult real) =>
-        real with
+    /// <summary>Returns false if the operator has declined a result that has changed since the dry run.</summary>
+    async Task<bool> ApplyAsync(List<DatabaseMerge> merges)
+    {
+        foreach (var merge in merges)
         {
-            Questions = [.. dryRun.Questions.Where(one => one.IsAboutPairs), .. real.Questions],
-            PartlyCompared = dryRun.PartlyCompared,
-        };
+            if (merge is { Skips: not null, Result: { Error: null, ChangesChoice: true } })
+                await answers.KeepSkipsAsync(merge.Result);
+            if (!IsWorthApplying(merge.Result))
+                continue;
+            await merge.ApplyAsync(primary.Name);
+            if (merge.Result.Committed)
+                await merge.KeepAnswersAsync();
+            else if (merge.Result.Error is null)
+                return false;
+        }
+        return true;
+    }
 
     /// <summary>A merge without new transactions records that its copy is covered, which can close the loss.</summary>
     static bool IsWorthApplying(MergeResult dryRun) =>
         dryRun.Error is null && (dryRun.Applied > 0 || dryRun.Held == 0 || dryRun.ChangesChoice);
 
     /// <summary>After a restore, the choice of the transactions that stay out precedes all other questions.</summary>
-    async Task<List<MergeResult>> PrepareAllAsync(SavedScript[] scripts)
+    async Task<List<DatabaseMerge>> PrepareAllAsync(SavedScript[] scripts)
     {
-        List<MergeResult> results = [];
-        foreach (var script in scripts)
-            results.Add(await PrepareAsync(script));
+        List<DatabaseMerge> merges =
+        [
+            .. scripts.Select(script => new DatabaseMerge(call, dialog, runner, answers, script, _skips)),
+        ];
+        foreach (var merge in merges)
+            await merge.DryRunAsync();
+        var results = merges.ConvertAll(one => one.Result);
         if (!results.Exists(AwaitsChoice))
-            return results;
+            return merges;
         if (
             results.Exists(one => one.Error is not null) && results.Exists(one => AwaitsChoice(one) && !one.NeedsChoice)
         )
@@ -125,7 +124,9 @@ internal sealed class CopyMerge(
         _transactions.WriteRestore(primary.Name, results);
         // The list lacks the transactions of a database that has failed, and the mistake may be among them.
         if (!dialog.MayAsk || results.Exists(one => one.Error is not null))
-            return results;
+            return merges;
+        if (call.GetValue(RecoverOptions.Show))
+            results.ForEach(_output.WriteRows);
         var missing = TransactionOutput.ListMissing(results);
         var skipped = Array.FindAll(missing, one => one.State is LostTransaction.Skipped);
         // A choice whose merge was undone may have been the reason for the undo.
@@ -147,10 +148,7 @@ internal sealed class CopyMerge(
     bool AwaitsChoice(MergeResult result) =>
         result.NeedsChoice
         || (
-            dialog.MayAsk
-            && SkipsOf(result.Database) is null
-            && _mayAskAgain
-            && result is { Restore: not null, Earlier: 0, Applied: > 0 }
+            dialog.MayAsk && _skips is null && _mayAskAgain && result is { Restore: not null, Earlier: 0, Applied: > 0 }
         );
 
     SavedScript[] SelectScripts(ExportedCopy copy)
@@ -164,143 +162,84 @@ internal sealed class CopyMerge(
             : selected;
     }
 
-    async Task<MergeResult> PrepareAsync(SavedScript script)
+    void WriteResults(CopyReport report, List<DatabaseMerge> merges)
     {
-        var result = await DryRunAsync(script, answers.Current);
-        if (result.Error is not null || (AwaitsChoice(result) && !call.GetValue(RecoverOptions.Show)))
-            return result;
-        _output.WriteHeading(result);
-        if (answers.File is null)
-            _output.WriteKeptAnswers(answers.Current.List(script.Database));
-        if (dialog.MayAsk)
-            result = await AskAllAsync(script, result);
-        if (Listing is MergeListing.Transactions && !result.NeedsChoice)
+        var results = merges.ConvertAll(one => one.Result);
+        var showsAll = call.GetValue(RecoverOptions.Show);
+        foreach (var result in results.Where(one => one.Error is null && (showsAll || !one.NeedsChoice)))
+        {
+            _output.WriteHeading(result);
+            if (dialog.AcceptsProposals)
+                _summary.Write(result);
+            if (answers.File is null)
+                _output.WriteKeptAnswers(answers.Current.List(result.Database, result.Fork));
+            if (showsAll || !dialog.AcceptsProposals)
+                WriteDetails(result);
+            else
+                _output.WriteWarnings(result);
+            _summary.WriteOverwrites(result);
+            if (!dialog.AcceptsProposals)
+                _summary.WriteOffer(result);
+        }
+        _output.WriteMissing(report with { Databases = results });
+        if (results.Exists(one => one.Tables.Any(table => table.Inserted > 0)))
+            _output.WriteBlindSpot(results);
+        results.ForEach(_output.WriteExpectedWait);
+    }
+
+    void WriteDetails(MergeResult result)
+    {
+        var showsAll = call.GetValue(RecoverOptions.Show);
+        if ((showsAll || call.GetValue(RecoverOptions.DryRun)) && !RecoverOptions.IsCsv(call) && !result.NeedsChoice)
             _transactions.WriteList(result);
         _output.WriteResult(result);
         if (!dialog.MayAsk && !RecoverOptions.IsDraft(call))
             new QuestionOutput(call).WriteOpenQuestions(result);
-        if (call.GetValue(RecoverOptions.Show))
+        if (showsAll)
             _output.WriteRows(result);
-        return result;
     }
 
-    /// <summary>Repeats the dry run after each answer, because one answer often settles other questions.</summary>
-    async Task<MergeResult> AskAllAsync(SavedScript script, MergeResult result)
+    async Task DecideAsync(CopyReport report, List<DatabaseMerge> merges)
     {
-        HashSet<string> asked = [];
-        while (result.Questions.Where(one => !asked.Contains(one.Subject)).ToArray() is [var question, .. var later])
+        foreach (var merge in merges.Where(one => one.HasChoices))
         {
-            if (await dialog.AskAsync(question, later.Length) is not { } line)
-            {
-                asked.Add(question.Subject);
-                continue;
-            }
-            // Like --skip, this is kept only after the confirmation. The conflict may have further transactions.
-            if (new DecisionText(line).ListSkipped().ToArray() is [_, ..] skipped)
-            {
-                _leftOut[script.Database] = [.. _leftOut.GetValueOrDefault(script.Database, []), .. skipped];
-                result = await DryRunAsync(script, answers.Current);
-                continue;
-            }
-            var decided = await DryRunAsync(script, answers.Current.Add(script.Database, line));
-            if (decided.Error is not null)
-                continue;
-            await answers.AddAsync(script.Database, line);
-            result = decided;
-            // Each answer settles its items, so the same subject can only return with others.
-            if (question.Items is [])
-                asked.Add(question.Subject);
+            if (merges.Count > 1)
+                _output.WriteHeading(merge.Result);
+            await merge.DecideAsync();
         }
-        return result;
+        WriteResults(report, merges);
     }
 
-    MergeListing Listing =>
-        RecoverOptions.IsCsv(call) ? MergeListing.Rows
-        : call.GetValue(RecoverOptions.DryRun) || call.GetValue(RecoverOptions.Show) ? MergeListing.Transactions
-        : MergeListing.None;
+    static bool ChangesNothing(List<DatabaseMerge> merges) =>
+        merges.TrueForAll(one => one.Result is { Applied: 0, Tables: [], ChangesChoice: false });
 
-    async Task<MergeResult> DryRunAsync(SavedScript script, DecisionText decisions)
+    async Task<bool> ConfirmAsync(CopyReport report, List<DatabaseMerge> merges)
     {
-        var result = await DryRunOnceAsync(script, decisions);
-        if (result.ImpliedDecisions is [])
-            return result;
-        _implied.AddRange(result.ImpliedDecisions);
-        _output.WriteSentence(
-            $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will stay out by the decision "
-                + "'repeated': the primary has equal rows with the same unique key."
-        );
-        return await DryRunOnceAsync(script, decisions);
-    }
-
-    Task<MergeResult> DryRunOnceAsync(SavedScript script, DecisionText decisions)
-    {
-        var onRequest = dialog.MayAsk ? RowsShown : 0;
-        var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
-        return dialog.RunAsync(
-            $"Dry run in {script.Database}",
-            () => runner.DryRunAsync(script, OptionsFor(script, decisions), rows, Listing)
-        );
-    }
-
-    async Task<bool> ConfirmAsync(List<MergeResult> results)
-    {
-        var (ready, skipped) = (results.Sum(one => one.Applied), results.Sum(one => one.Skipped));
-        var all = HumanReadable.Count(ready + skipped + results.Sum(one => one.Held), "transaction");
-        var changesNothing = ready == 0 && results.TrueForAll(one => one is { Tables: [], ChangesChoice: false });
-        return changesNothing
-            || await dialog.ConfirmAsync(
+        while (!ChangesNothing(merges))
+        {
+            var results = merges.ConvertAll(one => one.Result);
+            var (ready, skipped) = (results.Sum(one => one.Applied), results.Sum(one => one.Skipped));
+            var all = HumanReadable.Count(ready + skipped + results.Sum(one => one.Held), "transaction");
+            var answer = await dialog.ChooseAsync(
                 $"Apply {ready} of {all} to {primary.Name}{(skipped > 0 ? $", and leave out {skipped}" : "")}?",
-                show: () =>
-                {
+                merges.Exists(one => one.HasChoices) ? ["show", "decide"] : ["show"]
+            );
+            switch (answer)
+            {
+                case "decide":
+                    await DecideAsync(report, merges);
+                    break;
+                case "show":
+                    results.ForEach(_output.WriteResult);
                     results.ForEach(_output.WriteRows);
-                    _output.WriteSentence($"These are at most {RowsShown} rows of each table. --show prints all.");
-                }
-            );
-    }
-
-    /// <summary>Asks again if new rows of clients lead to a decision that the operator has not seen.</summary>
-    async Task<MergeResult> ApplyAsync(SavedScript script, MergeResult shown)
-    {
-        var seen = shown.Inferences.Select(one => one.Line).ToHashSet();
-        while (true)
-        {
-            var result = await dialog.RunAsync(
-                $"Applying in {script.Database}",
-                () =>
-                    runner.ApplyAsync(
-                        script,
-                        OptionsFor(script, answers.Current),
-                        real => call.GetValue(RecoverOptions.Yes) || IsSeen(real)
-                    )
-            );
-            if (result.Error is not null)
-                return result;
-            var newOverlaps = result.Overlaps.Select(KeyOf).Except(shown.Overlaps.Select(KeyOf));
-            if (result.Held != shown.Held || newOverlaps.Any() || !IsSeen(result))
-                _output.WriteChangedResult(result);
-            if (result.Committed || !await dialog.ConfirmAsync($"Apply this to {primary.Name}?"))
-                return result;
-            seen.UnionWith(result.Inferences.Select(one => one.Line));
-            shown = result;
+                    _output.WriteSentence(
+                        $"These are at most {DatabaseMerge.RowsShown} rows of each table. --show prints all."
+                    );
+                    break;
+                default:
+                    return answer is "y";
+            }
         }
-
-        static (string, string) KeyOf(OverlappingRow row) => (row.Table, row.Key);
-
-        bool IsSeen(MergeResult real) =>
-            real.Applied <= shown.Applied && real.Inferences.All(one => seen.Contains(one.Line));
+        return true;
     }
-
-    /// <summary>Any choice releases the work of a restore, so an answer must not count in another database.</summary>
-    MergeSkips? SkipsOf(string database) =>
-        _leftOut.TryGetValue(database, out var answered)
-            ? new([.. _skips?.Transactions ?? [], .. answered], _skips is { Replaces: true })
-            : _skips;
-
-    MergeOptions OptionsFor(SavedScript script, DecisionText decisions) =>
-        _options with
-        {
-            Skips = SkipsOf(script.Database),
-            Decisions = string.Join('\n', [decisions.For(script.Database), .. _implied]),
-            DecisionsName = answers.File ?? KeptAnswers.KeptName,
-        };
 }

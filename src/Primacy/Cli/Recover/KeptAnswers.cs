@@ -58,14 +58,17 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
             );
     }
 
-    /// <summary>Adds an answer. It counts for this run even if it cannot be kept.</summary>
-    public async Task AddAsync(string database, string line)
+    /// <summary>Adds answers. They count for this run even if they cannot be kept.</summary>
+    public async Task AddAsync(string database, IReadOnlyList<string> lines)
     {
-        Current = Current.Add(database, line);
+        if (lines is [])
+            return;
+        var text = string.Join('\n', lines);
+        Current = Current.Add(database, text);
         if (File is null)
-            await TryKeepAsync(kept => kept.Add(database, line));
+            await TryKeepAsync(kept => kept.Add(database, text));
         else
-            Array.ForEach([$"To keep this answer, add it to {File}:", .. line.Split('\n')], call.Screen.WholeLine);
+            Array.ForEach([$"To keep these answers, add them to {File}:", .. lines], call.Screen.WholeLine);
     }
 
     /// <summary>Keeps the choice of a dry run outside of the database, where a failover can lose it.</summary>

@@ -9,6 +9,10 @@ namespace Primacy.Cli.Recover;
 internal sealed class QuestionOutput(CommandCall call)
 {
     const int ItemsListed = 20;
+    const int PageLines = 16;
+    const int DetailWidth = 66;
+    const int ShortLength = 110;
+    const string CutMark = "... (type show)";
 
     const string DraftHeading = """
         # Decisions for a merge. A line that begins with # is not in effect.
@@ -20,17 +24,43 @@ internal sealed class QuestionOutput(CommandCall call)
 
     /// <summary>Prints a question with all of its items, because an answer covers only what was shown.</summary>
     /// <param name="later">The number of questions that follow. An answer can change it.</param>
-    public void WriteQuestion(MergeQuestion question, int later = 0)
+    /// <param name="isShort">True to cut long examples, so that the choices fit on the same screen.</param>
+    public void WriteQuestion(MergeQuestion question, int later = 0, bool isShort = false)
     {
+        var heading = isShort && question.Overview is [var first, ..] ? first : question.Question;
         _screen.Line();
-        _screen.Paragraph(
-            later > 0 ? $"{question.Question} ({HumanReadable.Count(later, "more question")})" : question.Question
-        );
+        _screen.Paragraph(later > 0 ? $"{heading} ({HumanReadable.Count(later, "more question")})" : heading);
         if (question is { Example.Length: > 0, Items: [] })
-            _screen.Paragraph(question.Example, "  Example: ");
+            _screen.Paragraph(Cut(question.Example), "  Example: ");
+        foreach (var version in isShort ? question.Overview.Skip(1) : [])
+            _screen.Line($"    {version}");
         foreach (var work in question.Work)
-            _screen.Paragraph(work, "  ");
+            _screen.Paragraph(Cut(work), "  ");
         WriteItems(question, hasRows: call.GetValue(RecoverOptions.Show));
+
+        string Cut(string text) =>
+            isShort && text.Length > ShortLength + CutMark.Length
+                ? string.Concat(text.EnumerateRunes().Take(ShortLength)) + CutMark
+                : text;
+    }
+
+    /// <summary>Returns as many items at a time as fit on a screen of 80 by 24 with their question.</summary>
+    public static IEnumerable<QuestionItem[]> SplitIntoPages(IEnumerable<QuestionItem> items)
+    {
+        List<QuestionItem> page = [];
+        foreach (var item in items)
+        {
+            if (page is not [] && page.Append(item).Sum(CountLines) > PageLines)
+            {
+                yield return [.. page];
+                page.Clear();
+            }
+            page.Add(item);
+        }
+        if (page is not [])
+            yield return [.. page];
+
+        static int CountLines(QuestionItem item) => 1 + ListDetails(item).Sum(text => 1 + (text.Length / DetailWidth));
     }
 
     public void WriteItems(MergeQuestion question, bool hasRows)
@@ -62,7 +92,7 @@ internal sealed class QuestionOutput(CommandCall call)
 
     /// <summary>States what becomes of the items of a question that stays open.</summary>
     public static string DescribeDefault(MergeQuestion question) =>
-        question.IsAboutPairs
+        question.Items.Any(one => !one.Held)
             ? "they are applied unless something else holds them back, and may then exist twice"
             : "they are held back";
 
@@ -75,7 +105,9 @@ internal sealed class QuestionOutput(CommandCall call)
         foreach (var result in databases.Where(one => one.Questions is not []))
         {
             output.WriteLine($"[{ExportDirectory.Escape(result.Database)}]");
-            foreach (var line in result.Questions.SelectMany(Draft))
+            // The questions are about what these proposals leave open.
+            var proposed = result.Proposals.Where(one => one.Accepted).SelectMany(one => one.Lines);
+            foreach (var line in proposed.Concat(result.Questions.SelectMany(Draft)))
                 output.WriteLine(line);
         }
     }

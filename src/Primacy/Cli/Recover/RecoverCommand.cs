@@ -17,7 +17,9 @@ internal sealed class RecoverCommand(
 {
     const string Examples = """
         primacy recover orders
-            Show the lost transactions, ask the open questions, and apply them after a confirmation.
+            Show what can be applied now and what has to wait, and apply it after one confirmation.
+        primacy recover orders --yes --auto
+            Do the same without a terminal.
         primacy recover orders --dry-run --output csv > lost.csv
             Write the lost rows with their transactions to a file for a spreadsheet.
         primacy recover orders --dry-run --output draft > answers.txt

@@ -25,6 +25,11 @@ internal static class RecoverOptions
         Description = "Ask nothing. An open question holds its transactions back; unconfirmed pairs are only listed.",
     };
 
+    public static readonly Option<bool> Auto = Flag(
+        "--auto",
+        "With --yes or --dry-run, accept what Primacy proposes, as the answer y does in a terminal."
+    );
+
     public static readonly Option<bool> Undo = Flag("--undo", "Take the last merge back.");
 
     public static readonly Option<bool> Show = Flag("--show", "Print all rows and lists in full.");
@@ -111,6 +116,7 @@ internal static class RecoverOptions
     [
         DryRun,
         Yes,
+        Auto,
         Undo,
         KeepLast,
         Show,
@@ -151,6 +157,7 @@ internal static class RecoverOptions
         Require(Side, From);
         Exclude(Undo, Decisions, Skip, Answers, Forget);
         Exclude(Prune, Undo, Decisions, Skip, Answers, Forget);
+        Exclude(Auto, Undo, Prune, Answers, Forget);
         Exclude(Answers, DryRun);
         Exclude(Forget, DryRun, Decisions);
         if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
@@ -193,12 +200,15 @@ internal static class RecoverOptions
     public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || IsCsv(call) || IsDraft(call);
 
     /// <summary>Returns the place of texts for people. Beside a file, they still name what the copy lacks.</summary>
-    public static ConsoleOutput ScreenOf(CommandCall call) =>
+    public static ConsoleOutput ScreenOf(CommandCall call, bool showsValues = true) =>
         new(
             call.IsJson ? TextWriter.Null
             : IsCsv(call) || IsDraft(call) ? call.Error
             : call.Output
-        );
+        )
+        {
+            ShowsValues = showsValues,
+        };
 
     public static TimeSpan? ReadPruneAge(CommandCall call) =>
         call.GetValue(Prune) is { } text

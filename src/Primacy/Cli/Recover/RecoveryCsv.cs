@@ -50,7 +50,7 @@ internal static partial class RecoveryCsv
 
     static string Text(string? text) => Quote(FormulaStart().Replace(ConsoleOutput.Sanitize(text ?? ""), "'"));
 
-    static string Json(string? json) => Quote(SeparatorBeforeFormula().Replace(json ?? "", @"\u003b"));
+    static string Json(string? json) => Quote(Escaped().Replace(json ?? "", found => $"\\u{(int)found.Value[0]:x4}"));
 
     static string Quote(string cell)
     {
@@ -63,6 +63,7 @@ internal static partial class RecoveryCsv
     [GeneratedRegex($"(?<=^|;){Formula}")]
     private static partial Regex FormulaStart();
 
-    [GeneratedRegex($";{Formula}")]
-    private static partial Regex SeparatorBeforeFormula();
+    /// <summary>Such a semicolon, and the characters that control a terminal or the direction of text.</summary>
+    [GeneratedRegex($@";{Formula}|[\u007f-\u009f\u202a-\u202e\u2066-\u2069]")]
+    private static partial Regex Escaped();
 }

@@ -13,12 +13,15 @@ internal sealed class RecoveryOutput(CommandCall call)
 
     readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
 
+    /// <summary>For the service's texts, which have commands and no rows.</summary>
+    readonly ConsoleOutput _advice = RecoverOptions.ScreenOf(call, showsValues: false);
+
     bool ShowsAll => call.GetValue(RecoverOptions.Show);
 
     public void WriteSentence(string text)
     {
-        _screen.Line();
-        _screen.Paragraph(text);
+        _advice.Line();
+        _advice.Paragraph(text);
     }
 
     public void WriteHeading(MergeResult result)
@@ -40,10 +43,6 @@ internal sealed class RecoveryOutput(CommandCall call)
 
     public void WriteResult(MergeResult result)
     {
-        _screen.Section(
-            "Decided by the existing rows:",
-            [.. result.Inferences.Select(one => $"{one.Line}: {one.Reason}")]
-        );
         WriteList(
             "Rows that both sides changed:",
             [
@@ -62,6 +61,18 @@ internal sealed class RecoveryOutput(CommandCall call)
                 )
             );
         }
+        var held = ShowsAll ? result.HeldBack : SummaryOutput.GroupByCause(result.HeldBack);
+        _screen.Section("Held back:", [.. held.Select(one => Describe(one.Transactions, one.Reason))]);
+        WriteWarnings(result);
+    }
+
+    /// <summary>Prints what a person has to know before the confirmation, however short the screen is.</summary>
+    public void WriteWarnings(MergeResult result)
+    {
+        _screen.Section(
+            "Decided by the existing rows:",
+            [.. result.Inferences.Select(one => $"{one.Line}: {one.Reason}")]
+        );
         if (result.Tables.Any(one => one.NewKeys > 0))
             WriteSentence(
                 "Rows with a new key get the highest keys of their table. Where the highest ID means the latest "
@@ -69,7 +80,6 @@ internal sealed class RecoveryOutput(CommandCall call)
             );
         if (result.Omitted is { } omitted)
             WriteSentence($"Omitted by a decision: {omitted}");
-        _screen.Section("Held back:", [.. result.HeldBack.Select(one => Describe(one.Transactions, one.Reason))]);
         _screen.Section("Check afterwards:", [.. result.Caveats.Select(one => Describe(one.Transactions, one.Text))]);
     }
 
@@ -118,7 +128,7 @@ internal sealed class RecoveryOutput(CommandCall call)
                 : $"These changes cannot be applied. Repeat those that you need{warning}:",
             copy.NotApplied
         );
-        _screen.Section("The copy may be incomplete:", copy.Gaps);
+        _advice.Section("The copy may be incomplete:", copy.Gaps);
     }
 
     public void WriteOutcome(RecoveryReport report)
@@ -147,13 +157,13 @@ internal sealed class RecoveryOutput(CommandCall call)
         _screen.Section("Open losses:", [.. losses.Where(loss => !loss.Merged).Select(loss => loss.State.Headline)]);
         foreach (var state in losses.Where(HasBetterCopy).Select(loss => loss.State))
         {
-            _screen.Section("Another copy may bring more back:", [$"{state.Detail}", $"{state.Next}."]);
+            _advice.Section("Another copy may bring more back:", [$"{state.Detail}", $"{state.Next}."]);
             _screen.Line($"    {state.Command}");
         }
         foreach (var loss in losses.Where(loss => loss.Merged))
         {
             var state = loss.State;
-            _screen.Section("A warning remains:", [state.Headline, $"{state.Next}."]);
+            _advice.Section("A warning remains:", [state.Headline, $"{state.Next}."]);
             if (state.Command is { } command)
                 _screen.Line($"    {command}");
             if (loss.Step is not (LossReport.Rescue or LossReport.Wait))
@@ -213,7 +223,8 @@ internal sealed class RecoveryOutput(CommandCall call)
             );
         else if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
             _screen.Paragraph(
-                "To answer the open questions, repeat this in a terminal without --yes, or use --decisions FILE."
+                "To answer the open questions, repeat this in a terminal without --yes. For the application's team, "
+                    + "--dry-run --output draft writes them to a file for --decisions."
             );
         else if (report.Held > 0)
             _screen.Paragraph(

@@ -1,0 +1,190 @@
+using Primacy.Analysis;
+using Primacy.Losses.Copies;
+using Primacy.Proposals;
+using Primacy.Recovery;
+using Primacy.Rows.Merging;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The merge in one database: its dry runs, with the proposals and the answers so far.</summary>
+/// <param name="skips">The choice for the whole copy; null if none was stated.</param>
+internal sealed class DatabaseMerge(
+    CommandCall call,
+    RecoveryDialog dialog,
+    MergeRunner runner,
+    KeptAnswers kept,
+    SavedScript script,
+    MergeSkips? skips
+)
+{
+    /// <summary>The rows of each table that the answer "show" prints.</summary>
+    public const int RowsShown = 20;
+
+    /// <summary>The answers of the dialogue. One can have several lines.</summary>
+    readonly List<string> _answers = [];
+
+    /// <summary>The lines that follow from other decisions. Each applies only to its own transaction.</summary>
+    readonly List<string> _implied = [];
+
+    /// <summary>The transactions that answers about conflicts leave out.</summary>
+    readonly List<long> _leftOut = [];
+
+    readonly List<Proposal> _accepted = [];
+    readonly List<Proposal> _declined = [];
+    LossEvidence? _evidence;
+
+    /// <summary>The result of the last dry run, or of the merge.</summary>
+    public MergeResult Result { get; private set; } = new(script.Database);
+
+    public bool HasAnswers => _answers is not [];
+
+    /// <summary>True if a person can still answer a question, or decline a proposal.</summary>
+    public bool HasChoices => Result.Error is null && (Result.Questions is not [] || Declinable is not []);
+
+    /// <summary>Any choice releases the work of a restore, so an answer must not count in another database.</summary>
+    public MergeSkips? Skips =>
+        _leftOut is [] ? skips : new([.. skips?.Transactions ?? [], .. _leftOut], skips is { Replaces: true });
+
+    /// <summary>A pair that waits is decided by its question.</summary>
+    Proposal[] Declinable => [.. _accepted.Where(one => one.Rule is not Proposal.Wait)];
+
+    string[] AnswerLines => [.. _answers.SelectMany(answer => answer.Split('\n'))];
+
+    MergeOptions Options =>
+        RecoverOptions.ReadMergeOptions(call) with
+        {
+            Skips = Skips,
+            Decisions = kept.Current.For(script.Database),
+            DecisionsName = kept.File ?? KeptAnswers.KeptName,
+            AreDecisionsKept = kept.File is null,
+            Answers = [.. AnswerLines, .. _implied],
+            Proposals = [.. _accepted.SelectMany(one => one.Lines)],
+        };
+
+    MergeListing Listing =>
+        RecoverOptions.IsCsv(call) ? MergeListing.Rows
+        : call.GetValue(RecoverOptions.DryRun) || call.GetValue(RecoverOptions.Show) ? MergeListing.Transactions
+        : MergeListing.None;
+
+    /// <summary>Runs a second time if the first has led to proposals or to other decisions.</summary>
+    public async Task DryRunAsync()
+    {
+        var result = await DryRunOnceAsync();
+        Proposal[] fresh = dialog.AcceptsProposals ? [.. result.Proposals.Where(IsNew)] : [];
+        _accepted.AddRange(fresh.Select(one => one with { Accepted = true }));
+        _implied.AddRange(result.ImpliedDecisions);
+        if (result.ImpliedDecisions is not [])
+            new RecoveryOutput(call).WriteSentence(
+                $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will stay out by the decision "
+                    + "'repeated': the primary has equal rows with the same unique key."
+            );
+        if (fresh is not [] || result.ImpliedDecisions is not [])
+            result = await DryRunOnceAsync();
+        Result = dialog.AcceptsProposals ? result with { Proposals = [.. _accepted] } : result;
+
+        bool IsNew(Proposal proposal) =>
+            !_accepted.Concat(_declined).Any(known => known.Lines.SequenceEqual(proposal.Lines));
+    }
+
+    /// <summary>Asks the questions that do not depend on each other, repeats the dry run, and so on.</summary>
+    public async Task DecideAsync()
+    {
+        var questions = new QuestionDialog(call);
+        if (await questions.AskDeclinedAsync(Declinable) is [_, ..] declined)
+        {
+            _accepted.RemoveAll(one => declined.Contains(one));
+            _declined.AddRange(declined);
+            await DryRunAsync();
+        }
+        while (questions.ListNext(Result.Questions) is [_, ..] together)
+        {
+            var (hasAnswered, valid) = (false, _answers.Count);
+            foreach (var question in together)
+            {
+                if (await questions.AskAsync(question, Result.Questions) is not { } answer)
+                    continue;
+                Add(answer);
+                hasAnswered = true;
+            }
+            if (hasAnswered)
+                await DryRunAsync();
+            // The server has rejected a typed answer, whose question then comes again.
+            while (Result.HasInvalidDecision && _answers.Count > valid)
+            {
+                questions.Reopen(_answers[^1]);
+                _answers.RemoveAt(_answers.Count - 1);
+                await DryRunAsync();
+            }
+        }
+    }
+
+    /// <summary>An answer about the rows that a proposal has left open must not count for all rows later.</summary>
+    public async Task KeepAnswersAsync()
+    {
+        var lines = AnswerLines;
+        var limiting = _accepted.Where(one =>
+            lines.Any(line => line.Contains($" {one.Subject} at ", StringComparison.Ordinal))
+        );
+        await kept.AddAsync(script.Database, [.. limiting.SelectMany(one => one.Lines), .. lines]);
+        _answers.Clear();
+    }
+
+    /// <summary>Asks again if new rows of clients lead to a decision that the operator has not seen.</summary>
+    public async Task ApplyAsync(string primary)
+    {
+        var seen = Result.Inferences.Select(one => one.Line).ToHashSet();
+        do
+        {
+            var shown = Result;
+            var real = await dialog.RunAsync(
+                $"Applying in {script.Database}",
+                () => runner.ApplyAsync(script, Options, one => call.GetValue(RecoverOptions.Yes) || IsSeen(one, shown))
+            );
+            // A real run does not search for pairs, because writers would wait for that.
+            Result = real with
+            {
+                Questions = [.. shown.Questions.Where(one => one.IsAboutPairs), .. real.Questions],
+                PartlyCompared = shown.PartlyCompared,
+                Proposals = shown.Proposals,
+            };
+            if (real.Error is not null)
+                return;
+            var hasNewOverlaps =
+                !dialog.AcceptsProposals && real.Overlaps.Select(KeyOf).Except(shown.Overlaps.Select(KeyOf)).Any();
+            if (real.Held != shown.Held || hasNewOverlaps || !IsSeen(real, shown))
+                new RecoveryOutput(call).WriteChangedResult(Result);
+            seen.UnionWith(real.Inferences.Select(one => one.Line));
+        } while (!Result.Committed && await dialog.ConfirmAsync($"Apply this to {primary}?"));
+
+        static (string, string) KeyOf(OverlappingRow row) => (row.Table, row.Key);
+
+        bool IsSeen(MergeResult real, MergeResult shown) =>
+            real.Applied <= shown.Applied && real.Inferences.All(one => seen.Contains(one.Line));
+    }
+
+    void Add(string answer)
+    {
+        if (new DecisionText(answer).ListSkipped().ToArray() is [_, ..] skipped)
+            _leftOut.AddRange(skipped);
+        else
+            _answers.Add(answer);
+        // These change which rows count as equal.
+        if (answer.Split(' ')[0].ToLowerInvariant() is "reference" or "add" or "sequence" or "omit" or "into")
+            _evidence = null;
+    }
+
+    async Task<MergeResult> DryRunOnceAsync()
+    {
+        var onRequest = dialog.MayAsk ? RowsShown : 0;
+        var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
+        // Declined pairs wait like all others.
+        if (_evidence is not null && _declined.Exists(one => one.Rule is Proposal.Unique))
+            _evidence = _evidence with { Unique = new HashSet<long>() };
+        var result = await dialog.RunAsync(
+            $"Dry run in {script.Database}",
+            () => runner.DryRunAsync(script, Options, rows, Listing, _evidence)
+        );
+        _evidence = result.Evidence ?? _evidence;
+        return result;
+    }
+}

@@ -1,0 +1,118 @@
+using System.Text.RegularExpressions;
+using Primacy.Analysis;
+using Primacy.Proposals;
+using Primacy.Recovery;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>Prints the first screen: what can be applied now, what Primacy proposes, and what waits.</summary>
+internal sealed partial class SummaryOutput(CommandCall call)
+{
+    const int CausesShown = 4;
+    const int TablesShown = 3;
+    const string PairReason = "may have been entered again";
+
+    readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
+
+    public void Write(MergeResult result)
+    {
+        var tables = result.Tables.Select(one => (one.Table, one.Inserted + one.Updated + one.Deleted));
+        var deleted = result.Tables.Sum(one => one.Deleted);
+        WriteCount(
+            result.Applied,
+            $"can be applied now{(deleted > 0 ? $", deleting {HumanReadable.Count(deleted, "row")}" : "")}"
+                + (result.Tables is [] ? "" : $", in {ListLargest(tables, (name, _) => name)}")
+        );
+        WriteCount(result.Earlier, "came back with an earlier merge");
+        WriteCount(result.Skipped, "will stay out, as entered again or by your choice");
+        WriteCount(result.Held, "can wait for a decision");
+        _screen.Section(
+            "Primacy proposes:",
+            [
+                .. from proposal in result.Proposals
+                where proposal.Rule is not Proposal.Wait
+                select Describe(
+                    proposal,
+                    result.DecidedColumns.Where(one => one.Name == proposal.Subject).Sum(one => one.Proposed)
+                ),
+            ]
+        );
+        WriteWaiting(result);
+    }
+
+    /// <summary>Mentions --auto to a run without it, if that would do better.</summary>
+    public void WriteOffer(MergeResult result) =>
+        _screen.Section("With --auto, Primacy would decide this:", [.. result.Proposals.Select(one => Describe(one))]);
+
+    public void WriteOverwrites(MergeResult result) =>
+        _screen.Section(
+            "By your answers, lost values overwrite newer ones:",
+            [
+                .. from column in result.DecidedColumns
+                where column.Overwritten > 0
+                select $"{column.Name} in {HumanReadable.Count(column.Overwritten, "row")}",
+            ]
+        );
+
+    public static string Describe(Proposal proposal, long rows = 0)
+    {
+        var subject = rows > 0 ? $"{proposal.Subject}, {HumanReadable.Count(rows, "row")}" : proposal.Subject;
+        var pairs = HumanReadable.Count(proposal.Lines.Count, "transaction");
+        var action = proposal.Rule switch
+        {
+            Proposal.Sum => "add both changes",
+            Proposal.Clock => "keep the later time",
+            Proposal.Unique => $"leave out {pairs}",
+            _ => $"let {pairs} wait",
+        };
+        return Shorten($"{subject}: {action}; {proposal.Evidence}");
+    }
+
+    /// <summary>Joins the reasons that differ only by the transaction which they name.</summary>
+    public static IEnumerable<HeldTransactions> GroupByCause(IEnumerable<HeldTransactions> held) =>
+        held.GroupBy(one => OtherTransaction().Replace(one.Reason, "a transaction that"))
+            .Select(cause =>
+                cause.ToArray() is [var only] ? only : new(cause.Key, [.. cause.SelectMany(one => one.Transactions)])
+            );
+
+    void WriteWaiting(MergeResult result)
+    {
+        var causes = GroupByCause(result.HeldBack).OrderByDescending(one => one.Transactions.Count).ToArray();
+        if (causes is [])
+            return;
+        var pairs = result.Questions.Where(one => one.Table is not null).Select(one => (one.Table!, one.Transactions));
+        var tables = ListLargest(pairs, (name, count) => $"{name} {count}");
+        _screen.Line();
+        _screen.Line("Waiting:");
+        foreach (var (reason, transactions) in causes.Take(CausesShown))
+            WriteCount(transactions.Count, reason is PairReason && tables is not "" ? $"{reason}: {tables}" : reason);
+        WriteCount(
+            causes.Skip(CausesShown).Sum(one => one.Transactions.Count),
+            "for other reasons, which --show prints"
+        );
+    }
+
+    void WriteCount(long count, string text)
+    {
+        if (count > 0)
+            _screen.Paragraph(text, $"{count, 7}  ");
+    }
+
+    static string ListLargest(IEnumerable<(string Name, long Count)> tables, Func<string, long, string> describe)
+    {
+        string[] all =
+        [
+            .. tables.OrderByDescending(one => one.Count).Select(one => describe(Shorten(one.Name), one.Count)),
+        ];
+        return string.Join(", ", all.Take(TablesShown))
+            + (all.Length > TablesShown ? $" and {all.Length - TablesShown} more" : "");
+    }
+
+    static string Shorten(string names) => DefaultSchema().Replace(names, "");
+
+    [GeneratedRegex(@"(?<=^| )public\.")]
+    private static partial Regex DefaultSchema();
+
+    [GeneratedRegex(@"transaction \d+, which")]
+    private static partial Regex OtherTransaction();
+}
