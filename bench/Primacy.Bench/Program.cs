@@ -29,6 +29,7 @@ try
             BenchSettings.Read(rest, SwitchoverOptions.Read)
         ),
         ["kubernetes-story", .. var rest] => await StoryBench.RunAsync(rest),
+        ["merge", "large", .. var rest] => await LargeTrial.RunAsync(rest),
         ["merge", "wait", .. var rest] => await WaitBench.RunAsync(rest),
         ["merge", .. var rest] => await new MergeBench(
             BenchSettings.Read(rest, settings => new MergeOptions(settings))

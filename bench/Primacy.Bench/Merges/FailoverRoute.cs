@@ -62,6 +62,14 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
         await UntilServedAsync("the service knows the primary", $"clusters/shop/primary/{lab.Instances[0].Name}", "");
     }
 
+    public async Task StopReplicationAsync()
+    {
+        const string IsDetached = "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
+        await MergeRound.CatchUpAsync(lab);
+        await lab.DetachAsync(New, CancellationToken.None);
+        await MergeRound.UntilAsync("the standby lags", async () => await lab.QueryScalarAsync<bool>(New, IsDetached));
+    }
+
     /// <summary>
     /// Crashes node-1 and promotes node-2. The service is suspended until <see cref="LeaveGapAsync"/>, so that the
     /// speed of the machine does not decide how many actions draw the keys of lost rows.

@@ -13,10 +13,12 @@ internal sealed class MergeBench(MergeOptions options)
     static readonly string[] CompleteWhenPrepared = ["redmine", "django", "mediawiki"];
 
     readonly ConcurrentQueue<MergeOutcome> _outcomes = new();
+    int _finished;
 
     public async Task<int> RunAsync()
     {
-        BenchSettings.PrintLimit("no action is wrong, discarded or there twice");
+        BenchSettings.PrintLimit("no action is wrong or discarded, and in the end none is there twice");
+        BenchSettings.PrintLimit("--auto brings back 90 % of the missing actions, and doubles at most 2 % of the rest");
         if (options.Arms.Contains(MergeArm.Prepared))
             BenchSettings.PrintLimit(
                 $"prepared, {string.Join(", ", CompleteWhenPrepared)} get {PreparedBackMin} actions back"
@@ -30,7 +32,11 @@ internal sealed class MergeBench(MergeOptions options)
             new ParallelOptions { MaxDegreeOfParallelism = options.Jobs },
             async (application, _) => await TryAsync(application.Name, () => RunRoundsAsync(application))
         );
-        foreach (var arm in _outcomes.OrderBy(one => one.Application, StringComparer.Ordinal).GroupBy(one => one.Arm))
+        foreach (
+            var arm in _outcomes
+                .OrderBy(one => one.Application, StringComparer.Ordinal)
+                .GroupBy(one => $"{one.Arm}, {one.Stage}")
+        )
         {
             Console.WriteLine($"\n{arm.Key}, all seeds:\n{MergeOutcome.Heading}");
             foreach (var rounds in arm.GroupBy(one => one.Application))
@@ -38,9 +44,17 @@ internal sealed class MergeBench(MergeOptions options)
             Console.WriteLine(MergeOutcome.Format("all", [.. arm]));
         }
         var planned = applications.Count * options.Arms.Length * options.Seeds.Length;
-        Console.WriteLine($"{_outcomes.Count} of {planned} rounds finished. The details are in {options.Output}.");
-        return _outcomes.Count(MeetsLimits) == planned ? 0 : 1;
+        Console.WriteLine($"{_finished} of {planned} rounds finished. The details are in {options.Output}.");
+        var auto = _outcomes.Where(one => one.IsAuto).Select(one => one.Verdict).ToArray();
+        return _finished == planned && MeetsLimits(auto) && _outcomes.Where(one => !one.IsAuto).All(MeetsLimits)
+            ? 0
+            : 1;
     }
+
+    static bool MeetsLimits(MergeVerdict[] auto) =>
+        auto.Sum(one => one.Count(MergeFinding.Wrong) + one.Count(MergeFinding.Discarded)) == 0
+        && auto.Sum(one => one.Count(MergeFinding.Back)) >= 0.9 * auto.Sum(one => one.Missing)
+        && auto.Sum(one => one.Count(MergeFinding.Twice)) <= 0.02 * auto.Sum(one => one.Repeated);
 
     static bool MeetsLimits(MergeOutcome outcome)
     {
@@ -81,9 +95,12 @@ internal sealed class MergeBench(MergeOptions options)
         await using var lab = await StartLabAsync(one.Application, instances: 2);
         await using var round = new MergeRound(lab, one, options);
         await (start is null ? round.RestoreAsync() : round.LoseActionsAsync(start));
-        var outcome = await round.RecoverAsync();
-        _outcomes.Enqueue(outcome);
-        Console.WriteLine(MergeOutcome.Format($"{one}", [outcome]));
+        await foreach (var outcome in round.RecoverAsync())
+        {
+            _outcomes.Enqueue(outcome);
+            Console.WriteLine(MergeOutcome.Format($"{one}, {outcome.Stage}", [outcome]));
+        }
+        Interlocked.Increment(ref _finished);
     }
 
     static Task<LabCluster> StartLabAsync(Application application, int instances) =>

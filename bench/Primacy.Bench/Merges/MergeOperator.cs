@@ -24,6 +24,7 @@ internal sealed partial class MergeOperator(
     string[] prepared
 )
 {
+    const int NothingLeft = 2;
     const int SomeHeldBack = 3;
 
     readonly List<string> _decisions = [.. prepared];
@@ -37,12 +38,13 @@ internal sealed partial class MergeOperator(
     public HashSet<long> OfferedPairs { get; } = [];
 
     /// <summary>Takes questions up to a limit, and merges. Returns the transactions that were not applied.</summary>
-    public async Task<(long[] Held, long[] LeftOut)> MergeAsync(int questionsMax)
+    public async Task<(long[] Held, long[] LeftOut)> MergeAsync(int questionsMax, params string[] options)
     {
-        var dryRun = questionsMax == 0 && _decisions is [] ? [] : await RecoverAsync("--dry-run");
+        var dryRun =
+            questionsMax == 0 && _decisions is [] && options is [] ? [] : await RecoverAsync(["--dry-run", .. options]);
         while (await AnswerAllAsync(ListOf(dryRun, "questions"), questionsMax))
-            dryRun = await RecoverAsync("--dry-run");
-        var merge = await RecoverAsync("--yes");
+            dryRun = await RecoverAsync(["--dry-run", .. options]);
+        var merge = await RecoverAsync(["--yes", .. options]);
         var held = ListOf(ListOf(merge, "heldBack"), "transactions");
         // Only a dry run lists the transactions that stay out for good.
         var leftOut = ListOf(dryRun, "transactions").Where(one => one.GetProperty("state").ValueEquals("skipped"));
@@ -114,7 +116,11 @@ internal sealed partial class MergeOperator(
             ? string.Join('\n', lines)
             : null;
 
-    bool IsRight(string line) => answers.Any(right => FileSystemName.MatchesSimpleExpression(right, line));
+    /// <summary>A choice may end with the fork of its loss.</summary>
+    bool IsRight(string line) =>
+        answers
+            .SelectMany(right => (string[])[right, $"{right} at *"])
+            .Any(right => FileSystemName.MatchesSimpleExpression(right, line));
 
     static bool IsAboutPairs(JsonElement question) =>
         SubjectOf(question).StartsWith("pairs ", StringComparison.Ordinal);
@@ -131,20 +137,23 @@ internal sealed partial class MergeOperator(
         [.. parents.SelectMany(one => one.GetProperty(property).EnumerateArray())];
 
     /// <summary>Returns the result for each database.</summary>
-    async Task<JsonElement[]> RecoverAsync(string mode)
+    async Task<JsonElement[]> RecoverAsync(string[] options)
     {
         var file = $"{output}/decisions.txt";
         await File.WriteAllLinesAsync(file, _decisions);
         var result = await ExternalProgram
-            .Command(CampaignService.Executable, ["recover", .. source, "--decisions", file, "--output", "json", mode])
+            .Command(
+                CampaignService.Executable,
+                ["recover", .. source, "--decisions", file, "--output", "json", .. options]
+            )
             .WithWorkingDirectory(output)
             .WithEnvironmentVariables(variables =>
                 variables.Set("PGUSER", LabCluster.SuperuserRole).Set("PGPASSWORD", password)
             )
             .ExecuteBufferedAsync();
-        await File.WriteAllTextAsync($"{output}/recover.json", result.StandardOutput);
+        await File.WriteAllTextAsync($"{output}/recover{string.Concat(options)}.json", result.StandardOutput);
         await File.AppendAllTextAsync($"{output}/recover.log", result.StandardError);
-        if (result.ExitCode is not (0 or SomeHeldBack))
+        if (result.ExitCode is not (0 or NothingLeft or SomeHeldBack))
             throw new LabException($"'primacy recover' has failed: {result.StandardError}");
         var databases = ListOf(ListOf([JsonElement.Parse(result.StandardOutput)], "copies"), "databases");
         foreach (var pair in ListOf(Array.FindAll(ListOf(databases, "questions"), IsAboutPairs), "items"))

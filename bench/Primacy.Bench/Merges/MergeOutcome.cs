@@ -15,6 +15,11 @@ internal sealed record MergeOutcome(
         "| application | back | held | discarded | twice | wrong | warnings | questions: median, most | unanswered "
         + "| false pairs |\n| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |";
 
+    /// <summary>True for the result of --yes --auto, before any answer.</summary>
+    public bool IsAuto { get; init; }
+
+    public string Stage => IsAuto ? "--yes --auto" : "in the end";
+
     public int Pairs { get; init; }
 
     /// <summary>The offered pairs whose lost transaction belongs to an action that nobody has repeated.</summary>

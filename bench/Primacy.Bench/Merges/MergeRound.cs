@@ -56,8 +56,8 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
     /// <summary>Starts the server that an earlier run has saved.</summary>
     public Task RestoreAsync() => Saved.RestoreAsync(lab, Kept);
 
-    /// <summary>Merges, lets the application list its objects, and writes the findings to verdict.txt.</summary>
-    public async Task<MergeOutcome> RecoverAsync()
+    /// <summary>Merges. After a failover, --auto comes first, and the answers follow in a second merge.</summary>
+    public async IAsyncEnumerable<MergeOutcome> RecoverAsync()
     {
         var person = new MergeOperator(
             _failover?.Cluster ?? ["--from", Export, "--primary", Primary],
@@ -66,11 +66,28 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
             round.Application.ReadLines("answers.txt"),
             round.Arm is MergeArm.Prepared ? round.Application.ReadLines("decisions.txt") : []
         );
-        var (held, leftOut) = await person.MergeAsync(round.Arm is MergeArm.Failover ? options.Questions : 0);
+        var isFailover = round.Arm is MergeArm.Failover;
+        if (isFailover)
+            yield return await JudgeAsync(person, await person.MergeAsync(0, "--auto"), "verdict-auto") with
+            {
+                IsAuto = true,
+            };
+        if (!isFailover || options.Questions > 0)
+            yield return await JudgeAsync(
+                person,
+                await person.MergeAsync(isFailover ? options.Questions : 0),
+                "verdict"
+            );
+    }
+
+    /// <summary>Lets the application list its objects, and writes the findings to a file.</summary>
+    async Task<MergeOutcome> JudgeAsync(MergeOperator person, (long[] Held, long[] LeftOut) merge, string file)
+    {
+        var (held, leftOut) = merge;
         await _driver.RunAsync(Kept, [], $"{Output}/merged.txt");
         string[] recoverable = [.. Actions.FindActions(held).Except(Actions.FindActions(leftOut))];
         var verdict = new MergeVerdict(LoserActions, Read("loser"), Read("kept"), Read("merged"), recoverable);
-        await File.WriteAllLinesAsync($"{Output}/verdict.txt", verdict.Details);
+        await File.WriteAllLinesAsync($"{Output}/{file}.txt", verdict.Details);
         return new(round.Application.Name, round.Arm, verdict, person.Questions, person.Unanswered)
         {
             Pairs = person.OfferedPairs.Count,
@@ -101,10 +118,7 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
     {
         _failover = new(lab, Output);
         await _failover.ProtectAsync();
-        await CatchUpAsync();
-        await lab.DetachAsync(Kept, CancellationToken.None);
-        const string IsDetached = "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
-        await UntilAsync("the standby lags", async () => await lab.QueryScalarAsync<bool>(Kept, IsDetached));
+        await _failover.StopReplicationAsync();
         await RunLoserAsync();
         await _failover.FailOverAsync();
         var repeated = _driver.Choices.SelectRepeated(LoserActions, options.Repeated);
@@ -132,7 +146,7 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
 
     async Task SplitAsync()
     {
-        await CatchUpAsync();
+        await CatchUpAsync(lab);
         await lab.PromoteAsync(Kept);
         if (round.Arm is MergeArm.Prepared)
             await LeaveGapAsync();
@@ -142,7 +156,7 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
         await _driver.RunAsync(Kept, ApplicationDriver.Tags('K', 101, 100), $"{Output}/kept.txt");
     }
 
-    async Task CatchUpAsync()
+    public static async Task CatchUpAsync(LabCluster lab)
     {
         var end = await lab.QueryScalarAsync<string>(Loser, "SELECT pg_current_wal_lsn()::text");
         await UntilAsync(

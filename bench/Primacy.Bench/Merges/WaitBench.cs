@@ -103,19 +103,26 @@ internal sealed class WaitBench(LabCluster lab)
             .Command(CampaignService.Executable, ["recover", .. options, "--primary", Primary, "--yes"])
             .WithWorkingDirectory(lab.Directory)
             .ExecuteBufferedAsync();
-        var longest = 0.0;
-        while (!run.Task.IsCompleted)
-        {
-            var began = Stopwatch.GetTimestamp();
-            await order.ExecuteNonQueryAsync();
-            longest = Math.Max(longest, Stopwatch.GetElapsedTime(began).TotalSeconds);
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System);
-        }
+        var longest = await MeasureLongestAsync(order, run);
         var result = await run;
         await using var count = new NpgsqlCommand("SELECT count(*) FROM orders WHERE note = 'lost'", connection);
         return result.IsSuccess && expected.Equals(await count.ExecuteScalarAsync())
             ? longest
             : throw new LabException($"'primacy recover' has failed: {result.StandardOutput}{result.StandardError}");
+    }
+
+    /// <summary>Repeats a write until a run has ended, and returns the seconds of the slowest one.</summary>
+    public static async Task<double> MeasureLongestAsync(NpgsqlCommand write, Task run)
+    {
+        var longest = 0.0;
+        while (!run.IsCompleted)
+        {
+            var began = Stopwatch.GetTimestamp();
+            await write.ExecuteNonQueryAsync();
+            longest = Math.Max(longest, Stopwatch.GetElapsedTime(began).TotalSeconds);
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System);
+        }
+        return longest;
     }
 
     async Task ExecuteAsync(int server, IEnumerable<string> statements)
