@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 
 namespace Primacy.Incidents;
 
@@ -113,6 +114,7 @@ internal static class IncidentStateMachine
         before.Subjects != after.Subjects
         || before.Primaries != after.Primaries
         || (IsLeaking(after) && !IsLeaking(before))
+        || (NoPrimary.HasCause(after) && !NoPrimary.HasCause(before))
         // An operator's choice is notified as the progress of its repair.
         || (after.Recommendation is not { Basis: RecommendationBasis.Chosen } && IsAdviceDifferent(before, after));
 

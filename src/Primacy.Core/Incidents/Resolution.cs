@@ -28,7 +28,7 @@ internal static class Resolution
         // A primary that was only cut off may have served the clients on its side, and its silence shows late.
         var effect = resolved.Verdict.Summary.Contains(NoPrimary.NoAnswer, StringComparison.Ordinal)
             ? "No reachable member accepted writes for at least"
-            : "Writes failed for about";
+            : "Writes failed for at least";
         var loss = resolved switch
         {
             { HasOpenLoss: true } => " If commits are missing, a separate alert reports them.",
@@ -36,6 +36,7 @@ internal static class Resolution
             _ => "",
         };
         var duration = HumanReadable.Elapsed(resolved.LastSeen - resolved.Since);
-        return $"{title}. {effect} {duration}, until {HumanReadable.Utc(resolved.LastSeen)}.{loss}";
+        // The outage may have gone on while Primacy was down.
+        return $"{title}. {effect} {duration}, as last seen at {HumanReadable.Utc(resolved.LastSeen)}.{loss}";
     }
 }

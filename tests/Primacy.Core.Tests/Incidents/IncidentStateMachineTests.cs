@@ -16,6 +16,27 @@ public sealed class IncidentStateMachineTests
 
     static readonly Verdict Verdict = new() { Code = VerdictCode.NoPrimary, Summary = "none" };
 
+    [Fact]
+    public void Cause_that_shows_after_the_alert_is_notified()
+    {
+        var bare = Verdict with { Summary = "No reachable member accepts writes." };
+        var caused = new Detection.Present(bare with { Summary = $"Patroni is paused. {bare.Summary}" });
+
+        var (_, kind) = IncidentStateMachine.Step(
+            Current("firing")! with
+            {
+                Verdict = bare,
+            },
+            "orders",
+            caused,
+            TimeSpan.Zero,
+            Noon,
+            Policy
+        );
+
+        Assert.Equal(IncidentEventKind.Changed, kind);
+    }
+
     [Theory]
     [InlineData("none", "present", 0, "Pending", "Opened")]
     [InlineData("none", "absent", 0, null, null)]

@@ -23,10 +23,12 @@ internal static class NoPrimary
     static bool IsOnlySilent(Verdict verdict) => verdict.Summary.Contains(MayStillRun, StringComparison.Ordinal);
 
     /// <summary>A summary begins with the outage itself unless a cause is known.</summary>
+    public static bool HasCause(Verdict verdict) => verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0;
+
     static string NextStep(Verdict verdict) =>
         IsOnlySilent(verdict)
             ? "Give an HA manager time to fail over. Promote no standby by hand while the primary may still run."
-        : verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0 || verdict.Primaries.Count > 0
+        : HasCause(verdict) || verdict.Primaries.Count > 0
             ? "Check the cause that the summary names; the cluster accepts no writes."
         : "Find out why no standby was promoted; the cluster accepts no writes.";
 

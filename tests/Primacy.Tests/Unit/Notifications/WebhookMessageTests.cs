@@ -53,7 +53,8 @@ public sealed class WebhookMessageTests
         };
 
         Assert.Contains(
-            "db2 is the primary. Writes failed for about 31 s, until 2026-03-01 03:00:31 UTC. No commit was lost.",
+            "db2 is the primary. Writes failed for at least 31 s, as last seen at 2026-03-01 03:00:31 UTC. "
+                + "No commit was lost.",
             Readable(TestIncidents.ResolvedEvent(resolved)),
             StringComparison.Ordinal
         );
