@@ -145,6 +145,13 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         : Branch.Revert is { FormerStart: { } start } ? $"{Instance}/{Timeline}@{start.ToUnixTimeSeconds()}"
         : $"{Instance}/{Timeline}@{Fork}";
 
+    /// <summary>True if a merge has brought work back, and all that is still missing waits for a decision.</summary>
+    public bool AwaitsDecisions() =>
+        Missing > 0
+        && !HasUncountedCommit
+        && Merges.Any(merge => merge.Carried > 0)
+        && Merges.Sum(merge => merge.Held) >= Missing;
+
     /// <summary>The facts whose change is notified, such as the host of a rescue. Growing numbers are not.</summary>
     public (bool IsCertain, bool IsSaved, string? Host, bool HasFailed) News =>
         (

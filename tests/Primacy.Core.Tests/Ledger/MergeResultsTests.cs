@@ -15,6 +15,17 @@ public sealed class MergeResultsTests
 
     IEnumerable<long> Missing => _ledger.Losses.OrderBy(one => one.Branch.SeenAt).Select(one => one.Missing);
 
+    [Theory]
+    [InlineData(15, 5, 20, true)]
+    [InlineData(0, 20, 20, false)]
+    [InlineData(10, 5, 15, false)]
+    public void Loss_OnlyAwaitsDecisions_IfAMergeHasSeenAllOfIt(int carried, int held, int exported, bool awaits)
+    {
+        Read(30, Merge(carried, held, exported, FirstEnd));
+
+        Assert.Equal(awaits, _ledger.Losses.Single().AwaitsDecisions());
+    }
+
     [Fact]
     public void HeldAndSkippedTransactions_OfOneTwin_DoNotCountForTheOther()
     {

@@ -64,6 +64,18 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
         var current = repeat.Refresh();
         if (current is null)
             _repeats.TryRemove(repeat.Incident, out _);
+        else if (
+            intervalOf(current.Delivery.Event.Incident) is null
+            && intervalOf(repeat.Delivery.Event.Incident) is { } former
+        )
+        {
+            // It may need reminders again, as a loss does after an undo.
+            _repeats[repeat.Incident] = repeat with
+            {
+                DueAt = repeat.DueAt + former,
+            };
+            return null;
+        }
         return current;
     }
 
