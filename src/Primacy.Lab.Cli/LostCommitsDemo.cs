@@ -67,6 +67,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
     /// <summary>Confirms the repeated order and the merge, and quits at any other question.</summary>
     static string Answer(string question) =>
         question.Contains("[all/", StringComparison.Ordinal) ? "all"
+        : question.Contains("/decide]", StringComparison.Ordinal) ? "decide"
         : question.Contains("[y/N", StringComparison.Ordinal) ? "y"
         : "q";
 

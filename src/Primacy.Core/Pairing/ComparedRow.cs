@@ -47,7 +47,11 @@ internal sealed class ComparedColumn
 }
 
 /// <summary>A table with its partitions.</summary>
-internal sealed record ComparedTable(string Name, ComparedColumn[] Columns, UniqueKey[] Keys);
+internal sealed record ComparedTable(string Name, ComparedColumn[] Columns, UniqueKey[] Keys)
+{
+    /// <summary>The lost transactions that insert into it, including those that an earlier run has applied.</summary>
+    public long Inserters { get; init; }
+}
 
 /// <summary>The columns of a unique index.</summary>
 /// <param name="ConfirmsPairs">True if the decision "repeated" names it.</param>

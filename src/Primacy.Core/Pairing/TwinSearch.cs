@@ -29,6 +29,9 @@ internal sealed class TwinSearch(ContentIndex index, TwinMap earlier)
             return null;
         _work.Add(index.Work[lost.Transaction]);
         Assign(lost, again);
+        // Most equal items belong to the order of another customer.
+        if (_referred.Any(parent => parent.Value.TrueForAll(other => Rate(parent.Key, other) is null)))
+            return null;
         var hasAssigned = true;
         while (hasAssigned)
             hasAssigned = AssignRest(breaksTies: false) || AssignRest(breaksTies: true);

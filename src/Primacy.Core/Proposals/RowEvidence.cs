@@ -6,7 +6,7 @@ namespace Primacy.Proposals;
 /// <param name="Columns">The proposals for sums and clocks.</param>
 /// <param name="Unique">The transactions whose pairs share a natural unique key.</param>
 /// <param name="Chance">The number of pairs in each table that chance alone would give.</param>
-internal sealed record LossEvidence(
+internal sealed record RowEvidence(
     IReadOnlyList<Proposal> Columns,
     IReadOnlyList<WorkPair> Pairs,
     IReadOnlySet<long> Unique,
@@ -17,13 +17,17 @@ internal sealed record LossEvidence(
     public IReadOnlyList<string> PartlyCompared { get; init; } = [];
 
     /// <inheritdoc cref="PairFinder.Find" path="/param"/>
-    public static LossEvidence Of(IReadOnlyList<LostWork> lost, IReadOnlyList<ComparedRow> primary, bool isWholeLoss)
+    public static RowEvidence Of(IReadOnlyList<LostWork> lost, IReadOnlyList<ComparedRow> primary, bool isWholeLoss)
     {
         List<Proposal> columns = [];
+        HashSet<long> unexplained = [];
         foreach (var changes in ColumnChange.ListUndecided(lost).Where(ColumnChange.HaveOtherWriters))
         {
             var column = changes.Key;
-            if ((SumRule.Propose(column, [.. changes]) ?? ClockRule.Propose(column, [.. changes])) is not { } proposal)
+            if (
+                (SumRule.Propose(column, [.. changes], unexplained) ?? ClockRule.Propose(column, [.. changes]))
+                is not { } proposal
+            )
                 continue;
             columns.Add(proposal);
             // Otherwise the search would take its values for a difference.
@@ -33,7 +37,7 @@ internal sealed record LossEvidence(
         return new(
             [.. columns.OrderBy(one => one.Subject, StringComparer.Ordinal)],
             pairs,
-            UniqueRule.Find(pairs, lost, primary),
+            UniqueRule.Find([.. pairs.Where(pair => !unexplained.Contains(pair.Work[0].Id))], lost, primary),
             pairs
                 .Select(pair => pair.MainTable)
                 .Distinct()
@@ -48,10 +52,7 @@ internal sealed record LossEvidence(
         var content = Array.FindAll(table.Columns, IsContent);
         var twins = rows.CountBy(row => string.Join('\0', content.Select(row.ValueOf)))
             .Count(equal => equal.Value == 2);
-        return Math.Round(
-            2.0 * twins / rows.Length * lost.Count(work => work.Inserts.Any(row => row.Table == table)),
-            1
-        );
+        return Math.Round(2.0 * twins / rows.Length * table.Inserters, 1);
 
         bool IsContent(ComparedColumn column) =>
             column.Role is ColumnRole.Reference

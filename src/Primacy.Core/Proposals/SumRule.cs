@@ -13,7 +13,8 @@ internal static partial class SumRule
     /// <summary>The changes from which the possible terms are taken.</summary>
     const int SampleSize = 200;
 
-    public static Proposal? Propose(ComparedColumn column, ColumnChange[] changes)
+    /// <param name="unexplained">Gets the transactions that have changed a proposed sum in another way.</param>
+    public static Proposal? Propose(ComparedColumn column, ColumnChange[] changes, HashSet<long> unexplained)
     {
         if (!column.IsNumber || FindKey(changes[0].Row.Before.Table) is not { } key)
             return null;
@@ -31,10 +32,11 @@ internal static partial class SumRule
         var hasAdded = explained.Exists(one => ParseNumber(one.Before) != 0);
         if (!hasAdded || 2 * explained.Count < changes.Length || IsCopied(explained, terms))
             return null;
+        unexplained.UnionWith(changes.Except(explained).Select(one => one.Work.Id));
         return new(
             Proposal.Sum,
             column.FullName,
-            $"it follows {string.Join(" and ", terms.Select(term => term.Describe()).Distinct())}",
+            $"it {string.Join(" and ", terms.Select(term => term.Describe()).Distinct())}",
             [.. terms.Select(term => term.FormatLine(column))]
         );
     }
@@ -111,7 +113,7 @@ internal static partial class SumRule
                 : ParseNumber(row.ValueOf(Amount)) ?? 0;
         }
 
-        public string Describe() => Amount?.FullName ?? $"the rows of {Child.Name}";
+        public string Describe() => Amount is null ? $"counts {Child.Name}" : $"follows {Amount.FullName}";
 
         public string FormatLine(ComparedColumn sum) =>
             $"sum {sum.FullName} {(Sign > 0 ? '+' : '-')} {Amount?.FullName ?? "1"} "

@@ -12,7 +12,9 @@ internal sealed partial class UniqueRule
 {
     readonly ILookup<(string? Column, string Value), long> _creators;
     readonly HashSet<(ComparedColumn, string)> _keyValues;
-    readonly HashSet<ComparedColumn> _updated;
+
+    /// <summary>The values that lost updates have set.</summary>
+    readonly ILookup<ComparedColumn, string?> _updated;
 
     /// <summary>The tables from which the application deletes its own new rows, as it does finished jobs.</summary>
     readonly HashSet<ComparedTable> _queues;
@@ -27,7 +29,9 @@ internal sealed partial class UniqueRule
             .SelectMany(ListKeyCells, (row, cell) => (row.Transaction, Cell: cell))
             .ToLookup(one => ((string?)one.Cell.Column.FullName, one.Cell.Value), one => one.Transaction);
         _keyValues = [.. inserts.Concat(primary).SelectMany(ListKeyCells).Where(cell => !cell.Column.IsNumber)];
-        _updated = [.. changes.SelectMany(one => one.Changed)];
+        _updated = changes
+            .SelectMany(one => one.Changed, (one, column) => (Column: column, Value: one.After!.ValueOf(column)))
+            .ToLookup(cell => cell.Column, cell => cell.Value);
         var deleted = changes.Where(one => one.After is null).Select(one => one.Before.Identity).ToHashSet();
         _queues =
         [
@@ -57,20 +61,25 @@ internal sealed partial class UniqueRule
         && work.Inserts.SelectMany(row => row.Cells)
             .SelectMany(cell => _creators[(cell.Column.Parent, cell.Value)])
             .All(parent => parent == work.Id || _confirmed.Contains(parent))
-        && pair.Findings.All(IsHarmless)
+        && pair.Findings.All(finding => IsHarmless(pair, finding))
         && pair.LaterChanges.GroupBy(one => one.Before.Identity).All(changes => LeavesTwinAlone(pair, [.. changes]))
         && pair.Findings.Where(one => one.Likeness <= Likeness.Equal).GroupBy(one => one.Lost!).Any(SharesNaturalKey);
 
-    /// <summary>Another random value, such as the ID of a card payment, can show a second event.</summary>
-    bool IsHarmless(PairFinding finding) =>
+    bool IsHarmless(WorkPair pair, PairFinding finding) =>
         finding switch
         {
             { Likeness: <= Likeness.Irrelevant } => true,
             { Likeness: <= Likeness.Explained } when _queues.Contains(finding.Table) => true,
-            { IsRandom: true, Column.Role: ColumnRole.Secret or ColumnRole.Key } => true,
-            // The twin has moved on, as the lost rows of its table did.
-            { Likeness: Likeness.Expected, Column: { } column, Lost: { } lost } => _updated.Contains(column)
-                && (column.Role is ColumnRole.Status || ValuePattern.IsBlank(lost.ValueOf(column))),
+            // A sign-up draws its own salt. But beside the same order, another ID of a payment shows a second one.
+            { IsRandom: true } => pair.SharesUniqueText,
+            // The twin has moved on, as lost rows of its table did.
+            { Likeness: Likeness.Expected, Column: { } column, Lost: { } lost, Again: { } again } => _updated.Contains(
+                column
+            )
+                && (
+                    ValuePattern.IsBlank(lost.ValueOf(column))
+                    || (!column.IsNumber && _updated[column].Contains(again.ValueOf(column)))
+                ),
             _ => false,
         };
 

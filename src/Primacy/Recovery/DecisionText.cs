@@ -81,11 +81,11 @@ internal sealed partial record DecisionText(string Text)
         return Join(lines);
     }
 
-    /// <summary>Adds the lines of another text that skip transactions.</summary>
+    /// <summary>Adds the lines of another text that skip transactions, or let them wait.</summary>
     public DecisionText WithSkipsOf(DecisionText other) =>
         other
             .Parse()
-            .Where(line => line is { IsSkip: true, Database: not null })
+            .Where(line => line is { Words: ["skip" or "wait", ..], Database: not null })
             .Aggregate(this, (all, line) => all.Add(line.Database!, line.Text));
 
     /// <summary>Replaces the transactions of a copy that stay out by those of a dry run.</summary>

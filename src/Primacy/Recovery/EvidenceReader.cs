@@ -13,7 +13,7 @@ internal sealed class EvidenceReader(MergeSession session)
     const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
 
     /// <summary>A failed search does not fail the recovery, which then has no proposals.</summary>
-    public async Task<MergeResult> AddEvidenceAsync(MergeResult result, LossEvidence? known)
+    public async Task<MergeResult> AddEvidenceAsync(MergeResult result, RowEvidence? known)
     {
         await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
         try
@@ -28,7 +28,7 @@ internal sealed class EvidenceReader(MergeSession session)
         }
     }
 
-    async Task<LossEvidence> SearchAsync(bool holdsAny)
+    async Task<RowEvidence> SearchAsync(bool holdsAny)
     {
         await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
         var tables = await ReadTablesAsync();
@@ -38,13 +38,13 @@ internal sealed class EvidenceReader(MergeSession session)
                 + "EXCEPT TABLE merge_compared LIMIT 1"
         );
         var lost = holdsAny || primary is not [] ? await ReadLostAsync(tables) : [];
-        return LossEvidence.Of(lost, primary, isWholeLoss: others is []) with
+        return RowEvidence.Of(lost, primary, isWholeLoss: others is []) with
         {
             PartlyCompared = await ListAsync("SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"),
         };
     }
 
-    async Task<MergeResult> AddAsync(MergeResult result, LossEvidence evidence)
+    async Task<MergeResult> AddAsync(MergeResult result, RowEvidence evidence)
     {
         var question = await ReadAnswersAsync();
         var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided);
@@ -112,9 +112,18 @@ internal sealed class EvidenceReader(MergeSession session)
             row => (Table: row[0], Column: ToColumn(row))
         );
         var byTable = columns.ToLookup(one => one.Table, one => one.Column);
-        var names = await ListAsync("SELECT root FROM merge_compared_tables");
+        var tables = await session.ListAsync(
+            "SELECT root, inserters FROM merge_compared_tables",
+            row => (Name: row[0], Inserters: Number(row[1]))
+        );
         var keys = (await session.ListAsync("TABLE merge_compared_keys", row => row)).ToLookup(row => row[0], ToKey);
-        return names.ToDictionary(name => name, name => new ComparedTable(name, [.. byTable[name]], [.. keys[name]]));
+        return tables.ToDictionary(
+            one => one.Name,
+            one => new ComparedTable(one.Name, [.. byTable[one.Name]], [.. keys[one.Name]])
+            {
+                Inserters = one.Inserters,
+            }
+        );
 
         UniqueKey ToKey(string[] row) =>
             new(

@@ -74,7 +74,7 @@ internal sealed record MergeResult(string Database)
 
     /// <summary>What a dry run has found in the rows of both servers.</summary>
     [JsonIgnore]
-    public LossEvidence? Evidence { get; init; }
+    public RowEvidence? Evidence { get; init; }
 
     [JsonIgnore]
     public IReadOnlyList<DecidedColumn> DecidedColumns { get; init; } = [];

@@ -87,7 +87,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         };
 
     /// <summary>Adds what a real run has no time for, since it holds locks.</summary>
-    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing, LossEvidence? evidence)
+    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing, RowEvidence? evidence = null)
     {
         var result = await ReadMergeAsync(rowsPerTable);
         var choice = await session.ListAsync(

@@ -27,7 +27,7 @@ internal sealed class MergeRunner(
         MergeOptions options,
         int rowsPerTable = 0,
         MergeListing listing = MergeListing.None,
-        LossEvidence? evidence = null
+        RowEvidence? evidence = null
     ) =>
         RunAsync(
             script.Database,

@@ -85,8 +85,8 @@ internal sealed class CopyMerge(
     {
         foreach (var merge in merges)
         {
-            if (merge is { Skips: not null, Result: { Error: null, ChangesChoice: true } })
-                await answers.KeepSkipsAsync(merge.Result);
+            await merge.KeepSkipsAsync();
+            await merge.KeepWaitsAsync();
             if (!IsWorthApplying(merge.Result))
                 continue;
             await merge.ApplyAsync(primary.Name);
@@ -166,6 +166,7 @@ internal sealed class CopyMerge(
     {
         var results = merges.ConvertAll(one => one.Result);
         var showsAll = call.GetValue(RecoverOptions.Show);
+        var isBrief = call.GetValue(RecoverOptions.Auto) || (dialog.MayAsk && !RecoverOptions.IsDryRun(call));
         foreach (var result in results.Where(one => one.Error is null && (showsAll || !one.NeedsChoice)))
         {
             _output.WriteHeading(result);
@@ -173,10 +174,10 @@ internal sealed class CopyMerge(
                 _summary.Write(result);
             if (answers.File is null)
                 _output.WriteKeptAnswers(answers.Current.List(result.Database, result.Fork));
-            if (showsAll || !dialog.AcceptsProposals)
+            if (showsAll || !isBrief)
                 WriteDetails(result);
             else
-                _output.WriteWarnings(result);
+                _output.WriteWarnings(result, isBrief: true);
             _summary.WriteOverwrites(result);
             if (!dialog.AcceptsProposals)
                 _summary.WriteOffer(result);

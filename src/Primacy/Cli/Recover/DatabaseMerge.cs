@@ -31,18 +31,18 @@ internal sealed class DatabaseMerge(
 
     readonly List<Proposal> _accepted = [];
     readonly List<Proposal> _declined = [];
-    LossEvidence? _evidence;
+    RowEvidence? _evidence;
 
     /// <summary>The result of the last dry run, or of the merge.</summary>
     public MergeResult Result { get; private set; } = new(script.Database);
 
-    public bool HasAnswers => _answers is not [];
+    public bool HasAnswers => _answers is not [] || (_leftOut is not [] && Result.ChangesChoice);
 
     /// <summary>True if a person can still answer a question, or decline a proposal.</summary>
     public bool HasChoices => Result.Error is null && (Result.Questions is not [] || Declinable is not []);
 
     /// <summary>Any choice releases the work of a restore, so an answer must not count in another database.</summary>
-    public MergeSkips? Skips =>
+    MergeSkips? Skips =>
         _leftOut is [] ? skips : new([.. skips?.Transactions ?? [], .. _leftOut], skips is { Replaces: true });
 
     /// <summary>A pair that waits is decided by its question.</summary>
@@ -108,25 +108,40 @@ internal sealed class DatabaseMerge(
             }
             if (hasAnswered)
                 await DryRunAsync();
-            // The server has rejected a typed answer, whose question then comes again.
+            // The server has rejected an answer, probably a typed one, whose question then comes again.
+            var offered = together.SelectMany(one => one.Choices).Select(choice => choice.Line);
             while (Result.HasInvalidDecision && _answers.Count > valid)
             {
-                questions.Reopen(_answers[^1]);
-                _answers.RemoveAt(_answers.Count - 1);
+                var rejected = _answers.Skip(valid).Except(offered).LastOrDefault(_answers[^1]);
+                questions.Reopen(rejected);
+                _answers.Remove(rejected);
                 await DryRunAsync();
             }
         }
     }
 
-    /// <summary>An answer about the rows that a proposal has left open must not count for all rows later.</summary>
     public async Task KeepAnswersAsync()
     {
-        var lines = AnswerLines;
-        var limiting = _accepted.Where(one =>
-            lines.Any(line => line.Contains($" {one.Subject} at ", StringComparison.Ordinal))
-        );
-        await kept.AddAsync(script.Database, [.. limiting.SelectMany(one => one.Lines), .. lines]);
+        // An answer about the rows that a proposal has left open must not cover those that it leaves open tomorrow.
+        var lasting = AnswerLines.Where(line => !Result.Committed || !line.Split(' ').Contains("otherwise"));
+        await kept.AddAsync(script.Database, [.. lasting]);
         _answers.Clear();
+        if (_leftOut is not [])
+            await KeepSkipsAsync();
+    }
+
+    public Task KeepSkipsAsync() =>
+        Skips is not null && Result is { Error: null, ChangesChoice: true }
+            ? kept.KeepSkipsAsync(Result)
+            : Task.CompletedTask;
+
+    /// <summary>Only a merge that applies something saves its proposals, but pairs have to wait in any case.</summary>
+    public async Task KeepWaitsAsync()
+    {
+        foreach (
+            var waits in _accepted.Where(one => one.Rule is Proposal.Wait && Result is { Applied: 0, Error: null })
+        )
+            await kept.KeepWaitsAsync(script.Database, waits.Lines);
     }
 
     /// <summary>Asks again if new rows of clients lead to a decision that the operator has not seen.</summary>
@@ -149,8 +164,7 @@ internal sealed class DatabaseMerge(
             };
             if (real.Error is not null)
                 return;
-            var hasNewOverlaps =
-                !dialog.AcceptsProposals && real.Overlaps.Select(KeyOf).Except(shown.Overlaps.Select(KeyOf)).Any();
+            var hasNewOverlaps = real.Overlaps.Select(KeyOf).Except(shown.Overlaps.Select(KeyOf)).Any();
             if (real.Held != shown.Held || hasNewOverlaps || !IsSeen(real, shown))
                 new RecoveryOutput(call).WriteChangedResult(Result);
             seen.UnionWith(real.Inferences.Select(one => one.Line));
@@ -170,7 +184,10 @@ internal sealed class DatabaseMerge(
             _answers.Add(answer);
         // These change which rows count as equal.
         if (answer.Split(' ')[0].ToLowerInvariant() is "reference" or "add" or "sequence" or "omit" or "into")
+        {
             _evidence = null;
+            _accepted.RemoveAll(one => one.Rule is Proposal.Unique);
+        }
     }
 
     async Task<MergeResult> DryRunOnceAsync()

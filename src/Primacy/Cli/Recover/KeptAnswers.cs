@@ -78,6 +78,9 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         return TryKeepAsync(kept => kept.WithSkipsOf(result));
     }
 
+    public Task KeepWaitsAsync(string database, IEnumerable<string> lines) =>
+        TryKeepAsync(kept => kept.Add(database, string.Join('\n', lines)));
+
     async Task TryKeepAsync(Func<DecisionText, DecisionText> change)
     {
         try

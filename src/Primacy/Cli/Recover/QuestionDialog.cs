@@ -122,7 +122,7 @@ internal sealed class QuestionDialog(CommandCall call)
 
     async Task<QuestionItem[]?> AskPageAsync(MergeQuestion page)
     {
-        var offersAll = page.Chance is null or < ChanceMax;
+        var offersAll = !page.IsAboutPairs || page.Chance < ChanceMax;
         _screen.Paragraph(
             "The same work stays out for good, and the rest counts as other work. "
                 + $"If you skip this question, {QuestionOutput.DescribeDefault(page)}."
@@ -134,7 +134,7 @@ internal sealed class QuestionDialog(CommandCall call)
             if (answer is "s")
                 return null;
             if (answer is "all" && !offersAll)
-                _screen.Paragraph("Some of these are probably equal by chance. Name each one that you are sure of.");
+                _screen.Paragraph("Some of these may be equal by chance. Name each one that you are sure of.");
             else if (Select(page.Items, answer) is { } same)
                 return same;
             else if (answer is "show")

@@ -101,13 +101,13 @@ internal sealed class QuestionOutput(CommandCall call)
     {
         var output = call.Output;
         output.WriteLine(DraftHeading);
+        if (call.GetValue(RecoverOptions.Auto))
+            output.WriteLine("# These questions are what the proposals leave open. So with --yes, add --auto again.");
         output.WriteLine(present.Text.TrimEnd());
         foreach (var result in databases.Where(one => one.Questions is not []))
         {
             output.WriteLine($"[{ExportDirectory.Escape(result.Database)}]");
-            // The questions are about what these proposals leave open.
-            var proposed = result.Proposals.Where(one => one.Accepted).SelectMany(one => one.Lines);
-            foreach (var line in proposed.Concat(result.Questions.SelectMany(Draft)))
+            foreach (var line in result.Questions.SelectMany(Draft))
                 output.WriteLine(line);
         }
     }

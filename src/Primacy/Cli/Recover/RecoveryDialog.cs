@@ -18,7 +18,7 @@ internal sealed class RecoveryDialog(CommandCall call)
         && call.GetValue(SharedOptions.OutputWithCsv) == "text";
 
     /// <summary>In a terminal, the confirmation accepts them. Without --auto, scripts get none.</summary>
-    public bool AcceptsProposals => call.GetValue(RecoverOptions.Auto) || (MayAsk && !RecoverOptions.IsDryRun(call));
+    public bool AcceptsProposals => call.GetValue(RecoverOptions.Auto) || MayAsk;
 
     /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal, if any.</summary>
     public async Task<TransactionChoice> AskSkippedAsync(string proposal, IReadOnlySet<long> ids)

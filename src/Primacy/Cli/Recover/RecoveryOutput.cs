@@ -9,6 +9,7 @@ namespace Primacy.Cli.Recover;
 internal sealed class RecoveryOutput(CommandCall call)
 {
     const int LinesShown = 5;
+    const int DateLength = 11;
     const int TransactionsShown = 3;
 
     readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
@@ -27,7 +28,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     public void WriteHeading(MergeResult result)
     {
         var period = result is { FirstCommit: { } first, LastCommit: { } last }
-            ? $", {HumanReadable.Utc(first)} to {HumanReadable.Utc(last)}"
+            ? $", {HumanReadable.Utc(first)} to {HumanReadable.Utc(last)[(first.Date == last.Date ? DateLength : 0)..]}"
             : "";
         WriteSentence($"Database {result.Database}: {Transactions(result.Total)}{period}.");
     }
@@ -63,15 +64,20 @@ internal sealed class RecoveryOutput(CommandCall call)
         }
         var held = ShowsAll ? result.HeldBack : SummaryOutput.GroupByCause(result.HeldBack);
         _screen.Section("Held back:", [.. held.Select(one => Describe(one.Transactions, one.Reason))]);
-        WriteWarnings(result);
+        WriteWarnings(result, isBrief: false);
     }
 
     /// <summary>Prints what a person has to know before the confirmation, however short the screen is.</summary>
-    public void WriteWarnings(MergeResult result)
+    /// <param name="isBrief">True to leave out the findings that change no value.</param>
+    public void WriteWarnings(MergeResult result, bool isBrief)
     {
         _screen.Section(
             "Decided by the existing rows:",
-            [.. result.Inferences.Select(one => $"{one.Line}: {one.Reason}")]
+            [
+                .. result
+                    .Inferences.Where(one => !isBrief || one.Line is not ['#', ..])
+                    .Select(one => $"{one.Line}: {one.Reason}"),
+            ]
         );
         if (result.Tables.Any(one => one.NewKeys > 0))
             WriteSentence(
@@ -87,16 +93,17 @@ internal sealed class RecoveryOutput(CommandCall call)
     public void WriteBlindSpot(IReadOnlyList<MergeResult> results)
     {
         string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
+        var partly = ShowsAll || tables.Length <= 2 ? string.Join(", ", tables) : $"{tables.Length} tables";
         WriteSentence(
             "Repeated work is not found, and will exist twice, if its content differs or is common."
-                + (tables is [] ? "" : $" Only a part of the rows was compared in {string.Join(", ", tables)}.")
+                + (tables is [] ? "" : $" Only a part of the rows was compared in {partly}.")
         );
     }
 
     public void WriteExpectedWait(MergeResult result)
     {
         if (result is { ExpectedWaitSeconds: > 1, Tables.Count: > 0 })
-            WriteSentence(
+            _screen.Paragraph(
                 $"Writes to these tables in {result.Database} will wait about "
                     + $"{HumanReadable.Count((long)Math.Ceiling(result.ExpectedWaitSeconds), "second")}. "
                     + "If it takes much longer, the run gives way and changes nothing."

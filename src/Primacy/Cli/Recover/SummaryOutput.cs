@@ -9,6 +9,8 @@ namespace Primacy.Cli.Recover;
 internal sealed partial class SummaryOutput(CommandCall call)
 {
     const int CausesShown = 4;
+    const int CountWidth = 9;
+    const int CauseWidth = 15;
     const int TablesShown = 3;
     const string PairReason = "may have been entered again";
 
@@ -25,7 +27,8 @@ internal sealed partial class SummaryOutput(CommandCall call)
         );
         WriteCount(result.Earlier, "came back with an earlier merge");
         WriteCount(result.Skipped, "will stay out, as entered again or by your choice");
-        WriteCount(result.Held, "can wait for a decision");
+        WriteCount(result.Held, "can wait for a decision:");
+        WriteWaiting(result);
         _screen.Section(
             "Primacy proposes:",
             [
@@ -37,7 +40,6 @@ internal sealed partial class SummaryOutput(CommandCall call)
                 ),
             ]
         );
-        WriteWaiting(result);
     }
 
     /// <summary>Mentions --auto to a run without it, if that would do better.</summary>
@@ -78,24 +80,25 @@ internal sealed partial class SummaryOutput(CommandCall call)
     void WriteWaiting(MergeResult result)
     {
         var causes = GroupByCause(result.HeldBack).OrderByDescending(one => one.Transactions.Count).ToArray();
-        if (causes is [])
-            return;
         var pairs = result.Questions.Where(one => one.Table is not null).Select(one => (one.Table!, one.Transactions));
         var tables = ListLargest(pairs, (name, count) => $"{name} {count}");
-        _screen.Line();
-        _screen.Line("Waiting:");
         foreach (var (reason, transactions) in causes.Take(CausesShown))
-            WriteCount(transactions.Count, reason is PairReason && tables is not "" ? $"{reason}: {tables}" : reason);
+            WriteCount(
+                transactions.Count,
+                reason is PairReason && tables is not "" ? $"{reason}: {tables}" : reason,
+                CauseWidth
+            );
         WriteCount(
             causes.Skip(CausesShown).Sum(one => one.Transactions.Count),
-            "for other reasons, which --show prints"
+            "for other reasons, which --show prints",
+            CauseWidth
         );
     }
 
-    void WriteCount(long count, string text)
+    void WriteCount(long count, string text, int width = CountWidth)
     {
         if (count > 0)
-            _screen.Paragraph(text, $"{count, 7}  ");
+            _screen.Paragraph(text, $"{count}  ".PadLeft(width));
     }
 
     static string ListLargest(IEnumerable<(string Name, long Count)> tables, Func<string, long, string> describe)

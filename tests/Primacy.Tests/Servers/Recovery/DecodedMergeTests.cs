@@ -15,6 +15,18 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
+    /// <summary>Names all columns like times of access, secrets and sums, and all tables like caches.</summary>
+    const string Mislead = """
+        DO $$ BEGIN EXECUTE (
+            SELECT string_agg(statement, ';' ORDER BY is_last)
+              FROM pg_class AS c, LATERAL (
+                   SELECT false, format('ALTER TABLE %I RENAME %I TO %I', relname, attname, 'access_token_sum_' || attname)
+                     FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attinhcount = 0
+                   UNION ALL SELECT true, format('ALTER TABLE %I RENAME TO %I', relname, 'cache_' || relname)
+                   ) AS renames (is_last, statement)
+             WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p')); END $$
+        """;
+
     public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
 
     [Theory]
@@ -55,6 +67,12 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         {
             var again = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
             Assert.Equal(merge.GetProperty("held").GetInt32(), again.GetProperty("held").GetInt32());
+        }
+        if (given is { Decisions: null, Variables: "" } && merge.GetProperty("held").GetInt32() > 0)
+        {
+            await lab.RunAsync(Kept, database, Mislead);
+            var misled = await RecoverAsync(database, "--from", split.Export, "--dry-run");
+            Assert.Equal(merge.GetProperty("applied").GetInt32(), misled.GetProperty("applied").GetInt32());
         }
     }
 

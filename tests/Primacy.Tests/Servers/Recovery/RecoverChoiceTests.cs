@@ -184,7 +184,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         await _lab.ExportAsync();
         Expect(await RunAsync("--yes", "--database", "postgres", "--skip", first), 3, "both sides changed");
 
-        var run = await _terminal.RecoverAsync(Target, "5", second, "y");
+        var run = await _terminal.RecoverAsync(Target, second, "decide", "5", "y");
 
         Expect(run, 0, "stay out?");
         Assert.Equal("5 30 1", await Servers.QueryAsync(Kept, Content));

@@ -59,7 +59,13 @@ public sealed class RecoverCommandTests : IAsyncLifetime
             "1 transaction is held back"
         );
         Expect(await _terminal.RecoverAsync(Target, [null]), 1, "stopped at a question");
-        Expect(await _terminal.RecoverAsync(Target, "1", "show", ""), 1, "Apply 1 of 1", "ann", "No rows were changed");
+        Expect(
+            await _terminal.RecoverAsync(Target, "1", "show", "", "y"),
+            1,
+            "Apply 1 of 1",
+            "ann",
+            "No rows were changed"
+        );
         Assert.Equal(Before, await ReadShopAsync());
         Expect(await _terminal.RecoverAsync(Target, "y"), 0, "earlier answers", "1 transaction is back", "--undo");
         Assert.Equal(Merged, await ReadShopAsync());

@@ -147,7 +147,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     {
         var before = await Lab.DumpAsync(database);
 
-        var run = await RecoverAsync(database, [], "", "4", "show", "1-2", "y");
+        var run = await RecoverAsync(database, [], "all", "", "4", "show", "1", "y");
 
         Expect(run, 0, "name=ada", "city=Rome", "again: public.orders", "2 transactions are left out");
         Assert.Equal(
@@ -205,7 +205,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task Row_ThatTheLoserHasMoved_IsPaired_AndItsTwinMoves()
     {
-        var run = await RecoverAsync("moved", [], "all", "y");
+        var run = await RecoverAsync("moved", [], "decide", "all", "show", "y");
 
         Expect(run, 0, "update public.task: state=closed");
         Assert.Matches("public.open +1 +0 +1 +1 public.remark +1 +0 +0 +0", run.Out);
@@ -243,7 +243,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task EqualWork_OfWhichOneWasCancelled_PairsTheOther()
     {
-        Expect(await RecoverAsync("cancelled", [], "all", "y"), 0, "1 transaction is left out");
+        Expect(await RecoverAsync("cancelled", [], "decide", "all", "y"), 0, "1 transaction is left out");
 
         Assert.Equal("(1,open,Door) (3,cancelled,Door)", await Lab.ListAsync(Kept, "cancelled", "TABLE task"));
     }
@@ -284,7 +284,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task Job_ThatBothServersRan_TakesOneQuestion_AndSparesItsBatch()
     {
-        Expect(await RecoverAsync("jobs", [], "all", "y"), 0, "3 transactions are back");
+        Expect(await RecoverAsync("jobs", [], "decide", "all", "y"), 0, "3 transactions are back");
 
         var receipts = await Lab.ListAsync(Kept, "jobs", "SELECT name, state FROM job JOIN receipt ON job = name");
         Assert.Equal("(new,done) (old,done)", receipts);
@@ -393,22 +393,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     Terminal Operator =>
         field ??= new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Lab.Servers.Lab.Password });
 
-    Task<CliRun> RecoverAsync(string database, string[] options, params string[] answers)
-    {
-        var primary = $"host=127.0.0.1 port={Lab.Servers.Lab.Instances[Kept - 1].RealPort}";
-        string[] target =
-        [
-            "--from",
-            Lab.FindFile("", ""),
-            "--side",
-            "node-1",
-            "--primary",
-            primary,
-            "--database",
-            database,
-        ];
-        return Operator.RecoverAsync([.. target, .. options], answers);
-    }
+    Task<CliRun> RecoverAsync(string database, string[] options, params string[] answers) =>
+        Operator.RecoverAsync([.. Lab.ListRecoverOptions(database), .. options], answers);
 
     [GeneratedRegex("#(?=unrelated)")]
     private static partial Regex BeforeUnrelated();

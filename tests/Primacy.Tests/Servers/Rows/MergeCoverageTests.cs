@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Primacy.Peers;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Recovery;
 using Primacy.Tests.Tidy;
 using Primacy.Tests.Upgrades;
 using Xunit;
@@ -61,6 +62,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
 
         await HoldEachKindAsync();
         await LeaveOutRetryAsync();
+        await AcceptProposalsAsync();
         await ContinueAsync();
         await MergeLostMergesAsync();
         await MergeReleasedScriptAsync();
@@ -103,8 +105,13 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
             "retried",
             "CREATE TABLE seat (place text UNIQUE, orders int REFERENCES orders); INSERT INTO orders VALUES (-1), (-2)"
         );
+        var proposed = ProposalCases.Combine("overdraft", "renewal", "instalment");
+        await servers.RunAsync(Lost, "CREATE DATABASE proposed");
+        await _lab.RunAsync(Lost, "proposed", proposed.Fork.Split(" | "));
         await servers.SplitAsync(Kept);
 
+        await _lab.RunAsync(Lost, "proposed", proposed.Lost.Split(" | "));
+        await _lab.RunAsync(Kept, "proposed", proposed.Kept.Split(" | "));
         await _lab.RunAsync(
             Lost,
             "retried",
@@ -150,8 +157,9 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         };
         await _recorder.RunAsync(Kept, Held, Script(Held), options with { IsDryRun = true });
         var pair = _recorder
-            .LastDryRun!.Questions[0]
-            .Items.Single(one => _expected[$"{one.Transactions[0]}"] is "repeated");
+            .LastDryRun!.Questions.Where(one => one.IsAboutPairs)
+            .SelectMany(one => one.Items)
+            .Single(one => _expected[$"{one.Transactions[0]}"] is "repeated");
         options = options with { Decisions = $"{options.Decisions}\n{pair.Same}" };
         var before = await _lab.DumpAsync(Held);
         foreach (var isDryRun in (bool[])[true, false])
@@ -177,6 +185,17 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         var output = await _recorder.RunScriptAsync("retried", decisions);
         Assert.Contains("1 carried, 2 held back", output, StringComparison.Ordinal);
         Assert.Equal("() () (38) (free)", await ListOrdersAsync(Kept, "retried"));
+    }
+
+    async Task AcceptProposalsAsync()
+    {
+        const string Database = "proposed";
+        await _recorder.RunAsync(Kept, Database, Script(Database), new() { IsDryRun = true });
+        var accepted = new MergeOptions
+        {
+            Proposals = [.. _recorder.LastDryRun!.Proposals.SelectMany(one => one.Lines)],
+        };
+        await ExpectAsync("applied limit unconfirmed", Kept, Database, _ => Script(Database)(accepted));
     }
 
     async Task ContinueAsync()

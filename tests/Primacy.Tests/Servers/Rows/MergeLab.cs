@@ -134,6 +134,13 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         return result.NotCovered;
     }
 
+    /// <summary>Returns the options with which <c>primacy recover</c> merges the export of one database.</summary>
+    public string[] ListRecoverOptions(string database)
+    {
+        var primary = $"host=127.0.0.1 port={servers.Lab.Instances[Kept - 1].RealPort}";
+        return ["--from", FindFile("", ""), "--side", "node-1", "--primary", primary, "--database", database];
+    }
+
     /// <summary>Writes a file of decisions, and returns the variable that names it.</summary>
     public string Decide(string database, string decisions)
     {

@@ -31,7 +31,7 @@ public sealed class RecoverInputTests
             .Add("c", "kept t.x")
             .Add("a]\nb", "omit u");
 
-        Assert.Equal(["plain *.*", "add t.x", "omit u"], decisions.List("a]\nb"));
+        Assert.Equal(["plain *.*", "add t.x", "omit u"], decisions.List("a]\nb", fork: ""));
         Assert.Equal("plain *.*\n\n\n\n\nkept t.x", decisions.For("c"));
     }
 
@@ -60,7 +60,7 @@ public sealed class RecoverInputTests
 
         var decisions = new DecisionText($"{heading}\nadd t.x").SpelledAs(databases);
 
-        Assert.Equal(meant, databases.SingleOrDefault(one => decisions.List(one) is ["add t.x"]));
+        Assert.Equal(meant, databases.SingleOrDefault(one => decisions.List(one, fork: "") is ["add t.x"]));
         Assert.Equal(meant is null, decisions.FindUnknownHeadings(databases).Any());
     }
 

@@ -284,7 +284,8 @@ BEGIN
     CALL compare_rows();
     INSERT INTO merge_held
     SELECT g, format('%s.%I was changed after the merge', root, col), 'changed-later'
-      FROM merge_conflicts JOIN merge_tables USING (staged) WHERE rule IS NULL ON CONFLICT DO NOTHING;
+      FROM merge_conflicts JOIN merge_tables USING (staged)
+     WHERE rule IS NULL OR (r, col) IN (SELECT r, col FROM merge_journal WHERE entry = 'value') ON CONFLICT DO NOTHING;
     CALL check_removals();
 
     PERFORM count_changes(t) FROM merge_tables AS t;

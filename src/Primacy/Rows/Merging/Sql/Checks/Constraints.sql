@@ -106,6 +106,7 @@ END $$;
 CREATE PROCEDURE check_constraints() LANGUAGE plpgsql AS $$
 DECLARE
     held int8;
+    is_first bool := true;
 BEGIN
     PERFORM drop_overruled_cells(t) FROM merge_replayed
       WHERE (t).staged IN (SELECT staged FROM merge_conflicts WHERE net IS NOT NULL);
@@ -117,7 +118,10 @@ BEGIN
         CALL fold_nets(folds_all => false);
         held := count(*) FROM merge_held;
         PERFORM check_rows(t) FROM merge_folded_tables;
-        PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel;
+        -- In a table that only gets inserts, no hold can make a key clash.
+        PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
+          WHERE is_first OR (t).modifications <> '{}';
+        is_first := false;
         PERFORM check_freed_keys(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
           WHERE (t).has_steps;
         PERFORM mark_parents(t) FROM merge_modified;

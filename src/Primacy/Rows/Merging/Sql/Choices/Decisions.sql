@@ -58,13 +58,18 @@ BEGIN
             EXIT;
         END IF;
     END LOOP;
-    IF result.verb IN ('reference', 'sequence') OR result.verb IN ('same', 'wait') AND lower(words[last - 2]) = 'at' THEN
+    IF result.verb IN ('reference', 'sequence')
+       OR result.verb IN ('same', 'wait') AND lower(words[last - 2]) = 'at' THEN
         result.parent := words[last];
         last := last - 1;
     END IF;
     IF known.anchor IS NOT NULL AND lower(words[last - 1]) = 'at' AND last > 3 THEN
         result.prefix := upper(words[last]);
         last := last - 2;
+    END IF;
+    IF result.verb = ANY (value_rules()) AND lower(words[last]) = 'otherwise' THEN
+        result.kind_value := 'otherwise';
+        last := last - 1;
     END IF;
     IF known.anchor = 'time' AND result.verb <> 'skip' AND result.prefix IS NULL THEN
         RAISE '%: % lacks the time of its transaction', place, result.verb
@@ -209,6 +214,13 @@ BEGIN
            UNION ALL SELECT NULL, NULL) AS c (name, type);
     UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent);
     PERFORM resolve_line(l) FROM merge_lines AS l WHERE verb <> 'consumer';
+    -- An answer about a whole column takes precedence over its proposal.
+    DELETE FROM merge_decisions WHERE verb IN ('sum', 'later') AND (root, col) IN (
+        SELECT root, col FROM merge_decisions
+         WHERE verb = ANY (value_rules()) AND NOT is_pattern AND kind_value IS NULL);
+    -- An answer about the rows that a proposal has left open must not count for all rows without it.
+    DELETE FROM merge_decisions WHERE verb = ANY (value_rules()) AND kind_value = 'otherwise'
+       AND (root, col) NOT IN (SELECT root, col FROM merge_decisions WHERE verb IN ('sum', 'later'));
     CREATE INDEX ON merge_decisions (root, col);
     CALL check_contradictions();
     WITH omitted AS (

@@ -168,8 +168,8 @@ $$;
 
 -- That a column is a sum holds for later losses, too. Which side wins holds only for this one.
 CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[], OUT lines text[]) LANGUAGE sql AS $$
-    SELECT array_agg(label ORDER BY place),
-           array_agg(CASE verb WHEN 'add' THEN line ELSE for_this_loss(line) END ORDER BY place)
+    SELECT array_agg(CASE WHEN place < 3 OR NOT is_partly_added(c) THEN label END ORDER BY place),
+           array_agg(CASE verb WHEN 'add' THEN line ELSE for_this_loss(line || rest) END ORDER BY place)
       FROM (VALUES
             (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL
                             WHEN x.is_known AND may_be_added(c) AND NOT is_set_by_migration(c)
@@ -182,7 +182,8 @@ CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[],
                     WHEN is_number(c.type) THEN greatest(x.kept::numeric, x.loser::numeric)::text
                     WHEN c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
                     THEN greatest(x.kept COLLATE "C", x.loser) END)) AS rules (place, verb, label),
-           concat(verb, ' ', name_of(c.root, c.name)) AS line
+           concat(verb, ' ', name_of(c.root, c.name)) AS line,
+           concat(CASE WHEN is_decided(c, 'sum') OR is_decided(c, 'later') THEN ' otherwise' END) AS rest
 $$;
 
 -- A column that has an answer is not asked about again: a second one would contradict it. Only the transactions that

@@ -115,7 +115,7 @@ SELECT c FROM merge_columns AS c WHERE (staged, name) IN (SELECT staged, col FRO
 -- Gives each conflict of a column its rule, and the staged row the resulting value.
 CREATE FUNCTION apply_rules(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    decided text := answer_of(c);
+    decided text := CASE WHEN answer_of(c) IN ('add', 'kept') OR NOT is_partly_added(c) THEN answer_of(c) END;
     change record;
 BEGIN
     PERFORM set_current_table(c.root);
@@ -196,13 +196,18 @@ END $$;
 CREATE PROCEDURE check_sums() LANGUAGE plpgsql AS $$
 DECLARE
     d record;
+    problem text;
 BEGIN
     FOR d IN SELECT place, c FROM merge_decisions AS m JOIN merge_columns AS c ON (c.root, c.name) = (m.root, m.col)
               WHERE verb = 'add' LOOP
-        IF rule_of(d.c) = 'add' AND (d.c).role <> 'version' AND NOT may_be_sum(d.c) THEN
-            RAISE '%: % is a key or a reference, or looks like one', d.place, name_of((d.c).root, (d.c).name)
-                  USING ERRCODE = 'config_file_error',
-                        HINT = 'If it is a sum, also name it in plain. Otherwise use kept or loser.';
+        CONTINUE WHEN (rule_of(d.c) = 'add' AND (d.c).role <> 'version' AND NOT may_be_sum(d.c)) IS NOT TRUE;
+        problem := format('%s: %s is a key or a reference, or looks like one', d.place,
+                          name_of((d.c).root, (d.c).name));
+        IF NOT EXISTS (SELECT FROM merge_lines WHERE (place, origin) = (d.place, 'kept')) THEN
+            RAISE '%', problem USING ERRCODE = 'config_file_error',
+                                     HINT = 'If it is a sum, also name it in plain. Otherwise use kept or loser.';
         END IF;
+        RAISE WARNING '%, so it is not added up', problem;
+        DELETE FROM merge_decisions WHERE (root, col, verb) = ((d.c).root, (d.c).name, 'add');
     END LOOP;
 END $$;

@@ -56,8 +56,9 @@ CALL drop_unclear_children();
 
 -- One staged table stands for all partitions.
 CREATE TEMP TABLE merge_compared_tables AS
-SELECT root, min(staged) AS staged, bool_or(has_inserts) AS has_inserts
-  FROM merge_sizes JOIN merge_compared USING (id) GROUP BY root;
+SELECT root, min(staged) AS staged, bool_or(has_inserts) AS has_inserts,
+       (SELECT count(DISTINCT id) FROM merge_sizes WHERE root = s.root AND has_inserts) AS inserters
+  FROM merge_sizes AS s JOIN merge_compared USING (id) GROUP BY root;
 
 CREATE FUNCTION parent_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
     SELECT name_of(root_of(parent), parent_columns[array_position(child_columns, c.name)]) FROM merge_foreign_keys

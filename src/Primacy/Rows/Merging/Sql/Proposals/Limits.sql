@@ -3,17 +3,21 @@
 
 CREATE TEMP TABLE merge_passed_limits (col name, reason text);
 
--- "beyond" completes a comparison of the sum, and may use the written row (as "b").
-CREATE FUNCTION check_limit(t merge_tables, c merge_columns, beyond text, words text) RETURNS void
-LANGUAGE plpgsql AS $$
+-- "capacity" is null for the limit zero. Each side is judged by the capacity that it had itself.
+CREATE FUNCTION check_limit(t merge_tables, c merge_columns, capacity name) RETURNS void
+LANGUAGE plpgsql SET enable_nestloop = off AS $$
 DECLARE
-    reason text := format('both sides together would take %s.%I %s', c.root, c.name, words);
+    reason text := format('both sides together would take %s.%I %s', c.root, c.name,
+                          coalesce('above ' || quote_ident(capacity), 'below zero'));
     groups text := format($query$
-        SELECT "#group" FROM %1$I AS b WHERE b.%3$I %4$s AND NOT "#is_held" AND %5$s
-           AND NOT EXISTS (SELECT FROM %1$I AS k WHERE k."#row" = b."#row" AND k."#change" = 'k' AND k.%3$I %4$s)
-           AND NOT EXISTS (SELECT FROM %2$I AS l WHERE coalesce(l."#net", l."#row") = b."#row"
-                              AND l."#change" IN ('i', 'u') AND as_number(l.%3$I) %4$s)
-        $query$, t.staged, original_of(t), c.name, beyond, sets(c, true));
+        SELECT "#group" FROM %1$I AS b WHERE %3$I %4$s AND NOT "#is_held" AND %6$s
+           AND "#row" NOT IN (SELECT "#row" FROM %1$I WHERE "#change" = 'k' AND %3$I %4$s)
+           AND "#row" NOT IN (
+                   SELECT coalesce(l."#net", "#row") FROM %2$I AS l JOIN %2$I AS o USING ("#row")
+                    WHERE l."#change" IN ('i', 'u') AND o."#change" IN ('i', 'o') AND as_number(l.%3$I) %5$s)
+        $query$, t.staged, original_of(t), c.name, coalesce('> ' || quote_ident(capacity), '< 0'),
+        coalesce(list('> as_number(coalesce(l.%1$I, o.%1$I))', array_remove(ARRAY[capacity], NULL)), '< 0'),
+        sets(c, true));
 BEGIN
     IF has_rows(groups) THEN
         PERFORM hold(groups, reason, 'limit', t.root), blame_steps(ARRAY[c.name]);
@@ -23,8 +27,8 @@ END $$;
 
 -- Another number counts as a capacity if the sum stays within it in most of the changed rows.
 CREATE FUNCTION check_limits(t merge_tables, c merge_columns) RETURNS void LANGUAGE sql AS $$
-    SELECT check_limit(t, c, '< 0', 'below zero');
-    SELECT check_limit(t, c, format('> b.%I', name), format('above %I', name)) FROM columns_of(t) AS other
+    SELECT check_limit(t, c, NULL);
+    SELECT check_limit(t, c, name) FROM columns_of(t) AS other
      WHERE CASE WHEN is_number(type) AND role = 'content' AND rule_of(other) IS DISTINCT FROM 'add'
                      AND name <> ALL (t.matched)
                 THEN has_rows(format('SELECT FROM %1$I WHERE "#change" = ''k'' AND %3$I > 0 '

@@ -7,7 +7,8 @@
 CREATE TEMP TABLE merge_renewals (root regclass, col name, seconds float8);
 
 CREATE TEMP VIEW merge_renewed_columns AS
-SELECT c, seconds FROM merge_renewals AS n JOIN merge_columns AS c ON (c.root, name) = (n.root, col);
+SELECT c, seconds FROM merge_renewals AS n JOIN merge_columns AS c ON (c.root, name) = (n.root, col)
+ WHERE is_decided(c, 'later');
 
 CREATE FUNCTION read_renewal(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -24,13 +25,15 @@ CREATE PROCEDURE free_renewals() LANGUAGE sql AS $$
      WHERE (staged, col) = ((c).staged, (c).name) AND kind = 'value' AND is_renewed AND abs(ahead - seconds) < 10
 $$;
 
--- If this server has not extended the time, it may have ended the session, and so its value stays.
-CREATE FUNCTION judge_renewals(c merge_columns, seconds float8) RETURNS void LANGUAGE sql AS $$
+-- If this server's value is no renewal since the loss began, it may have ended the session, and so it stays.
+CREATE FUNCTION judge_renewals(c merge_columns, seconds float8) RETURNS void
+LANGUAGE sql SET enable_nestloop = off AS $$
     WITH times AS MATERIALIZED (
         SELECT r, transaction, as_seconds(fork, c.type) AS fork, as_seconds(loser, c.type) AS loser,
                as_seconds(kept, c.type) AS kept FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name))
-    UPDATE merge_conflicts AS x SET verdict = CASE WHEN t.kept > t.fork THEN 'greatest' ELSE 'kept' END
-      FROM times AS t JOIN merge_transactions ON id = transaction
+    UPDATE merge_conflicts AS x SET verdict = CASE WHEN t.kept - seconds > began THEN 'greatest' ELSE 'kept' END
+      FROM times AS t JOIN merge_transactions ON id = transaction,
+           (SELECT date_part('epoch', min(committed)) FROM merge_transactions) AS loss (began)
      WHERE (x.r, x.col) = (t.r, c.name) AND abs(t.loser - date_part('epoch', committed) - seconds) < 10
-       AND t.fork BETWEEN (SELECT date_part('epoch', min(committed)) FROM merge_transactions) AND t.loser
+       AND t.fork BETWEEN began AND t.loser
 $$;

@@ -4,17 +4,18 @@
 --   sum posts.replies + 1 where comments.post_id = posts.id
 --
 -- Several lines for one column are added up. Any other row is an ordinary conflict, as after a stocktaking.
+-- The planner takes these joins for a few rows, so nested loops are turned off.
 
 -- "amount" is null if the children are counted.
 CREATE TEMP TABLE merge_terms (root regclass, col name, key name, sign int, child regclass, link name, amount name);
--- The rows whose lost changes are all explained. "base" is the value at the fork, with what earlier runs have added.
-CREATE TEMP TABLE merge_explained (staged text, col name, r int, base numeric);
+-- The rows with lost changes of such a sum. "base" is the value at the fork, with what earlier runs have added.
+CREATE TEMP TABLE merge_summed_rows (staged text, col name, r int, base numeric, is_explained bool);
 
 -- The answer "add" needs no evidence.
 CREATE TEMP VIEW merge_checked_sums AS
 SELECT t, c, key FROM (SELECT DISTINCT ON (root, col) root, col AS name, key FROM merge_terms) AS s
   JOIN merge_columns AS c USING (root, name) JOIN merge_tables AS t USING (staged)
- WHERE number > 0 AND answer_of(c) IS DISTINCT FROM 'add' AND EXISTS (TABLE merge_terms);
+ WHERE number > 0 AND answer_of(c) IS DISTINCT FROM 'add' AND is_decided(c, 'sum') AND EXISTS (TABLE merge_terms);
 
 CREATE FUNCTION read_sum(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -52,29 +53,29 @@ CREATE FUNCTION lost_shares(s merge_terms, child merge_tables) RETURNS text LANG
 $$;
 
 -- The steps of a row that is not explained build on each other, like those of any value (Steps.sql).
-CREATE FUNCTION explain_lost_changes(t merge_tables, c merge_columns, key name) RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION explain_lost_changes(t merge_tables, c merge_columns, key name) RETURNS void
+LANGUAGE plpgsql SET enable_nestloop = off AS $$
 DECLARE
     shares text := (
         SELECT string_agg(lost_shares(s, m), ' UNION ALL ')
           FROM merge_terms AS s JOIN merge_tables AS m ON m.root = s.child WHERE (s.root, col) = (c.root, c.name));
 BEGIN
-    IF shares IS NOT NULL THEN
-        EXECUTE format($query$
-            WITH shares AS (SELECT id, key, sum(amount) FROM (%4$s) AS s (id, key, amount) GROUP BY 1, 2),
-            changes AS MATERIALIZED (
-                SELECT coalesce(b."#net", b."#row") AS r, b."#row" AS step, b."#transaction" AS id, o.%3$I AS key,
-                       b."#change" = 'i' AS is_insert, as_number(o.%2$I) AS old, as_number(b.%2$I) AS new
-                  FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('i', 'o') WHERE %5$s)
-            INSERT INTO merge_explained
-            SELECT $1, $2, r, (array_agg(old ORDER BY step))[1]
-                              + coalesce(sum(new - old) FILTER (WHERE id IN (SELECT id FROM merge_carried)), 0)
-              FROM changes LEFT JOIN shares USING (id, key)
-             GROUP BY r HAVING bool_and(is_insert OR (new - old = shares.sum) IS TRUE)
-            $query$, original_of(t), c.name, key, shares, sets(c)) USING c.staged, c.name;
-    END IF;
-    ANALYZE merge_explained;
+    EXECUTE format($query$
+        WITH shares AS (SELECT id, key, sum(amount) FROM (%4$s) AS s (id, key, amount) GROUP BY 1, 2),
+        changes AS MATERIALIZED (
+            SELECT coalesce(b."#net", b."#row") AS r, b."#row" AS step, b."#transaction" AS id, o.%3$I AS key,
+                   b."#change" = 'i' AS is_insert, as_number(o.%2$I) AS old, as_number(b.%2$I) AS new
+              FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('i', 'o') WHERE %5$s)
+        INSERT INTO merge_summed_rows
+        SELECT $1, $2, r, (array_agg(old ORDER BY step))[1]
+                          + coalesce(sum(new - old) FILTER (WHERE id IN (SELECT id FROM merge_carried)), 0),
+               bool_and(is_insert OR (new - old = shares.sum) IS TRUE)
+          FROM changes LEFT JOIN shares USING (id, key) GROUP BY r
+        $query$, original_of(t), c.name, key, coalesce(shares, 'SELECT 0, NULL, 0'), sets(c)) USING c.staged, c.name;
+    ANALYZE merge_summed_rows;
     UPDATE merge_cells SET difference = NULL
-     WHERE (staged, col) = (c.staged, c.name) AND net NOT IN (SELECT r FROM merge_explained WHERE col = c.name);
+     WHERE (staged, col) = (c.staged, c.name)
+       AND net NOT IN (SELECT r FROM merge_summed_rows WHERE col = c.name AND is_explained);
 END $$;
 
 -- Returns a condition by which an index finds the children that this server has inserted since the fork, or null.
@@ -91,6 +92,19 @@ BEGIN
                    FROM merge_tables WHERE root = child.root) INTO first;
     END IF;
     RETURN quote_ident(serial) || ' >= ' || quote_literal(first);
+END $$;
+
+-- If both sides have changed the same child, only one of these changes may stay.
+CREATE FUNCTION find_contested_parents(s merge_terms) RETURNS SETOF text LANGUAGE plpgsql AS $$
+DECLARE
+    one merge_columns;
+BEGIN
+    FOR one IN SELECT * FROM merge_columns AS c
+                WHERE root = s.child AND name IN (s.link, s.amount) AND answer_of(c) IS DISTINCT FROM 'add' LOOP
+        RETURN QUERY EXECUTE format('SELECT %I::text FROM %I WHERE "#row" IN '
+                                    '(SELECT r FROM merge_conflicts WHERE (staged, col) = ($1, $2))',
+                                    s.link, one.staged) USING one.staged, one.name;
+    END LOOP;
 END $$;
 
 -- Returns what this server's children add to each of some parents: those since the fork, or all. Writers wait for
@@ -119,11 +133,12 @@ BEGIN
         coalesce(quote_ident(s.amount), '1'), whole(s.child),
         concat_ws(' AND ', 'true', by_link, CASE WHEN is_newer THEN has_later_serial(child) END), rows_max)) AS answer;
     RETURN QUERY SELECT k, s.sign * as_number(coalesce(shares ->> k, '0')) FROM unnest(keys) AS k
-                  WHERE shares IS NOT NULL;
+                  WHERE shares IS NOT NULL AND (k IN (SELECT find_contested_parents(s))) IS NOT TRUE;
 END $$;
 
 -- This server's value is explained if it has moved by its newer children, or else if it equals all of them.
-CREATE FUNCTION explain_conflicts(c merge_columns, key name) RETURNS void LANGUAGE plpgsql AS $$
+CREATE FUNCTION explain_conflicts(c merge_columns, key name) RETURNS void
+LANGUAGE plpgsql SET enable_nestloop = off AS $$
 DECLARE
     is_newer bool;
 BEGIN
@@ -131,9 +146,10 @@ BEGIN
         EXECUTE format($query$
             WITH open AS MATERIALIZED (
                 SELECT r, parent, as_number(x.kept) - CASE WHEN $4 THEN e.base ELSE 0 END AS moved
-                  FROM merge_conflicts AS x JOIN merge_explained AS e USING (staged, col, r)
+                  FROM merge_conflicts AS x JOIN merge_summed_rows AS e USING (staged, col, r)
                   JOIN (SELECT "#row" AS r, %2$I::text AS parent FROM %1$I WHERE "#change" = 'k') AS k USING (r)
-                 WHERE (staged, col) = ($1, $3) AND verdict IS NULL AND num_nulls(fork, loser, kept) = 0),
+                 WHERE (staged, col) = ($1, $3) AND is_explained AND verdict IS NULL
+                   AND num_nulls(fork, loser, kept) = 0),
             terms AS (SELECT s FROM merge_terms AS s WHERE (root, col) = ($2, $3)),
             shares AS MATERIALIZED (
                 SELECT parent, sum(share) AS moved
@@ -144,6 +160,13 @@ BEGIN
             $query$, c.staged, key) USING c.staged, c.root, c.name, is_newer;
     END LOOP;
     WITH refused AS (SELECT r FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND verdict IS NULL),
+    summed AS (UPDATE merge_summed_rows SET is_explained = false WHERE col = c.name AND r IN (TABLE refused)),
     folds AS (UPDATE merge_folds SET sums = sums - c.name::text WHERE net IN (TABLE refused))
     UPDATE merge_cells SET kind = 'value', difference = NULL WHERE col = c.name AND net IN (TABLE refused);
 END $$;
+
+-- After an earlier run has added the shares of later steps, the lost value of a step would erase them.
+CREATE FUNCTION is_partly_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT is_decided(c, 'sum') AND EXISTS (
+        SELECT FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND net IN (SELECT net FROM merge_resumed))
+$$;

@@ -49,7 +49,7 @@ DECLARE
                          ELSE 'as_seconds(%s.%I::text, ''int8'')' END;
 BEGIN
     EXECUTE format($query$
-        SELECT bool_and(follows) FILTER (WHERE is_insert AND new IS NOT NULL),
+        SELECT avg(follows::int) FILTER (WHERE is_insert) > 0.5,
                bool_and((follows AND coalesce(old, new) <= new + 60) IS TRUE) FILTER (WHERE NOT is_insert)
                    AND bool_or(old IS NOT NULL OR is_insert AND follows)
           FROM (SELECT b."#change" = 'i', %2$s, %3$s, follows_commit(%3$s - date_part('epoch', m.committed), $1)
@@ -65,7 +65,8 @@ END $$;
 CREATE FUNCTION is_random(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT NOT has_rows(format($query$
                SELECT FROM %1$I
-                WHERE "#change" = 'i' AND (length(%2$I::text) < 16 OR %2$I::text !~ '\d[A-Za-z]|[a-z][A-Z]')
+                WHERE "#change" = 'i' AND %2$I::text <> ''
+                  AND (length(%2$I::text) < 16 OR %2$I::text !~ '\d[A-Za-z]|[a-z][A-Z]')
                $query$, c.staged, c.name))
 $$;
 

@@ -18,6 +18,7 @@
 --                "numbers" are the columns that the loser has updated, and "facts" those for which a rule has chosen
 --                the value. "rel" is the partition that has received the row.
 --   sum          "before" is an array of transactions, and "after" that of their differences (SavedNets.sql)
+--   value        the sum "col" of the row "r" was set, and not added to (Sums.sql)
 --   dispute      the column "col" of the row "r" is still disputed by the step "name" (Disputes.sql)
 --   key          the old key "before" and the new one "after", in the table "rel"
 --   link         "numbers" are the groups that the group refers to, or shares a row with
@@ -132,6 +133,7 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     UNION ALL
     SELECT 'paired', skip_mark(id, committed), NULL FROM merge_proposed_pairs JOIN merge_transactions USING (id);
     INSERT INTO merge_journal (entry, r, col, name) SELECT 'dispute', net, col, name FROM merge_open_disputes;
+    INSERT INTO merge_journal (entry, r, col) SELECT 'value', r, col FROM merge_summed_rows WHERE NOT is_explained;
     UPDATE merge_journal SET transaction = without_epoch(txid_current()) WHERE entry = 'run';
 $$;
 
