@@ -21,10 +21,14 @@ internal sealed record ColumnChange(LostWork Work, LostModification Row, string?
         ).ToLookup(one => one.Column, one => one.Change);
 
     /// <summary>A rule changes nothing for a row that one transaction alone has written.</summary>
-    public static bool HaveOtherWriters(IEnumerable<ColumnChange> changes) =>
+    /// <remarks>A row that a merge or an undo has written last counts as old, but may have another value.</remarks>
+    public static bool HaveOtherWriters(IGrouping<ComparedColumn, ColumnChange> changes) =>
         changes
             .GroupBy(one => one.Row.Before.Identity)
-            .Any(row => row.Count() > 1 || row.First().Row.Kept is not { IsOld: true });
+            .Any(row =>
+                row.ToArray() is not [{ Row.Kept: { IsOld: true } kept } only]
+                || kept.ValueOf(changes.Key) != only.Before
+            );
 
     public static decimal? ParseNumber(string? text) =>
         decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number)

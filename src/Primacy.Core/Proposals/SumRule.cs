@@ -14,10 +14,20 @@ internal static partial class SumRule
     const int SampleSize = 200;
 
     /// <param name="unexplained">Gets the transactions that have changed a proposed sum in another way.</param>
-    public static Proposal? Propose(ComparedColumn column, ColumnChange[] changes, HashSet<long> unexplained)
+    public static Proposal? Propose(ComparedColumn column, ColumnChange[] changes, HashSet<long> unexplained) =>
+        column.IsNumber
+            ? ListKeys(changes[0].Row.Before.Table)
+                .Select(key => Propose(column, key, changes, unexplained))
+                .FirstOrDefault(proposal => proposal is not null)
+            : null;
+
+    static Proposal? Propose(
+        ComparedColumn column,
+        ComparedColumn key,
+        ColumnChange[] changes,
+        HashSet<long> unexplained
+    )
     {
-        if (!column.IsNumber || FindKey(changes[0].Row.Before.Table) is not { } key)
-            return null;
         List<Term> terms = [];
         var rest = Array.FindAll(changes, one => DifferenceOf(one) is not (null or 0));
         List<ColumnChange> explained = [];
@@ -41,10 +51,13 @@ internal static partial class SumRule
         );
     }
 
-    static ComparedColumn? FindKey(ComparedTable table) =>
-        Array.FindAll(table.Columns, one => one.IsNaming) is [var only]
-            ? only
-            : Array.Find(table.Columns, one => one is { IsNaming: true, IsUnique: true });
+    /// <summary>A row is also known by a reference in a unique key, as an inventory is by its product.</summary>
+    static IEnumerable<ComparedColumn> ListKeys(ComparedTable table)
+    {
+        var naming = Array.FindAll(table.Columns, one => one.IsNaming);
+        var references = table.Keys.SelectMany(key => key.Columns).Where(one => one.Parent is not null);
+        return naming.Where(one => one.IsUnique || naming.Length == 1).Union(references);
+    }
 
     static decimal? DifferenceOf(ColumnChange change) => ParseNumber(change.After) - ParseNumber(change.Before);
 
@@ -64,7 +77,9 @@ internal static partial class SumRule
         from link in row.Cells
         where link.Value == change.Row.Before.ValueOf(key) && link.Column != key && !link.Column.IsUnique
         where link.Column.Parent is null || link.Column.Parent == key.FullName || link.Column.Parent == key.Parent
-        from amount in row.Table.Columns.Where(one => one is { IsNumber: true, Role: ColumnRole.Content }).Append(null)
+        from amount in row
+            .Table.Columns.Where(one => one is { IsNumber: true, Role: ColumnRole.Content, Parent: null })
+            .Append(null)
         from sign in (int[])[1, -1]
         select new Term(key, row.Table, link.Column, amount, sign);
 

@@ -211,7 +211,9 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"An earlier merge has applied {Transactions(report.Earlier)}.";
         if (report.Held > 0)
             yield return $"{TransactionsAre(report.Held)} {(report.Undo ? "not undone" : "held back")}.";
-        if (report.Skipped > 0)
+        if (report.Skipped > 0 && report.Databases.Any(one => one is { Committed: false, ChangesChoice: true }))
+            yield return $"{Transactions(report.Skipped)} would be left out for good.";
+        else if (report.Skipped > 0)
             yield return $"{TransactionsAre(report.Skipped)} left out for good.";
         foreach (var database in failed)
             yield return $"The run in the database {database} failed.";

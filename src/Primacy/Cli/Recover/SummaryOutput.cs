@@ -62,12 +62,12 @@ internal sealed partial class SummaryOutput(CommandCall call)
         var pairs = HumanReadable.Count(proposal.Lines.Count, "transaction");
         var action = proposal.Rule switch
         {
-            Proposal.Sum => "add both changes",
-            Proposal.Clock => "keep the later time",
-            Proposal.Unique => $"leave out {pairs}",
-            _ => $"let {pairs} wait",
+            Proposal.Sum => "add both changes where",
+            Proposal.Clock => "keep the later time where",
+            Proposal.Unique => $"leave out {pairs};",
+            _ => $"let {pairs} wait;",
         };
-        return Shorten($"{subject}: {action}; {proposal.Evidence}");
+        return Shorten($"{subject}: {action} {proposal.Evidence}");
     }
 
     /// <summary>Joins the reasons that differ only by the transaction which they name.</summary>

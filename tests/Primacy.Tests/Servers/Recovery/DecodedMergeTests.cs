@@ -15,25 +15,31 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
-    /// <summary>Names all columns like times of access, secrets and sums, and all tables like caches.</summary>
-    const string Mislead = """
-        DO $$ BEGIN EXECUTE (
-            SELECT string_agg(statement, ';' ORDER BY is_last)
-              FROM pg_class AS c, LATERAL (
-                   SELECT false, format('ALTER TABLE %I RENAME %I TO %I', relname, attname, 'access_token_sum_' || attname)
-                     FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attinhcount = 0
-                   UNION ALL SELECT true, format('ALTER TABLE %I RENAME TO %I', relname, 'cache_' || relname)
-                   ) AS renames (is_last, statement)
-             WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p')); END $$
-        """;
+    /// <summary>Cases that hold work back run again, with names that suggest a cache, a secret or a sum.</summary>
+    static readonly Dictionary<string, MergeCase> All = new([
+        .. MergeCases.All,
+        .. from one in MergeRepeatCases.All.Concat(MergeStepCases.All)
+        let given = one.Value
+        where given is { Decisions: null, Variables: "" } && SomeHeld().IsMatch(given.Printed)
+        select KeyValuePair.Create(
+            $"misnamed_{one.Key}",
+            given with
+            {
+                Fork = Mislead(given.Fork),
+                Lost = Mislead(given.Lost),
+                Kept = Mislead(given.Kept),
+                Query = Mislead(given.Query),
+            }
+        ),
+    ]);
 
-    public static TheoryData<string> Cases => [.. MergeCases.All.Keys];
+    public static TheoryData<string> Cases => [.. All.Keys];
 
     [Theory]
     [MemberData(nameof(Cases))]
     public async Task Recover_LeavesTheExpectedRows_AndItsUndoTheFormerOnes(string database)
     {
-        var (given, lab) = (MergeCases.All[database], split.Lab);
+        var (given, lab) = (All[database], split.Lab);
         var before = await lab.DumpAsync(database);
         var decisions = split.Files[$"{database}.txt"];
         await File.WriteAllTextAsync(
@@ -68,13 +74,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             var again = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
             Assert.Equal(merge.GetProperty("held").GetInt32(), again.GetProperty("held").GetInt32());
         }
-        if (given is { Decisions: null, Variables: "" } && merge.GetProperty("held").GetInt32() > 0)
-        {
-            await lab.RunAsync(Kept, database, Mislead);
-            var misled = await RecoverAsync(database, "--from", split.Export, "--dry-run");
-            Assert.Equal(merge.GetProperty("applied").GetInt32(), misled.GetProperty("applied").GetInt32());
-        }
     }
+
+    static string Mislead(string sql) => UsualName().Replace(sql, "cache_access_token_sum_$0");
 
     static string TextOf(JsonElement merge) =>
         $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back\n"
@@ -99,6 +101,12 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         return JsonElement.Parse(run.Out);
     }
 
+    [GeneratedRegex("^[0-9]+ carried, [1-9] held back$")]
+    private static partial Regex SomeHeld();
+
+    [GeneratedRegex(@"\b(person|invoice|payment|role|city|seat|credit|balance|expires|status|\w+_at)\b")]
+    private static partial Regex UsualName();
+
     [GeneratedRegex("[0-9]+ carried, [0-9]+ held back")]
     private static partial Regex Counts();
 
@@ -120,9 +128,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
             await Lab.SplitDatabasesAsync(
-                MergeCases.All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
+                All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
             );
-            foreach (var database in MergeCases.All.Keys)
+            foreach (var database in All.Keys)
                 await Lab.RunAsync(Lost, database, $"BEGIN; {LogSequences}; ROLLBACK");
             // A commit would be a lost transaction, but a rollback does not flush the WAL.
             await Lab.Servers.RunAsync(Lost, "CHECKPOINT");

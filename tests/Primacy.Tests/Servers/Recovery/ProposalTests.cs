@@ -85,7 +85,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(
             await RecoverAsync(Database, [], "y"),
             3,
-            "t_sales.v, 3 rows: add both changes; it follows c_sales.n",
+            "t_sales.v, 3 rows: add both changes where it follows c_sales.n",
             "3  may have been entered again: c_instalment 3",
             "6 transactions are back"
         );
@@ -95,6 +95,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 0);
         Expect(await RecoverAsync(Database, ["--yes"]), 3, "15 transactions are held back");
         Expect(await RecoverAsync(Database, ["--answers"]), 0, "no answers are kept");
+        Expect(await RecoverAsync(Database, ["--yes", "--auto"]), 3, "6 transactions are back");
     }
 
     [Fact]

@@ -115,7 +115,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
 
         await RenameAsync("rob", "bob");
         _terminal.Meanwhile = () => _lab.RunAsync(Kept, "store", "UPDATE products SET stock = 35");
-        Expect(await _terminal.RecoverAsync(merge, "y"), 3, "Rows that both sides changed");
+        Expect(await _terminal.RecoverAsync(merge, "show", "y"), 3, "Rows that both sides changed");
         Assert.Equal(Merged, await ReadShopAsync());
 
         await RenameAsync("bob", "rob");

@@ -39,7 +39,7 @@ public sealed class RecoverServiceTests
         await servers.RunAsync(2, "UPDATE products SET stock = stock - 5");
         await service.NotifiedAsync("primacy recover orders");
 
-        Expect(await terminal.RecoverAsync(Orders(), "1", "y"), 0, "back on node-2", "The alert is resolved");
+        Expect(await terminal.RecoverAsync(Orders(), "decide", "1", "y"), 0, "back on node-2", "The alert is resolved");
         Assert.True(Assert.Single(await service.ReadMergedAsync()));
         await Eventually.Holds(ShowsWarningAsync, "the status shows the warning");
         await service.PageShowsAsync("/clusters/orders", "<code>primacy rescue ");

@@ -155,6 +155,8 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
                 false
             ),
         };
+        var migrated = options with { IsDryRun = true, AreDefinitionsApplied = true };
+        Assert.DoesNotContain("definitions", (await _recorder.RunAsync(Kept, Held, Script(Held), migrated)).Values);
         await _recorder.RunAsync(Kept, Held, Script(Held), options with { IsDryRun = true });
         var pair = _recorder
             .LastDryRun!.Questions.Where(one => one.IsAboutPairs)

@@ -218,6 +218,16 @@ INSERT INTO failing VALUES (0)
 -- lost export
 INSERT INTO unlogged VALUES ('lost'); ALTER TABLE unlogged SET UNLOGGED
 
+-- A name that suggests a migration, in the rows of ordinary work.
+-- fork
+CREATE TABLE bird_migration_notes (note text, api_token text);
+-- lost applied
+INSERT INTO bird_migration_notes VALUES (repeat('stork ', 20), 'none'); INSERT INTO log VALUES ('stork')
+-- lost applied
+INSERT INTO bird_migration_notes VALUES (repeat('crane ', 20), 'none'); INSERT INTO log VALUES ('crane')
+-- lost applied
+INSERT INTO bird_migration_notes VALUES (repeat('swift ', 20), 'none'); INSERT INTO log VALUES ('swift')
+
 -- Neighbours.
 -- fork
 CREATE TABLE published (line text); CREATE PUBLICATION news FOR TABLE published;

@@ -22,6 +22,12 @@ internal static class ProposalCases
             },
             ["money"] = new("numeric(9,2) DEFAULT 300", [Book("8.5"), Book("-4")], [Book("60")], "v = 364.5"),
             ["sales"] = new("int DEFAULT 300", [Sell(8)], [Sell(60)], "v = 232"),
+            ["inventory"] = new("int", [Ship(8)], [Ship(60)], "(SELECT v FROM inventory WHERE article = r.id) = 232")
+            {
+                Constraint =
+                    "CREATE TABLE inventory (id serial PRIMARY KEY, article int UNIQUE REFERENCES {t}, v int); "
+                    + "INSERT INTO inventory (article, v) SELECT id, 300 FROM {t}",
+            },
             ["debt"] = new("int DEFAULT -300", [Book("-8")], [Book("-60")], "v = -368"),
             ["one_delivery"] = new(
                 "int DEFAULT 300",
@@ -127,6 +133,8 @@ internal static class ProposalCases
     static string Book(string amount) => $"{Set($"v + {amount}")}; {Add(amount)}";
 
     static string Correct(int by) => $"{Set($"v + {by}")}; UPDATE {{c}} SET n = n + {by} WHERE parent = {{k}}";
+
+    static string Ship(int pieces) => $"UPDATE inventory SET v = v - {pieces} WHERE article = {{k}}; {Add(pieces)}";
 
     static string Sell(int pieces) => $"{Set($"v - {pieces}")}; {Add(pieces)}";
 }

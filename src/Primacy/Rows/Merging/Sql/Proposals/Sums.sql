@@ -34,6 +34,9 @@ BEGIN
                     HINT = 'Write, for example: sum users.credit + topups.cents where topups.user_id = users.id';
     END IF;
     INSERT INTO merge_terms SELECT * FROM unnest(terms) EXCEPT TABLE merge_terms;
+    -- An amount is no reference, even if it equals the key of a lost row.
+    INSERT INTO merge_decisions (place, verb, root, col, is_pattern)
+    SELECT l.place, 'plain', child, amount, false FROM unnest(terms) WHERE amount IS NOT NULL;
 END $$;
 
 CREATE FUNCTION as_number(value text) RETURNS numeric IMMUTABLE LANGUAGE sql AS $$
