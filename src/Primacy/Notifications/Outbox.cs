@@ -145,7 +145,10 @@ internal sealed partial class Outbox : IDisposable
         var notifier = receiver.Options.Open(
             new NotifierContext(name, webUrl, _time) { Templates = receiver.Templates }
         );
-        var repeats = new RepeatScheduler(incident => routing.RepeatInterval(name, notifier.ResendInterval, incident));
+        var repeats = new RepeatScheduler(
+            incident => routing.RepeatInterval(name, notifier.ResendInterval, incident),
+            needsResend: notifier.ResendInterval is not null
+        );
         IReadOnlyList<IDeliveryStore> stores = [_unjournaled, _journaled];
         var context = new PipelineContext(name, stores, repeats, _mutes, _replicas, _metrics, _time);
         var grouping = new GroupStage(notifier is IGroupNotifier ? receiver.Grouping : null, routing.LabelsOf);

@@ -9,7 +9,8 @@ namespace Primacy.Notifications.Pipeline;
 /// from the journal after a restart, so that it does not depend on a writable disk.
 /// </summary>
 /// <param name="intervalOf">Returns the repeat interval of an incident; null for never.</param>
-internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
+/// <param name="needsResend">True if the receiver would end an alert that is not repeated.</param>
+internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf, bool needsResend)
 {
     /// <summary>
     /// Period in which the end of an incident is sent again to receivers that need resends. Alertmanager asks its
@@ -64,19 +65,16 @@ internal sealed class RepeatScheduler(Func<Incident, TimeSpan?> intervalOf)
         var current = repeat.Refresh();
         if (current is null)
             _repeats.TryRemove(repeat.Incident, out _);
-        else if (
-            intervalOf(current.Delivery.Event.Incident) is null
-            && intervalOf(repeat.Delivery.Event.Incident) is { } former
-        )
+        if (needsResend || current?.Delivery.Event.Incident is not { Loss: { } loss } incident)
+            return current;
+        if (!loss.AwaitsDecisions() || intervalOf(incident) is not { } interval)
+            return current;
+        // A merge has reported these transactions. Reminders resume if it is undone.
+        _repeats[repeat.Incident] = repeat with
         {
-            // It may need reminders again, as a loss does after an undo.
-            _repeats[repeat.Incident] = repeat with
-            {
-                DueAt = repeat.DueAt + former,
-            };
-            return null;
-        }
-        return current;
+            DueAt = repeat.DueAt + interval,
+        };
+        return null;
     }
 
     public void ScheduleRetry(QueuedDelivery repeat, DateTimeOffset at) =>

@@ -61,9 +61,6 @@ internal sealed class Routing(
         // The incident of a cluster that is no longer monitored would never resolve, and its repeats would never end.
         if (!clusters.ContainsKey(incident.Cluster))
             return null;
-        // A person has seen these transactions, and they lose nothing by waiting.
-        if (incident.Loss?.AwaitsDecisions() is true)
-            return refresh;
         TimeSpan?[] wishes = [refresh, .. RoutesTo(receiver, incident).Select(route => route.RepeatInterval)];
         return wishes.Min();
     }

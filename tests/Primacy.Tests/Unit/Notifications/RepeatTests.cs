@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Pipeline;
@@ -73,6 +74,34 @@ public sealed class RepeatTests : IAsyncLifetime
 
         await AssertSentAfterAsync(Interval, number: 2);
         Assert.Contains("grown apart further", Target.Posts[1].Body, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Loss_is_not_repeated_while_its_rest_waits_but_again_after_an_undo()
+    {
+        Run();
+        var firing = await FireAsync();
+        Merge(carried: 15);
+
+        await _time.WaitForTimerAsync(Interval, Interval);
+        _time.Advance(Interval);
+        await _time.WaitForTimerAsync(Interval, Interval);
+        Assert.Single(Target.Posts);
+
+        Merge(carried: 0);
+        await AssertSentAfterAsync(Interval, number: 2);
+
+        void Merge(int carried)
+        {
+            var loss = new Loss(new("db1"), new("db2"), new(1), new(0x10))
+            {
+                Count = new() { Commits = 20 },
+                Merges = [new("shop", TestIncidents.Start, carried, 20 - carried, 20)],
+            };
+            _harness.Append(
+                new IncidentEvent(IncidentEventKind.Opened, TestIncidents.Start, firing with { Loss = loss })
+            );
+        }
     }
 
     [Fact]
