@@ -80,8 +80,8 @@ internal sealed class LargeTrial(LabCluster lab, FailoverRoute route, string out
         var wrong = await QueryAsync(Kept, ForumShop.WrongSums);
         await RecoverAsync("--undo", "--yes");
         var isRestored = Equals(before, await QueryAsync(Kept, Fingerprint));
-        // The confirmation takes the place of the dry run's last words.
-        var lines = screen.StandardOutput.Split("\nDry run:")[0].TrimStart().Split('\n').Length;
+        // The confirmation, after an empty line, takes the place of the dry run's last words.
+        var lines = screen.StandardOutput.Split("\nDry run:")[0].TrimStart().Split('\n').Length + 1;
         var load = (await File.ReadAllTextAsync("/proc/loadavg")).Split(' ')[0];
         Console.WriteLine($"wrong sums: {wrong}; the undo restores all rows: {isRestored}");
         Console.WriteLine($"without --auto, {plain.GetProperty("applied")} transactions would be applied");

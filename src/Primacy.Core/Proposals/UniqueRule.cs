@@ -70,8 +70,10 @@ internal sealed partial class UniqueRule
         {
             { Likeness: <= Likeness.Irrelevant } => true,
             { Likeness: <= Likeness.Explained } when _queues.Contains(finding.Table) => true,
-            // A sign-up draws its own salt. But beside the same order, another ID of a payment shows a second one.
-            { IsRandom: true } => pair.SharesUniqueText,
+            // A sign-up draws its own salt. But in a row of its payment, another ID shows a second charge.
+            { IsRandom: true } => pair.Findings.Any(one =>
+                one is { Likeness: Likeness.Distinctive, Column.IsUnique: true } && one.Lost == finding.Lost
+            ),
             // The twin has moved on, as lost rows of its table did.
             { Likeness: Likeness.Expected, Column: { } column, Lost: { } lost, Again: { } again } => _updated.Contains(
                 column

@@ -95,6 +95,16 @@ internal sealed partial record DecisionText(string Text)
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
 
+    /// <summary>Removes the lines with "otherwise" that a merge has used; null if there are none.</summary>
+    public DecisionText? WithoutFallbacksOf(MergeResult merge)
+    {
+        var lines = Parse().ToList();
+        var removed = lines.RemoveAll(line =>
+            line.Database == merge.Database && line.Anchor == merge.Fork && line.Words.Contains("otherwise")
+        );
+        return removed > 0 ? Join(lines) : null;
+    }
+
     /// <summary>Removes the decisions about [SCHEMA.]TABLE[.COLUMN]; null if there are none.</summary>
     public DecisionText? Remove(string name)
     {

@@ -67,7 +67,7 @@ internal sealed class CopyMerge(
         // Without anything to confirm, only an answer can help.
         if (
             dialog.MayAsk
-            && merges.Exists(one => one.Result.Questions is not [])
+            && merges.Exists(one => isDryRun ? one.Result.Questions is not [] : one.HasChoices)
             && (isDryRun ? await dialog.ConfirmAsync("Answer the open questions now?") : ChangesNothing(merges))
         )
             await DecideAsync(report, merges);

@@ -122,9 +122,9 @@ internal sealed class DatabaseMerge(
 
     public async Task KeepAnswersAsync()
     {
-        // An answer about the rows that a proposal has left open must not cover those that it leaves open tomorrow.
-        var lasting = AnswerLines.Where(line => !Result.Committed || !line.Split(' ').Contains("otherwise"));
-        await kept.AddAsync(script.Database, [.. lasting]);
+        await kept.AddAsync(script.Database, AnswerLines);
+        if (Result.Committed)
+            await kept.RemoveUsedAsync(Result);
         _answers.Clear();
         if (_leftOut is not [])
             await KeepSkipsAsync();

@@ -78,6 +78,15 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         return TryKeepAsync(kept => kept.WithSkipsOf(result));
     }
 
+    /// <summary>An answer about the rows that a proposal has left open must not cover those of tomorrow.</summary>
+    public async Task RemoveUsedAsync(MergeResult merge)
+    {
+        if (File is not null || Current.WithoutFallbacksOf(merge) is not { } rest)
+            return;
+        Current = rest;
+        await TryKeepAsync(kept => kept.WithoutFallbacksOf(merge) ?? kept);
+    }
+
     public Task KeepWaitsAsync(string database, IEnumerable<string> lines) =>
         TryKeepAsync(kept => kept.Add(database, string.Join('\n', lines)));
 

@@ -141,7 +141,7 @@ internal sealed class QuestionDialog(CommandCall call)
                 _output.WriteItems(page, hasRows: true);
             else
                 _screen.Paragraph(
-                    "Type none, or numbers of the list. For a file to review, type q, and add --output draft."
+                    "Type none, or numbers of the list. For a file to review, type q, and add --auto --output draft."
                 );
         }
     }

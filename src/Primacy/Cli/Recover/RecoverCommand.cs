@@ -22,7 +22,7 @@ internal sealed class RecoverCommand(
             Do the same without a terminal.
         primacy recover orders --dry-run --output csv > lost.csv
             Write the lost rows with their transactions to a file for a spreadsheet.
-        primacy recover orders --dry-run --output draft > answers.txt
+        primacy recover orders --dry-run --auto --output draft > answers.txt
             Write the open questions, and the work that seems to be repeated, to a file for --decisions.
         primacy recover orders --undo
             Take the last merge back.

@@ -233,7 +233,7 @@ internal sealed class RecoveryOutput(CommandCall call)
         else if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
             _screen.Paragraph(
                 "To answer the open questions, repeat this in a terminal without --yes. For the application's team, "
-                    + "--dry-run --output draft writes them to a file for --decisions."
+                    + "--auto --output draft writes them to a file for --decisions."
             );
         else if (report.Held > 0)
             _screen.Paragraph(

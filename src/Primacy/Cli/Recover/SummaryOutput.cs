@@ -85,7 +85,7 @@ internal sealed partial class SummaryOutput(CommandCall call)
         foreach (var (reason, transactions) in causes.Take(CausesShown))
             WriteCount(
                 transactions.Count,
-                reason is PairReason && tables is not "" ? $"{reason}: {tables}" : reason,
+                reason is PairReason && tables is not "" ? $"{reason}: {tables}" : Shorten(reason),
                 CauseWidth
             );
         WriteCount(

@@ -23,6 +23,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         ["changed"] = Combine("sales"),
         ["rest"] = Combine("one_delivery"),
         ["corrected"] = Combine("one_lost_correction"),
+        ["reopened"] = Combine("vote"),
         ["scope"] = Combine("words"),
         ["stale"] = Combine("sales", "words"),
         ["chance"] = (
@@ -108,6 +109,14 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     }
 
     [Fact]
+    public async Task Pairs_ThatARunWithoutRowsHasLeftOut_CanBeOpenedAgain()
+    {
+        Expect(await RecoverAsync("reopened", [], "y"), 0, "3 transactions are left out");
+
+        Expect(await RecoverAsync("reopened", ["--skip", "none"], "1", "done", "y"), 3, "3 transactions are held back");
+    }
+
+    [Fact]
     public async Task WaitingPairs_CanBeDecided_WhenTheirContentHasBecomeCommon()
     {
         const string Database = "tomorrow";
@@ -146,6 +155,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(await RecoverAsync("rest", ["--yes", "--auto"]), 0);
 
         Assert.Equal("(232) (249)", await ListValuesAsync("rest", "one_delivery"));
+        Assert.DoesNotContain("otherwise", (await RecoverAsync("rest", ["--answers"])).Out, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -78,6 +78,10 @@ internal static class ProposalCases
             {
                 Constraint = Voter,
             },
+            ["second_charge"] = Twins(
+                "CREATE TABLE member (email text UNIQUE)",
+                "INSERT INTO member VALUES (translate('{k}', '01235', 'abcde')); " + Add(71, "md5(random()::text)")
+            ),
             ["counted_number"] = Twins("ALTER TABLE {c} ADD UNIQUE (parent, n)", Add(81, "'ann'")),
             ["counted_text"] = Twins(Voter, Add(71, "'R-0021'")) with { Before = [Add(70, "'R-0020'")] },
             ["partial_key"] = Twins("CREATE UNIQUE INDEX ON {c} (parent, note) WHERE n = 0", Add(71, "'ann'")),
