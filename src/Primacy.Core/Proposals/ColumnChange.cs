@@ -21,14 +21,8 @@ internal sealed record ColumnChange(LostWork Work, LostModification Row, string?
         ).ToLookup(one => one.Column, one => one.Change);
 
     /// <summary>A rule changes nothing for a row that one transaction alone has written.</summary>
-    /// <remarks>A row that a merge or an undo has written last counts as old, but may have another value.</remarks>
-    public static bool HaveOtherWriters(IGrouping<ComparedColumn, ColumnChange> changes) =>
-        changes
-            .GroupBy(one => one.Row.Before.Identity)
-            .Any(row =>
-                row.ToArray() is not [{ Row.Kept: { IsOld: true } kept } only]
-                || kept.ValueOf(changes.Key) != only.Before
-            );
+    public static bool HaveOtherWriters(IEnumerable<ColumnChange> changes) =>
+        changes.GroupBy(one => one.Row.Before.Identity).Any(row => row.ToArray() is not [{ Row.Kept.IsOld: true }]);
 
     public static decimal? ParseNumber(string? text) =>
         decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number)

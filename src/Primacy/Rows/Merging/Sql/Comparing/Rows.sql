@@ -30,15 +30,18 @@ CREATE FUNCTION count_ids_from(first int8) RETURNS int8 STRICT LANGUAGE sql AS $
       FROM without_epoch(txid_snapshot_xmax(txid_current_snapshot()) - first) AS n
 $$;
 
--- Returns a condition for this server's versions (change k) that the application has written since the fork. Merges and
--- undos are recognised by the types of their journals, and a rewrite of the table by the columns that it has changed.
+-- Returns a condition for this server's versions (change k) that anything has written since the fork.
+CREATE FUNCTION is_newer_than_fork() RETURNS text LANGUAGE sql AS $$
+    SELECT format('("#transaction" - %L::int8) & 4294967295 < %L::int8', first, count_ids_from(first))
+      FROM first_after_fork() AS first
+$$;
+
+-- The same for those that the application has written last. Merges and undos are recognised by the types of their
+-- journals, and a rewrite of the table by the columns that it has changed.
 CREATE FUNCTION is_written_since_fork(t merge_tables) RETURNS text LANGUAGE sql AS $$
-    SELECT format('("#transaction" - %1$L::int8) & 4294967295 < %2$L::int8 '
-                  'AND "#transaction" <> ALL (%3$L::int8[])',
-                  first, count_ids_from(first), ARRAY(
+    SELECT format('%s AND "#transaction" <> ALL (%L::int8[])', is_newer_than_fork(), ARRAY(
                       SELECT xmin::text FROM pg_type WHERE typnamespace = to_regnamespace('primacy_merge')
                       UNION SELECT xmin::text FROM pg_attribute WHERE attrelid = t.rel))
-      FROM first_after_fork() AS first
 $$;
 
 -- Returns a condition by which an index finds the rows of the fork in a table without a key; "true" if none does.

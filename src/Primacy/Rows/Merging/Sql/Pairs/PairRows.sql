@@ -123,7 +123,8 @@ CREATE FUNCTION has_ordered_index(c merge_columns) RETURNS bool LANGUAGE sql AS 
                       AND pg_index_column_has_property(indexrelid, 1, 'orderable'))
 $$;
 
--- "changed" has the names of the columns that an update sets. "kept" is the row on this server.
+-- "changed" has the names of the columns that an update sets. "kept" is the row on this server. One that a merge or an
+-- undo has written is not untouched, because that hides an earlier write of the application.
 CREATE FUNCTION list_compared_changes(t merge_tables)
 RETURNS TABLE (id int8, r int, before json, after json, changed json, kept json, is_untouched bool)
 LANGUAGE plpgsql AS $$
@@ -143,7 +144,7 @@ BEGIN
           LEFT JOIN kept AS k ON k.identity = %4$s
          WHERE b."#change" <> 'o'
         $query$, original_of(t), compared_values(t.root, 'o'), compared_values(t.root, 'b'), identity, t.staged,
-        is_written_since_fork(t)) USING t.columns;
+        is_newer_than_fork()) USING t.columns;
 END $$;
 
 -- Returns an aggregate of a column's values (as "v") in the lost inserts of all partitions.
