@@ -67,7 +67,7 @@ internal static class SharedOptions
 
     public static Option<string> Output { get; } = OutputOption("text", "json");
 
-    public static Option<string> OutputWithCsv { get; } = OutputOption("text", "json", "csv", "draft");
+    public static Option<string> OutputWithCsv { get; } = OutputOption("text", "json", "csv", "html", "draft");
 
     public static Option<Uri> Url { get; } =
         new("--url", "--server")

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Primacy.Proposals;
+using Primacy.Recovery.Review;
 
 namespace Primacy.Recovery;
 
@@ -100,6 +101,10 @@ internal sealed record MergeResult(string Database)
     /// <summary>All rows with their full values, if they were requested.</summary>
     [JsonIgnore]
     public IReadOnlyList<LostRow> LostRows { get; init; } = [];
+
+    /// <summary>The decisions for which transactions wait, if they were requested.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<ReviewCase> Cases { get; init; } = [];
 
     /// <summary>True if it failed because the transactions are those of the primary's own history.</summary>
     [JsonIgnore]
@@ -227,35 +232,11 @@ internal sealed record ChangedRow(
     bool Skipped
 );
 
-/// <param name="State">ready, held, skipped or earlier.</param>
-/// <param name="Reason">The reason why it is held back; otherwise null.</param>
-internal sealed record LostTransaction(
-    long Id,
-    DateTimeOffset? Committed,
-    string State,
-    string? Reason,
-    bool ChangesDefinitions,
-    IReadOnlyList<ChangedTable> Tables
-)
-{
-    public const string Ready = "ready";
-    public const string Skipped = "skipped";
-    public const string Earlier = "earlier";
-
-    /// <summary>True if the export lacks rows of it, as it does those of a huge transaction.</summary>
-    [JsonIgnore]
-    public bool LacksRows { get; init; }
-}
-
-internal sealed record ChangedTable(string Table, long Inserted, long Updated, long Deleted);
-
-/// <summary>A row on the former primary. Its values are JSON objects, or empty if it did not exist.</summary>
-internal sealed record LostRow(long Transaction, string Table, string Change, string Before, string After);
-
 /// <summary>The lists that a dry run reads. Each includes the one before it.</summary>
 internal enum MergeListing
 {
     None,
     Transactions,
     Rows,
+    Cases,
 }

@@ -114,7 +114,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         return result with
         {
             Transactions = await ReadTransactionsAsync(),
-            LostRows = listing is MergeListing.Rows ? await ReadLostRowsAsync() : [],
+            LostRows = listing >= MergeListing.Rows ? await ReadLostRowsAsync() : [],
         };
     }
 
@@ -126,7 +126,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         );
         var byId = tables.ToLookup(one => one.Id, one => one.Table);
         return await session.ListAsync(
-            "SELECT id, committed, state, reason, changes_definitions, lacks_rows "
+            "SELECT id, committed, state, reason, changes_definitions, lacks_rows, fate "
                 + "FROM merge_transaction_list ORDER BY 2, 1",
             row => new LostTransaction(
                 Number(row[0]),
@@ -138,6 +138,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             )
             {
                 LacksRows = row[5] is "t",
+                Fate = row[6],
             }
         );
     }

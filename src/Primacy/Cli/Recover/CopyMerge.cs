@@ -55,6 +55,7 @@ internal sealed class CopyMerge(
         var merges = await PrepareAllAsync(scripts);
         var report = new CopyReport
         {
+            Side = copy.Side,
             Gaps = copy.IsProvenComplete ? [] : ExportedCopy.ReadGaps(copy.Directory),
             HasOnlyUnknownEnd = copy.Saved.Gaps is [{ Kind: GapKind.UnknownEnd }],
             // A script that was copied alone has only its own list.
@@ -166,7 +167,10 @@ internal sealed class CopyMerge(
     {
         var results = merges.ConvertAll(one => one.Result);
         var showsAll = call.GetValue(RecoverOptions.Show);
-        var isBrief = call.GetValue(RecoverOptions.Auto) || (dialog.MayAsk && !RecoverOptions.IsDryRun(call));
+        var isBrief =
+            call.GetValue(RecoverOptions.Auto)
+            || RecoverOptions.IsHtml(call)
+            || (dialog.MayAsk && !RecoverOptions.IsDryRun(call));
         foreach (var result in results.Where(one => one.Error is null && (showsAll || !one.NeedsChoice)))
         {
             _output.WriteHeading(result);

@@ -62,7 +62,8 @@ internal sealed class DatabaseMerge(
         };
 
     MergeListing Listing =>
-        RecoverOptions.IsCsv(call) ? MergeListing.Rows
+        RecoverOptions.IsHtml(call) ? MergeListing.Cases
+        : RecoverOptions.IsCsv(call) ? MergeListing.Rows
         : call.GetValue(RecoverOptions.DryRun) || call.GetValue(RecoverOptions.Show) ? MergeListing.Transactions
         : MergeListing.None;
 

@@ -42,6 +42,12 @@ internal static class RecoverOptions
 
     public static readonly Option<string?> From = Text("--from", "DIR", "Use this export or saved WAL.");
 
+    public static readonly Option<string?> Loss = Text(
+        "--loss",
+        "KEY",
+        "With --dry-run, list this loss of 'primacy incidents', also if it is merged."
+    );
+
     public static readonly Option<string?> Side = Text(
         "--side",
         "MEMBER",
@@ -122,6 +128,7 @@ internal static class RecoverOptions
         Show,
         Primary,
         From,
+        Loss,
         Side,
         Database,
         Decisions,
@@ -163,7 +170,7 @@ internal static class RecoverOptions
         if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
             result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
         var format = result.GetResult(SharedOptions.OutputWithCsv)?.Tokens is [var given] ? given.Value : null;
-        if (format is "csv" or "draft" && (!needsRows || (Has(Yes) && !Has(DryRun))))
+        if (format is "csv" or "draft" or "html" && (!needsRows || (Has(Yes) && !Has(DryRun))))
             result.AddError($"--output {format} only writes a list, so use it with --dry-run");
 
         bool Has(Option option) => result.GetResult(option) is { Implicit: false };
@@ -197,13 +204,18 @@ internal static class RecoverOptions
 
     public static bool IsDraft(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "draft";
 
-    public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || IsCsv(call) || IsDraft(call);
+    public static bool IsHtml(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "html";
+
+    /// <summary>True if the standard output is a file for people, which only a dry run writes.</summary>
+    public static bool WritesFile(CommandCall call) => IsCsv(call) || IsDraft(call) || IsHtml(call);
+
+    public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || WritesFile(call);
 
     /// <summary>Returns the place of texts for people. Beside a file, they still name what the copy lacks.</summary>
     public static ConsoleOutput ScreenOf(CommandCall call, bool showsValues = true) =>
         new(
             call.IsJson ? TextWriter.Null
-            : IsCsv(call) || IsDraft(call) ? call.Error
+            : WritesFile(call) ? call.Error
             : call.Output
         )
         {

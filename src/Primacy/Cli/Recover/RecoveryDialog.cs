@@ -17,8 +17,11 @@ internal sealed class RecoveryDialog(CommandCall call)
         && !call.GetValue(RecoverOptions.Yes)
         && call.GetValue(SharedOptions.OutputWithCsv) == "text";
 
-    /// <summary>In a terminal, the confirmation accepts them. Without --auto, scripts get none.</summary>
-    public bool AcceptsProposals => call.GetValue(RecoverOptions.Auto) || MayAsk;
+    /// <summary>The confirmation accepts them, and the report shows that. Without --auto, --yes gets none.</summary>
+    public bool AcceptsProposals =>
+        call.GetValue(RecoverOptions.Auto)
+        || MayAsk
+        || (RecoverOptions.IsHtml(call) && !call.GetValue(RecoverOptions.Yes));
 
     /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal, if any.</summary>
     public async Task<TransactionChoice> AskSkippedAsync(string proposal, IReadOnlySet<long> ids)

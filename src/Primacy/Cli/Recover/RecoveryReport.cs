@@ -84,6 +84,10 @@ internal sealed record CopyReport
     /// <summary>The key of the loss; null unless the copy is from the service.</summary>
     public string? Loss { get; init; }
 
+    /// <summary>The member that had committed the transactions; null for an undo, or if there is no copy.</summary>
+    [JsonIgnore]
+    public string? Side { get; init; }
+
     /// <summary>The reason why the loss has no usable copy; null if it has one.</summary>
     public string? Error { get; init; }
 

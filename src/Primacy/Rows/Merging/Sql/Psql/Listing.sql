@@ -5,7 +5,10 @@ CREATE TEMP VIEW merge_transaction_list AS
 SELECT id, committed, changes_definitions, r.reason,
        g IN (SELECT g FROM merge_held WHERE code = 'export') AS lacks_rows,
        CASE WHEN id IN (TABLE merge_skipped) THEN 'skipped' WHEN r.transaction IS NOT NULL THEN 'held'
-            WHEN g IN (SELECT g FROM merge_held) THEN 'earlier' ELSE 'ready' END AS state
+            WHEN g IN (SELECT g FROM merge_held) THEN 'earlier' ELSE 'ready' END AS state,
+       CASE WHEN id IN (TABLE merge_skipped) AND id IN (SELECT id FROM merge_confirmed) THEN 'repeated'
+            WHEN id IN (TABLE merge_skipped) THEN 'skipped' WHEN r.transaction IS NOT NULL THEN 'waiting'
+            WHEN g IN (SELECT g FROM merge_held) THEN 'applied' ELSE 'ready' END AS fate
   FROM merge_transactions LEFT JOIN merge_held_report AS r (transaction, at) ON r.transaction = id;
 
 CREATE FUNCTION count_by_transaction(t merge_tables)

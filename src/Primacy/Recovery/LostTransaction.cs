@@ -1,0 +1,68 @@
+using System.Text.Json.Serialization;
+
+namespace Primacy.Recovery;
+
+/// <param name="State">ready, held, skipped or earlier.</param>
+/// <param name="Reason">The reason why it is held back; otherwise null.</param>
+internal sealed record LostTransaction(
+    long Id,
+    DateTimeOffset? Committed,
+    string State,
+    string? Reason,
+    bool ChangesDefinitions,
+    IReadOnlyList<ChangedTable> Tables
+)
+{
+    public const string Ready = "ready";
+    public const string Skipped = "skipped";
+    public const string Earlier = "earlier";
+
+    /// <summary>One of <see cref="Fates"/>.</summary>
+    public string Fate { get; init; } = Fates.Ready;
+
+    /// <summary>The user or the rule that has left it out; null if it is not left out, or that is unknown.</summary>
+    public string? DecidedBy { get; init; }
+
+    /// <summary>True if the export lacks rows of it, as it does those of a huge transaction.</summary>
+    [JsonIgnore]
+    public bool LacksRows { get; init; }
+}
+
+internal sealed record ChangedTable(string Table, long Inserted, long Updated, long Deleted);
+
+/// <summary>A row on the former primary. Its values are JSON objects, or empty if it did not exist.</summary>
+internal sealed record LostRow(long Transaction, string Table, string Change, string Before, string After)
+{
+    /// <summary>The keys that it has, or would get, on the primary. For repeated work, those of the newer row.</summary>
+    public IReadOnlyList<NewKey> Keys { get; init; } = [];
+
+    /// <summary>The columns whose values a report has to mask.</summary>
+    public IReadOnlyList<string> Secrets { get; init; } = [];
+
+    /// <summary>The other short values of an updated row, as a JSON object; empty if none are known.</summary>
+    public string Context { get; init; } = "";
+
+    /// <summary>The rows that it refers to by foreign keys, such as the customer of an order.</summary>
+    public IReadOnlyList<ParentRow> Parents { get; init; } = [];
+}
+
+/// <param name="Values">Its short texts that are not secret, as a JSON object.</param>
+internal sealed record ParentRow(string Table, string Values);
+
+/// <summary>What has become of a lost transaction.</summary>
+internal static class Fates
+{
+    /// <summary>A merge has brought it back.</summary>
+    public const string Applied = "applied";
+
+    /// <summary>The next merge would bring it back.</summary>
+    public const string Ready = "ready";
+
+    /// <summary>It was entered again, and is not needed.</summary>
+    public const string Repeated = "repeated";
+
+    public const string Waiting = "waiting";
+
+    /// <summary>A person has left it out.</summary>
+    public const string Skipped = "skipped";
+}
