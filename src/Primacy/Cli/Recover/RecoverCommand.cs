@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Primacy.Cli.Recover.Html;
 using Primacy.Configuration;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
@@ -116,6 +117,8 @@ internal sealed class RecoverCommand(
             call.Output.WriteLine(report.ToJson());
         if (RecoverOptions.IsCsv(call))
             RecoveryCsv.Write(call.Output, report.Databases);
+        if (RecoverOptions.IsHtml(call))
+            RecoveryHtml.Write(call.Output, report, call.GetValue(RecoverOptions.Cluster), call.Time.GetUtcNow());
         _output.WriteOutcome(report);
         foreach (
             var step in service is null || report.Undo ? [] : await service.ListRemainingAsync(report.Copies is [])

@@ -1,0 +1,91 @@
+// Reads the data that ReportData.cs describes, and links its cases and transactions.
+
+/**
+ * @typedef {Record<string, string | null>} Values
+ * @typedef {{ table: string, values?: Values }} Parent
+ * @typedef {{ table: string, change: string, before?: Values, after?: Values, context?: Values,
+ *     keys: { column: string, old: string, new: string }[], parents: Parent[] }} Row
+ * @typedef {{ id: number, committed?: string, fate: string, reason?: string, decidedBy?: string, notes: string[],
+ *     rows: Row[] }} StoredTransaction
+ * @typedef {{ column: string, before?: string, lost?: string, now?: string, differs: boolean,
+ *     isIncidental: boolean }} Cell
+ * @typedef {{ table: string, hasBefore: boolean, hasLost: boolean, hasNow: boolean, cells: Cell[] }} ComparedRow
+ * @typedef {{ code: string, label: string, result: string, lines: string[] }} Choice
+ * @typedef {{ kind: string, table: string, question: string, transactions: number[], dependents: number[],
+ *     rows: ComparedRow[], notes: string[], choices: Choice[] }} StoredCase
+ * @typedef {{ name: string, heading: string, transactions: StoredTransaction[], cases: StoredCase[] }} Database
+ * @typedef {{ first?: string, last?: string, totals: Record<string, number>, bars: Record<string, number>[] }} Chart
+ * @typedef {StoredTransaction & { database: Database, cases: Case[] }} Transaction
+ * @typedef {StoredCase & { database: Database, committed?: string, own: Transaction[], later: Transaction[] }} Case
+ * @typedef {Transaction | Case} Item
+ */
+
+/** @type {{ name: string, command: string, created: string, chart: Chart, databases: Database[] }} */
+const report = JSON.parse(document.getElementById("data").textContent);
+
+const fates = {
+    applied: { label: "Back", meaning: "It is back in the database." },
+    ready: { label: "Can come back", meaning: "It is still missing. Your administrator can bring it back now." },
+    repeated: { label: "Entered again", meaning: "It was entered again, so that the lost one is not needed." },
+    skipped: { label: "Left out", meaning: "It stays out of the database." },
+    waiting: { label: "Waiting", meaning: "It is saved, but still missing in the database." },
+};
+
+const linked = report.databases.map(link);
+const transactions = linked.flatMap(one => one.transactions).sort(byTime);
+const cases = linked.flatMap(one => one.cases).sort(byTime);
+
+/**
+ * @param {Database} database
+ * @returns {{ transactions: Transaction[], cases: Case[] }}
+ */
+function link(database) {
+    const byId = new Map(database.transactions.map(one => [one.id, { ...one, database, cases: [] }]));
+    const find = ids => ids.flatMap(id => byId.get(id) ?? []);
+    const cases = database.cases.map(one => {
+        const own = find(one.transactions);
+        return { ...one, database, committed: own[0]?.committed, own, later: find(one.dependents) };
+    });
+    for (const one of cases) {
+        for (const transaction of [...one.own, ...one.later]) transaction.cases.push(one);
+    }
+    return { transactions: [...byId.values()], cases };
+}
+
+/** @param {Item} a @param {Item} b */
+function byTime(a, b) {
+    return (Date.parse(a.committed) || 0) - (Date.parse(b.committed) || 0);
+}
+
+/** @param {Item} item @returns {item is Case} */
+function isCase(item) {
+    return "question" in item;
+}
+
+/** @param {string} table */
+function shortName(table) {
+    return table.replace(/^public\./, "");
+}
+
+/** @param {Item} item */
+function tablesOf(item) {
+    return isCase(item) ? [shortName(item.table)] : item.rows.map(row => shortName(row.table));
+}
+
+/**
+ * Returns the lost rows, the most telling first: an order precedes its items, and these precede the changed stock.
+ * @param {Item} item
+ */
+function lostRowsOf(item) {
+    const rows = isCase(item) ? item.own.flatMap(one => one.rows) : item.rows;
+    const subject = isCase(item) ? shortName(item.table) : null;
+    const inserted = new Set(rows.filter(row => row.change === "insert").map(row => row.table));
+    return rows.toSorted((a, b) => rank(a) - rank(b));
+
+    /** @param {Row} row */
+    function rank(row) {
+        if (shortName(row.table) === subject) return 0;
+        if (row.change !== "insert") return 3;
+        return row.parents.some(parent => inserted.has(parent.table)) ? 2 : 1;
+    }
+}

@@ -1,0 +1,86 @@
+// Holds the reader's choices, and saves them as a file for --decisions. The browser stores nothing.
+
+/** @type {Map<Case, Choice>} */
+const chosen = new Map();
+
+/** @type {[Case, Choice | undefined][][]} The former choices of each step, for the undo. */
+const steps = [];
+
+let savedText = decisionText();
+
+/** @param {Case[]} group @param {string | null} code Null opens the cases again. */
+function choose(group, code) {
+    steps.push(group.map(one => [one, chosen.get(one)]));
+    for (const one of group) setChoice(one, one.choices.find(choice => choice.code === code));
+}
+
+/** Takes the last step back, and returns its first case. */
+function undoStep() {
+    const step = steps.pop();
+    for (const [one, choice] of step) setChoice(one, choice);
+    return step[0][0];
+}
+
+/** @param {Case} one @param {Choice | undefined} choice */
+function setChoice(one, choice) {
+    if (choice) chosen.set(one, choice);
+    else chosen.delete(one);
+}
+
+function hasUnsavedChoices() {
+    return decisionText() !== savedText;
+}
+
+function decisionText() {
+    const lines = [
+        `# Decisions for ${report.name}, from the report of ${report.created}: ${chosen.size} of ${cases.length}.`,
+        `# To preview and apply them: ${report.command} --decisions FILE`,
+    ];
+    for (const database of report.databases) {
+        const decided = cases.filter(one => one.database === database && chosen.has(one));
+        if (decided.length > 0) lines.push("", database.heading);
+        for (const one of decided) lines.push(`# ${one.table}: ${chosen.get(one).label}`, ...chosen.get(one).lines);
+    }
+    // A name with a line break must not begin a decision of its own.
+    return lines.map(line => `${line.replace(/[\p{Cc}\p{Zl}\p{Zp}]/gu, " ")}\n`).join("");
+}
+
+function saveDecisions() {
+    savedText = decisionText();
+    const download = `decisions-${report.name.replace(/[^\w.-]+/g, "-")}.txt`;
+    const href = URL.createObjectURL(new Blob([savedText], { type: "text/plain" }));
+    Object.assign(element("a"), { href, download }).click();
+    const open = cases.length - chosen.size;
+    showDialog(
+        "Hand the file to your database administrator",
+        element("p", `Your browser saves ${count(chosen.size, "decision")} as `, element("b", download), "."),
+        element("p", "The database has not changed yet. Your administrator previews and applies the file with:"),
+        element("p.command", element("code", `${report.command} --decisions ${download}`)),
+        open > 0 && element("p", `${count(open, "case")} will go on waiting, and can be decided later.`));
+}
+
+/**
+ * Offers each choice for all cases of the group that have it.
+ * @param {Case[]} group
+ * @param {() => void} done
+ */
+function askAboutGroup(group, done) {
+    const labels = new Map(group.flatMap(one => one.choices).map(choice => [choice.code, choice.label]));
+    const options = [...labels].map(([code, label]) => {
+        const offering = group.filter(one => one.choices.some(choice => choice.code === code));
+        const decide = () => {
+            choose(offering, code);
+            byId("dialog").close();
+            done();
+        };
+        return button("option", decide, element("b", label), element("small", count(offering.length, "case")));
+    });
+    const sharedNotes = group[0].notes.filter(note => group.every(one => one.notes.includes(note)));
+    showDialog(
+        `Decide ${count(group.length, "open case")} at once`,
+        element("p", "This covers the open cases that match your search and filters. Your other decisions stay."),
+        group.some(one => one.kind === "pair") && element("p.notice",
+            "Equal rows can be separate work: a customer may really have bought the same thing twice."),
+        sharedNotes.map(note => element("p", note)),
+        element("div.options", options));
+}
