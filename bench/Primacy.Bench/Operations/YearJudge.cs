@@ -79,7 +79,7 @@ internal sealed class YearJudge(Site site)
                 async () =>
                 {
                     await site.DelayAsync(3);
-                    const string List = "primacy recover orders --dry-run --output csv || true";
+                    const string List = "primacy recover orders --dry-run --output csv | grep -v ,earlier, || true";
                     var rows = await site.Systems.RunQuietlyAsync(Site.Watcher, List);
                     missing = Array.FindAll(missing, one => !rows.Contains(one.Mark, StringComparison.Ordinal));
                     return missing is [];

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Serialization;
 
 namespace Primacy.Recovery;
@@ -33,7 +34,7 @@ internal sealed record ChangedTable(string Table, long Inserted, long Updated, l
 /// <summary>A row on the former primary. Its values are JSON objects, or empty if it did not exist.</summary>
 internal sealed record LostRow(long Transaction, string Table, string Change, string Before, string After)
 {
-    /// <summary>The keys that it has, or would get, on the primary. For repeated work, those of the newer row.</summary>
+    /// <summary>Its keys and references that differ on the primary, or would after the merge.</summary>
     public IReadOnlyList<NewKey> Keys { get; init; } = [];
 
     /// <summary>The columns whose values a report has to mask.</summary>
@@ -44,7 +45,33 @@ internal sealed record LostRow(long Transaction, string Table, string Change, st
 
     /// <summary>The rows that it refers to by foreign keys, such as the customer of an order.</summary>
     public IReadOnlyList<ParentRow> Parents { get; init; } = [];
+
+    public MaskedRow Mask() => new(Transaction, Table, Change, Mask(Before), Mask(After), Keys);
+
+    /// <summary>Returns one of its JSON objects by columns, without the secrets; null if it is empty.</summary>
+    public Dictionary<string, string?>? Mask(string values)
+    {
+        if (values is "")
+            return null;
+        using var json = JsonDocument.Parse(values);
+        return json
+            .RootElement.EnumerateObject()
+            .ToDictionary(
+                one => one.Name,
+                one => Secrets.Contains(one.Name) && one.Value.GetString() is [_, ..] ? "***" : one.Value.GetString()
+            );
+    }
 }
+
+/// <summary>A lost row as the terminal and JSON show it.</summary>
+internal sealed record MaskedRow(
+    long Transaction,
+    string Table,
+    string Change,
+    Dictionary<string, string?>? Before,
+    Dictionary<string, string?>? After,
+    IReadOnlyList<NewKey> Keys
+);
 
 /// <param name="Values">Its short texts that are not secret, as a JSON object.</param>
 internal sealed record ParentRow(string Table, string Values);

@@ -102,6 +102,9 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<LostRow> LostRows { get; init; } = [];
 
+    [JsonPropertyName("lostRows")]
+    public IEnumerable<MaskedRow> MaskedRows => LostRows.Select(row => row.Mask());
+
     /// <summary>The decisions for which transactions wait, if they were requested.</summary>
     [JsonIgnore]
     public IReadOnlyList<ReviewCase> Cases { get; init; } = [];

@@ -114,7 +114,10 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         return result with
         {
             Transactions = await ReadTransactionsAsync(),
-            LostRows = listing >= MergeListing.Rows ? await ReadLostRowsAsync() : [],
+            LostRows =
+                listing >= MergeListing.Rows
+                    ? await new LostRowReader(session).ReadAsync(listing is MergeListing.Cases)
+                    : [],
         };
     }
 
@@ -126,7 +129,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         );
         var byId = tables.ToLookup(one => one.Id, one => one.Table);
         return await session.ListAsync(
-            "SELECT id, committed, state, reason, changes_definitions, lacks_rows, fate "
+            "SELECT id, committed, state, reason, changes_definitions, lacks_rows, fate, decided_by "
                 + "FROM merge_transaction_list ORDER BY 2, 1",
             row => new LostTransaction(
                 Number(row[0]),
@@ -139,16 +142,10 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             {
                 LacksRows = row[5] is "t",
                 Fate = row[6],
+                DecidedBy = row[7] is "" ? null : row[7],
             }
         );
     }
-
-    Task<IReadOnlyList<LostRow>> ReadLostRowsAsync() =>
-        session.ListAsync(
-            "SELECT r.id, t.name, r.change, r.before, r.after FROM merge_tables AS t, list_lost_rows(t) AS r "
-                + "ORDER BY t.name, r.number",
-            row => new LostRow(Number(row[0]), row[1], row[2], row[3], row[4])
-        );
 
     Task<IReadOnlyList<ChangedRow>> ReadRowsAsync(int perTable) =>
         session.ListAsync(

@@ -33,7 +33,8 @@ internal sealed class CopyMerge(
             throw new RecoveryException(
                 $"--skip: the copy has no transaction {string.Join(", ", unknown)}; --dry-run lists them"
             );
-        foreach (var (index, copy) in copies.Index())
+        // The report lists each transaction once.
+        foreach (var (index, copy) in (RecoverOptions.IsHtml(call) ? [copies[^1]] : copies).Index())
         {
             if (index > 0)
                 _output.WriteSentence(
@@ -200,8 +201,10 @@ internal sealed class CopyMerge(
         _output.WriteResult(result);
         if (!dialog.MayAsk && !RecoverOptions.IsDraft(call))
             new QuestionOutput(call).WriteOpenQuestions(result);
-        if (showsAll)
-            _output.WriteRows(result);
+        if (!showsAll)
+            return;
+        _output.WriteRows(result);
+        _transactions.WriteAppliedRows(result);
     }
 
     async Task DecideAsync(CopyReport report, List<DatabaseMerge> merges)

@@ -61,12 +61,6 @@ internal sealed class DatabaseMerge(
             Proposals = [.. _accepted.SelectMany(one => one.Lines)],
         };
 
-    MergeListing Listing =>
-        RecoverOptions.IsHtml(call) ? MergeListing.Cases
-        : RecoverOptions.IsCsv(call) ? MergeListing.Rows
-        : call.GetValue(RecoverOptions.DryRun) || call.GetValue(RecoverOptions.Show) ? MergeListing.Transactions
-        : MergeListing.None;
-
     /// <summary>Runs a second time if the first has led to proposals or to other decisions.</summary>
     public async Task DryRunAsync()
     {
@@ -200,7 +194,7 @@ internal sealed class DatabaseMerge(
             _evidence = _evidence with { Unique = new HashSet<long>() };
         var result = await dialog.RunAsync(
             $"Dry run in {script.Database}",
-            () => runner.DryRunAsync(script, Options, rows, Listing, _evidence)
+            () => runner.DryRunAsync(script, Options, rows, RecoverOptions.ReadListing(call), _evidence)
         );
         _evidence = result.Evidence ?? _evidence;
         return result;

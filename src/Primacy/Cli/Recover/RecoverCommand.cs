@@ -21,10 +21,12 @@ internal sealed class RecoverCommand(
             Show what can be applied now and what has to wait, and apply it after one confirmation.
         primacy recover orders --yes --auto
             Do the same without a terminal.
+        primacy recover orders --dry-run --output html > orders.html
+            Write a report of all lost rows, in which the application's team decides what waits.
+        primacy recover orders --decisions orders-decisions.txt
+            Apply the choices that they have saved there.
         primacy recover orders --dry-run --output csv > lost.csv
-            Write the lost rows with their transactions to a file for a spreadsheet.
-        primacy recover orders --dry-run --auto --output draft > answers.txt
-            Write the open questions, and the work that seems to be repeated, to a file for --decisions.
+            Write each lost row with its fate to a file for a spreadsheet, also after the merge.
         primacy recover orders --undo
             Take the last merge back.
         primacy recover --from lost --primary 'host=db2 user=postgres' --yes
@@ -147,16 +149,43 @@ internal sealed class RecoverCommand(
 
     async Task<RecoveryReport> RecoverAsync(ScratchDirectory scratch)
     {
-        var from = call.GetValue(RecoverOptions.From);
-        var wait = service is not null && from is null ? new LossWait(call, dialog, service) : null;
-        await (wait?.RunAsync() ?? Task.CompletedTask);
-        var losses = service is not null && from is null ? await service.ListLossesAsync() : [];
-        if (from is null && losses.All(loss => loss.Merged))
+        if (service is null || call.GetValue(RecoverOptions.From) is not null)
+            return await MergeAsync([], scratch);
+        var selection = new LossSelection(call, service);
+        if (call.GetValue(RecoverOptions.Loss) is { } key)
+            return await MergeAsync([await selection.FindAsync(key)], scratch);
+        var wait = new LossWait(call, dialog, service);
+        await wait.RunAsync();
+        var losses = await service.ListLossesAsync();
+        // A later loss may have changed the rows of an earlier one.
+        if (losses.Where(one => !one.Merged).OrderBy(one => one.Since).ToArray() is [_, ..] open)
+            return await MergeAsync(open, scratch);
+        wait.RequireSettled();
+        await service.RequireNoUndecidedSplitAsync();
+        var report =
+            RecoverOptions.ReadListing(call) >= MergeListing.Rows ? await ListMergedAsync(selection, scratch) : null;
+        return (report ?? await ReportAsync(null, [])) with { OpenLosses = losses };
+    }
+
+    /// <summary>Returns null if that fails, because scripts rely on the exit code for "nothing to merge".</summary>
+    async Task<RecoveryReport?> ListMergedAsync(LossSelection selection, ScratchDirectory scratch)
+    {
+        try
         {
-            wait?.RequireSettled();
-            await service!.RequireNoUndecidedSplitAsync();
-            return await ReportAsync(null, []) with { OpenLosses = losses };
+            var report = await selection.FindLastMergedAsync() is { } last ? await MergeAsync([last], scratch) : null;
+            return report?.ExitCode is ExitCodes.Failed && !RecoverOptions.IsHtml(call) ? null : report;
         }
+        catch (RecoveryException fault) when (!RecoverOptions.IsHtml(call))
+        {
+            dialog.Warn($"the rows of the merged loss are not listed: {fault.Message}");
+            return null;
+        }
+    }
+
+    /// <summary>Merges or lists these losses, or the copy of --from.</summary>
+    async Task<RecoveryReport> MergeAsync(LossReport[] losses, ScratchDirectory scratch)
+    {
+        var from = call.GetValue(RecoverOptions.From);
         var primary = await Primaries.FindAsync();
         var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
         var runner = CreateRunner(primary);
@@ -167,11 +196,9 @@ internal sealed class RecoverCommand(
         var choice = RecoverOptions.ReadChoice(call);
         if (from is not null && await finder.FindAsync(from) is [_, ..] found)
             copies.AddRange(await merge.RunAsync(found, choice).ToListAsync());
-        // A later loss may have changed the rows of an earlier one.
-        LossReport[] open = [.. losses.Where(one => !one.Merged).OrderBy(one => one.Since)];
         LossReport[] chosen =
-            choice is not null && open.Length > 1 ? [await FindLossAsync(choice, open, finder, scratch)] : open;
-        foreach (var loss in open)
+            choice is not null && losses.Length > 1 ? [await FindLossAsync(choice, losses, finder, scratch)] : losses;
+        foreach (var loss in losses)
         {
             copies.AddRange(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));
             scratch.Clear();
@@ -220,11 +247,15 @@ internal sealed class RecoverCommand(
         TransactionChoice? choice
     )
     {
-        _output.WriteSentence(loss.State.Headline);
+        var isOpen = loss is { Merged: false, Dismissal: null };
+        _output.WriteSentence(
+            isOpen ? loss.State.Headline : $"The loss {loss.Key} is {(loss.Merged ? "merged" : "dismissed")}."
+        );
         List<CopyReport> reports = [];
         try
         {
-            await foreach (var report in merge.RunAsync(await finder.FetchAsync(service!, loss), choice))
+            var copies = await finder.FetchAsync(service!, loss);
+            await foreach (var report in merge.RunAsync(isOpen ? copies : [copies[^1]], choice))
                 reports.Add(report with { Loss = loss.Key });
         }
         catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
@@ -232,7 +263,7 @@ internal sealed class RecoverCommand(
             dialog.ReportError(fault.Message);
             // The error is about one copy. Only the service knows of others, and why it lacks them.
             // After a fault of the local disk, the operator only has to free space and try again.
-            if (reports is [] && fault is not BranchStorageException)
+            if (isOpen && reports is [] && fault is not BranchStorageException)
                 _output.WriteSentence($"The loss stays open. {loss.State.Detail}");
             reports.Add(
                 new()
@@ -243,7 +274,7 @@ internal sealed class RecoverCommand(
                 }
             );
         }
-        return reports;
+        return reports.ConvertAll(report => LossSelection.Settle(report, loss));
     }
 
     async Task<RecoveryReport> UndoAsync()

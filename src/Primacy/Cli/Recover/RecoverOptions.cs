@@ -162,6 +162,8 @@ internal static class RecoverOptions
             result.AddError($"{option.Name} must not be empty");
         Require(KeepLast, Undo);
         Require(Side, From);
+        Require(Loss, DryRun);
+        Exclude(Loss, From, Undo, Prune);
         Exclude(Undo, Decisions, Skip, Answers, Forget);
         Exclude(Prune, Undo, Decisions, Skip, Answers, Forget);
         Exclude(Auto, Undo, Prune, Answers, Forget);
@@ -192,6 +194,7 @@ internal static class RecoverOptions
         new()
         {
             AreDefinitionsApplied = call.GetValue(DefinitionsApplied),
+            User = call.Services.Environment.GetVariable("SUDO_USER") ?? call.Services.Environment.UserName,
             TrustsFunctions = call.GetValue(TrustFunctions),
             IsOtherBranch = call.GetValue(OtherBranch),
             IsOtherCluster = call.GetValue(OtherCluster),
@@ -210,6 +213,16 @@ internal static class RecoverOptions
     public static bool WritesFile(CommandCall call) => IsCsv(call) || IsDraft(call) || IsHtml(call);
 
     public static bool IsDryRun(CommandCall call) => call.GetValue(DryRun) || WritesFile(call);
+
+    public static MergeListing ReadListing(CommandCall call) =>
+        (call.GetValue(DryRun), call.GetValue(Show)) switch
+        {
+            _ when IsHtml(call) => MergeListing.Cases,
+            _ when IsCsv(call) => MergeListing.Rows,
+            (true, true) => MergeListing.Rows,
+            (false, false) => MergeListing.None,
+            _ => MergeListing.Transactions,
+        };
 
     /// <summary>Returns the place of texts for people. Beside a file, they still name what the copy lacks.</summary>
     public static ConsoleOutput ScreenOf(CommandCall call, bool showsValues = true) =>

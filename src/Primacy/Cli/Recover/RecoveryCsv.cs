@@ -1,3 +1,6 @@
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Primacy.Recovery;
 
@@ -10,12 +13,15 @@ namespace Primacy.Cli.Recover;
 internal static partial class RecoveryCsv
 {
     /// <summary>Excel reads UTF-8 only after a byte order mark.</summary>
-    const string Header = "\uFEFFdatabase,transaction,committed_utc,state,reason,table,change,before,after\r\n";
+    const string Header =
+        "\uFEFFdatabase,transaction,committed_utc,state,reason,table,change,before,after,fate,new_keys,decided_by,unchanged\r\n";
 
     /// <summary>Excel continues a cell of more than 32,767 characters in new cells, which could be formulas.</summary>
     const int CellLengthMax = 32_000;
 
     const string Formula = """(?=[\s"]*[-=+@－＝＋＠])""";
+
+    static readonly JsonSerializerOptions Unescaped = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     public static void Write(TextWriter output, IEnumerable<MergeResult> databases)
     {
@@ -44,9 +50,19 @@ internal static partial class RecoveryCsv
             row?.Change,
             Json(row?.Before),
             Json(row?.After),
+            transaction.Fate,
+            Text(row is null ? null : TransactionOutput.DescribeKeys(row.Keys)),
+            Text(transaction.DecidedBy),
+            Json(row?.Mask(row.Context) is { } others ? ToJson(others) : null),
         ];
         output.Write($"{string.Join(',', cells)}\r\n");
     }
+
+    /// <summary>Letters stay as they are, so that a spreadsheet finds a name.</summary>
+    static string ToJson(Dictionary<string, string?> values) =>
+        new JsonObject(values.Select(one => KeyValuePair.Create(one.Key, (JsonNode?)one.Value))).ToJsonString(
+            Unescaped
+        );
 
     static string Text(string? text) => Quote(FormulaStart().Replace(ConsoleOutput.Sanitize(text ?? ""), "'"));
 

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using Primacy.Analysis;
 using Primacy.Recovery;
 using Primacy.Web.Api;
@@ -200,7 +199,9 @@ internal sealed class RecoveryOutput(CommandCall call)
     static IEnumerable<string> Summarize(RecoveryReport report)
     {
         var failed = report.Databases.Where(one => one.Error is not null).Select(one => one.Database).ToArray();
-        if (report.DryRun)
+        if (report.Copies.All(copy => copy.IsSettled))
+            yield return "There is nothing more to merge.";
+        else if (report.DryRun)
             yield return $"Dry run: {Transactions(report.Applied)} would be "
                 + $"{(report.Undo ? "undone" : "applied")} on {report.Primary}.";
         else if (report.Applied > 0)
@@ -217,7 +218,7 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"{TransactionsAre(report.Skipped)} left out for good.";
         foreach (var database in failed)
             yield return $"The run in the database {database} failed.";
-        if (report is { Undo: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
+        if (report is { Undo: false, DryRun: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
             yield return "The alert is resolved.";
         if (report.HasOnlyDoubtsAboutCopy)
             yield return "Nothing is held back. The exit code is 3 only because later WAL may exist.";
@@ -231,45 +232,18 @@ internal sealed class RecoveryOutput(CommandCall call)
                     + "or repeat this in a terminal without --yes."
             );
         else if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
-            _screen.Paragraph(
-                "To answer the open questions, repeat this in a terminal without --yes. For the application's team, "
-                    + "--auto --output draft writes them to a file for --decisions."
-            );
+            _screen.Paragraph("To answer the open questions, repeat this in a terminal without --yes.");
         else if (report.Held > 0)
             _screen.Paragraph(
                 "To see the rows that are held back, add --dry-run --show, or --output csv. Remove the cause and "
                     + "repeat this, or leave their transactions out for good with --skip ID,..."
             );
+        if (!RecoverOptions.WritesFile(call) && (report.Held > 0 || report is { Committed: true, Applied: > 0 }))
+            _screen.Line($"To review: {FurtherCommands.Report(call)}");
         if (report is { Committed: true, Applied: > 0 })
-            _screen.Line($"To undo: {string.Join(' ', UndoCommand())}");
+            _screen.Line($"To undo: {FurtherCommands.Undo(call)}");
         if (report.Copies.Count(copy => copy.Databases.Any(one => one is { Committed: true, Applied: > 0 })) > 1)
             _screen.Line("Each undo takes back the merge of one loss, the last one first.");
-    }
-
-    /// <summary>Repeats the options that select the servers, except for a connection string with a password.</summary>
-    IEnumerable<string> UndoCommand()
-    {
-        yield return "primacy recover";
-        var cluster = call.GetValue(RecoverOptions.Cluster);
-        if (cluster is not null)
-            yield return ConsoleOutput.ShellQuoted(cluster);
-        yield return "--undo";
-        List<Option> options =
-        [
-            RecoverOptions.Primary,
-            RecoverOptions.Database,
-            RecoverOptions.Config,
-            .. ServiceConnection.Options,
-        ];
-        if (cluster is null && call.GetValue(RecoverOptions.Primary) is null)
-            options.Add(RecoverOptions.From);
-        foreach (var option in options)
-        {
-            if (call.Arguments.GetResult(option)?.Tokens is not [var token])
-                continue;
-            var isSecret = option == RecoverOptions.Primary && PrimaryFinder.HasPassword(token.Value);
-            yield return $"{option.Name} {(isSecret ? "CONNINFO" : ConsoleOutput.ShellQuoted(token.Value))}";
-        }
     }
 
     void WriteList(string title, IReadOnlyList<string> lines) =>

@@ -45,7 +45,7 @@ internal sealed record RecoveryReport(
     {
         get
         {
-            if (Copies is [])
+            if (Copies.All(copy => copy.IsSettled))
                 return ExitCodes.NothingToRecover;
             if (
                 Copies.All(copy => copy.Error is not null)
@@ -90,6 +90,10 @@ internal sealed record CopyReport
 
     /// <summary>The reason why the loss has no usable copy; null if it has one.</summary>
     public string? Error { get; init; }
+
+    /// <summary>True for a closed loss that is only listed, and leaves nothing to merge.</summary>
+    [JsonIgnore]
+    public bool IsSettled { get; init; }
 
     /// <summary>True if the operator did not confirm the changes.</summary>
     public bool Declined { get; init; }

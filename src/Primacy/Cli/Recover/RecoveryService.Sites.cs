@@ -16,7 +16,12 @@ internal sealed partial class RecoveryService
     async Task<RecoveryService> SelectSiteAsync()
     {
         var editsAnswers = call.GetValue(RecoverOptions.Answers) || call.GetValue(RecoverOptions.Forget) is not null;
-        if (editsAnswers || (await ReadSiteAsync(cluster)).Sites is not { } others || await HasLossAsync(cluster))
+        if (
+            editsAnswers
+            || call.GetValue(RecoverOptions.Loss) is not null
+            || (await ReadSiteAsync(cluster)).Sites is not { } others
+            || await HasLossAsync(cluster)
+        )
             return this;
         foreach (var site in others)
         {
@@ -54,6 +59,10 @@ internal sealed partial class RecoveryService
             ServiceRequest.Get($"/api/v1/clusters/{Uri.EscapeDataString(site)}"),
             ApiJson.Compact.ClusterReport
         );
+
+    /// <summary>Returns the open and the closed losses of this site, newest first.</summary>
+    public Task<IReadOnlyList<LossReport>> ListAllLossesAsync() =>
+        RequestAsync(ServiceRequest.Get($"{LossesOf(cluster)}&closed=true"), ApiJson.Compact.IReadOnlyListLossReport);
 
     async Task<bool> HasLossAsync(string site)
     {

@@ -8,6 +8,7 @@ namespace Primacy.Cli.Recover;
 internal sealed class TransactionOutput(CommandCall call)
 {
     const int TransactionsShown = 50;
+    const int ValueLengthMax = 60;
 
     readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
 
@@ -20,8 +21,38 @@ internal sealed class TransactionOutput(CommandCall call)
                 .OrderBy(one => one.Committed),
         ];
 
-    public void WriteList(MergeResult result) =>
-        Write(ListMissing([result]), one => DescribeChanges(one, database: null), hasResults: true);
+    /// <summary>Lists the transactions that are missing, and on request also those that are back.</summary>
+    public void WriteList(MergeResult result)
+    {
+        var showsAll = call.GetValue(RecoverOptions.Show) || call.GetValue(RecoverOptions.Loss) is not null;
+        Write(
+            showsAll ? [.. result.Transactions] : ListMissing([result]),
+            one => DescribeChanges(one, database: null),
+            hasResults: true
+        );
+    }
+
+    /// <summary>Prints the rows that earlier merges have applied.</summary>
+    public void WriteAppliedRows(MergeResult result)
+    {
+        HashSet<long> applied = [.. result.Transactions.Where(one => one.Fate is Fates.Applied).Select(one => one.Id)];
+        foreach (
+            var table in result.MaskedRows.Where(row => applied.Contains(row.Transaction)).GroupBy(row => row.Table)
+        )
+            _screen.Commands($"Back in {table.Key} of {result.Database}:", [.. table.Select(Describe)]);
+
+        static string Describe(MaskedRow row)
+        {
+            var values = (row.After ?? row.Before ?? []).Select(one => $"{one.Key}={Shorten(one.Value ?? "NULL")}");
+            var keys = row.Keys is [] ? "" : $" ({DescribeKeys(row.Keys)})";
+            return ConsoleOutput.Sanitize($"{row.Transaction} {row.Change}{keys}: {string.Join(", ", values)}");
+        }
+
+        static string Shorten(string value) => value.Length > ValueLengthMax ? $"{value[..ValueLengthMax]}..." : value;
+    }
+
+    public static string DescribeKeys(IEnumerable<NewKey> keys) =>
+        string.Join(", ", keys.Select(key => $"{key.Column} {key.Old} -> {key.New}"));
 
     /// <summary>The mistake that led to a restore may be in any database, so they share one list.</summary>
     public void WriteRestore(string primary, IReadOnlyList<MergeResult> results)
@@ -105,12 +136,16 @@ internal sealed class TransactionOutput(CommandCall call)
         transaction.Committed?.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture) ?? "";
 
     static string DescribeResult(LostTransaction transaction) =>
-        transaction.State switch
-        {
-            LostTransaction.Ready => "ready",
-            LostTransaction.Skipped => "stays out",
-            _ => ConsoleOutput.Sanitize($"held back: {transaction.Reason}"),
-        };
+        ConsoleOutput.Sanitize(
+            transaction switch
+            {
+                { Fate: Fates.Waiting } => $"held back: {transaction.Reason}",
+                { Fate: Fates.Repeated } => "stays out: entered again",
+                { Fate: Fates.Skipped, DecidedBy: { } user } => $"stays out: decided by {user}",
+                { Fate: Fates.Skipped } => "stays out",
+                _ => transaction.Fate,
+            }
+        );
 
     static string DescribeChanges(LostTransaction transaction, string? database)
     {

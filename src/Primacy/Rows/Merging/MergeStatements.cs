@@ -71,11 +71,12 @@ internal static class MergeStatements
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
-                                       file, decided, kept_merges, is_psql, file_origin)
+                                       file, decided, kept_merges, is_psql, file_origin, decider)
             VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
                     {options.IsOtherBranch}, {options.IsOtherCluster},
                     {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))},
-                    {options.KeptMerges}, false, '{(options.AreDecisionsKept ? "kept" : "file")}');
+                    {options.KeptMerges}, false, '{(options.AreDecisionsKept ? "kept" : "file")}',
+                    {SqlLiteral.Of(options.User)});
             INSERT INTO merge_further_lines
             SELECT 'answer', unnest({SqlText.ArrayOf(options.Answers, "text")})
             UNION ALL SELECT 'proposal', unnest({SqlText.ArrayOf(options.Proposals, "text")})
@@ -92,6 +93,9 @@ internal sealed record MergeStatement(string Sql, IEnumerable<string>? Data = nu
 internal sealed record MergeOptions
 {
     public bool IsDryRun { get; init; }
+
+    /// <summary>The person who runs the command; empty to name the login instead.</summary>
+    public string User { get; init; } = "";
 
     public bool AreDefinitionsApplied { get; init; }
 

@@ -84,6 +84,12 @@ internal sealed partial class ExportRoutes(
                 if (losses.LedgerOf(cluster).FindMergeable(loss) is null)
                     throw new RequestException(409, "The primary has this branch again. A merge would double rows.");
                 var incident = losses.Of(cluster).First(one => one.Key == loss);
+                if (incident.ResolvedAt is not null || incident.Loss is { IsMerged: true })
+                    throw new RequestException(
+                        409,
+                        "This service has no copy of that loss. It was pruned, or is on another host. "
+                            + "If you have a copy, name it with --from DIR."
+                    );
                 var next = IncidentStatus.Of(incident) is { Command: { } command } status
                     ? $" {status.Next}: {command}"
                     : "";

@@ -22,8 +22,14 @@ internal sealed class LossRoutes(
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
         new ApiOperation("GET", "/api/v1/losses", "listLosses", "List the open losses of commits, newest first.")
-            .Takes(ApiParameter.Query("cluster", "Only losses of this cluster."))
-            .Returns((LossRoutes routes, ApiRequest request) => routes.List(request.Query("cluster"))),
+            .Takes(
+                ApiParameter.Query("cluster", "Only losses of this cluster."),
+                ApiParameter.Query("closed", "With true, also the closed losses.")
+            )
+            .Returns(
+                (LossRoutes routes, ApiRequest request) =>
+                    routes.List(request.Query("cluster"), request.Query("closed") is "true")
+            ),
         new ApiOperation("POST", "/api/v1/dismissals", "dismissLoss", "Accept a loss, which resolves its incident.")
             .Requires(Permission.Mute)
             .Fails(404, 409)
@@ -116,8 +122,10 @@ internal sealed class LossRoutes(
 
     IReadOnlyList<LossReport> ListDismissed() => LossReport.Of(FindDismissed());
 
-    IReadOnlyList<LossReport> List(string? cluster) =>
-        LossReport.Of((cluster is null ? losses.All : losses.Of(cluster)).Where(one => one.ResolvedAt is null));
+    IReadOnlyList<LossReport> List(string? cluster, bool withClosed) =>
+        LossReport.Of(
+            (cluster is null ? losses.All : losses.Of(cluster)).Where(one => withClosed || one.ResolvedAt is null)
+        );
 }
 
 /// <param name="Incident">The key of the loss.</param>
@@ -143,6 +151,7 @@ internal sealed record DismissalBody(string Incident, string Comment, long? Tran
 /// <param name="ToConfirm">The transactions that a dismissal should state; null if no commit is known.</param>
 /// <param name="Grown">True if it is larger than in its first notification; null from version 0.5.</param>
 /// <param name="Step">The kind of the next step: merge, rescue, wait or dismiss. Null if it is closed.</param>
+/// <param name="Dismissal">The user and the reason, if it was dismissed.</param>
 internal sealed record LossReport(
     string Key,
     string Cluster,
@@ -166,7 +175,8 @@ internal sealed record LossReport(
     bool Merged = false,
     long? ToConfirm = null,
     bool? Grown = null,
-    string? Step = null
+    string? Step = null,
+    string? Dismissal = null
 )
 {
     public const string Rescue = "rescue";
@@ -202,7 +212,8 @@ internal sealed record LossReport(
                 loss.IsMerged || (loss.IsUnknownRestOfAnother && LossDescription.StepOf(loss) is not LossStep.Merge),
                 loss.FindCountToConfirm(),
                 loss.ExceedsFirstNotification(),
-                loss.Outcome is null ? WordOf(LossDescription.StepOf(loss)) : null
+                loss.Outcome is null ? WordOf(LossDescription.StepOf(loss)) : null,
+                loss.Outcome is { Kind: LossEnding.Accepted } outcome ? outcome.Text : null
             );
 
     static string WordOf(LossStep step) =>

@@ -35,7 +35,7 @@ $$;
 -- The lines of that comment, and the transaction of the export that each one skips. Repeated work begins with its
 -- "verb", so that a later run does not take it for a mistake.
 CREATE TEMP VIEW merge_comment_lines AS
-SELECT line, number, id, substring(line FROM '^(same|redone) ') AS verb
+SELECT line, number, id, substring(line FROM '^(same|redone) ') AS verb, substring(line FROM '(by=\S+) ') AS decider
   FROM unnest(string_to_array(obj_description(to_regnamespace('primacy_merge'), 'pg_namespace'), E'\n'))
        WITH ORDINALITY AS n (line, number)
   LEFT JOIN merge_transactions ON skip_mark(id, committed) = substring(line FROM 'skipped=.*');
@@ -102,13 +102,23 @@ CREATE FUNCTION changes_choice() RETURNS bool LANGUAGE sql AS $$
            <> ARRAY(SELECT DISTINCT id FROM merge_comment_lines WHERE id IS NOT NULL ORDER BY 1)
 $$;
 
+-- Names the user who has first left each transaction out, and whether that has only confirmed a proposal.
+CREATE FUNCTION list_deciders() RETURNS TABLE (id int8, decider text) LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN QUERY
+    SELECT DISTINCT ON (s.id) s.id, CASE WHEN l.id IS NOT NULL THEN l.decider ELSE concat(
+               'by=', regexp_replace(coalesce(nullif(o.decider, ''), session_user), '[^\w@.-]', '_', 'g'),
+               CASE WHEN s.id IN (TABLE merge_proposed_pairs) THEN ',proposal' END) END
+      FROM merge_options AS o, merge_skipped AS s LEFT JOIN merge_comment_lines AS l ON l.id = s.id;
+END $$;
+
 CREATE PROCEDURE record_skipped() LANGUAGE plpgsql AS $$
 BEGIN
     IF has_choice() THEN
         EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', concat_ws(E'\n',
-            (SELECT string_agg(concat_ws(' ', verb, (SELECT describe_branch()), skip_mark(id, committed)),
+            (SELECT string_agg(concat_ws(' ', verb, decider, (SELECT describe_branch()), skip_mark(id, committed)),
                                E'\n' ORDER BY id)
-               FROM merge_skipped JOIN merge_transactions USING (id) LEFT JOIN merge_confirmed USING (id)),
+               FROM list_deciders() JOIN merge_transactions USING (id) LEFT JOIN merge_confirmed USING (id)),
             (SELECT string_agg(line, E'\n' ORDER BY number) FROM merge_comment_lines WHERE id IS NULL)));
     END IF;
 END $$;

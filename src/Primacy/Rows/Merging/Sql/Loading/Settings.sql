@@ -31,7 +31,7 @@ SET LOCAL search_path = primacy_merge_run, pg_temp;
 CREATE TEMP TABLE merge_options (
     dry_run bool, definitions_applied bool, trust_functions bool, other_branch bool, other_cluster bool,
     skipped int8[], file text, decided text, decisions jsonb, kept_merges int, is_psql bool DEFAULT true,
-    file_origin text DEFAULT 'file');
+    file_origin text DEFAULT 'file', decider text);
 -- Spells an option for advice: as a variable of psql, or as a flag of "primacy recover". A switch has the value 1.
 CREATE FUNCTION spell_option(name text, value text = NULL) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN is_psql THEN '-v ' || name ELSE '--' || replace(name, '_', '-') END

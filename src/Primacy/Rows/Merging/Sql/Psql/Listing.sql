@@ -8,8 +8,10 @@ SELECT id, committed, changes_definitions, r.reason,
             WHEN g IN (SELECT g FROM merge_held) THEN 'earlier' ELSE 'ready' END AS state,
        CASE WHEN id IN (TABLE merge_skipped) AND id IN (SELECT id FROM merge_confirmed) THEN 'repeated'
             WHEN id IN (TABLE merge_skipped) THEN 'skipped' WHEN r.transaction IS NOT NULL THEN 'waiting'
-            WHEN g IN (SELECT g FROM merge_held) THEN 'applied' ELSE 'ready' END AS fate
-  FROM merge_transactions LEFT JOIN merge_held_report AS r (transaction, at) ON r.transaction = id;
+            WHEN g IN (SELECT g FROM merge_held) THEN 'applied' ELSE 'ready' END AS fate,
+       CASE WHEN decider LIKE '%,proposal' THEN 'Primacy''s proposal' ELSE substr(decider, 4) END AS decided_by
+  FROM merge_transactions LEFT JOIN list_deciders() USING (id)
+  LEFT JOIN merge_held_report AS r (transaction, at) ON r.transaction = id;
 
 CREATE FUNCTION count_by_transaction(t merge_tables)
 RETURNS TABLE (id int8, inserted int8, updated int8, deleted int8) LANGUAGE plpgsql AS $$
@@ -23,20 +25,62 @@ BEGIN
 END $$;
 
 -- An update has the columns that identify its row, and those that it changes. Unknown values are left out.
+-- "context" has its other values, as far as they are exported.
 CREATE FUNCTION list_lost_rows(t merge_tables)
-RETURNS TABLE (id int8, number int, change text, before json, after json) LANGUAGE plpgsql AS $$
+RETURNS TABLE (id int8, number int, change text, before json, after json, context json) LANGUAGE plpgsql AS $$
 BEGIN
     RETURN QUERY EXECUTE format($query$
-        SELECT id, r, CASE change WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, before, after
+        SELECT id, r, CASE change WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, v.*
           FROM (SELECT b."#transaction", b."#row", b."#change", b."#columns", o."#unknown", to_jsonb(o.*), to_jsonb(b.*)
                   FROM %1$I AS b LEFT JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('o', 'd', 'm')
                  WHERE b."#change" NOT IN ('o', 'b') OFFSET 0
                ) AS c (id, r, change, changed, unknown, at_fork, at_end), LATERAL (
                SELECT json_object_agg(name, at_fork -> name ORDER BY i)
-                          FILTER (WHERE change <> 'i' AND (i = ANY (unknown)) IS NOT TRUE) AS before,
+                          FILTER (WHERE is_shown AND change <> 'i' AND (i = ANY (unknown)) IS NOT TRUE),
                       json_object_agg(name, CASE WHEN change = 'i' OR i = ANY (changed) THEN at_end ELSE at_fork END
-                                            -> name ORDER BY i) FILTER (WHERE change IN ('i', 'u')) AS after
-                 FROM unnest($1) WITH ORDINALITY AS n (name, i)
-                WHERE change <> 'u' OR i = ANY (changed) OR name = ANY ($2)) AS v
+                                            -> name ORDER BY i) FILTER (WHERE is_shown AND change IN ('i', 'u')),
+                      json_object_agg(name, at_fork -> name ORDER BY i)
+                          FILTER (WHERE NOT is_shown AND at_fork ->> name IS NOT NULL)
+                 FROM (SELECT *, change <> 'u' OR i = ANY (changed) OR name = ANY ($2) AS is_shown
+                         FROM unnest($1) WITH ORDINALITY AS n (name, i)) AS n) AS v
         $query$, original_of(t)) USING t.columns::text[], t.matched::text[];
+END $$;
+
+-- The keys of rows that are applied, would be, or were entered again.
+CREATE TEMP VIEW merge_listed_keys AS
+SELECT DISTINCT root, col, old, new FROM merge_keys AS k
+ WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g AND state = 'held');
+
+-- Returns the rows that the lost rows of a table refer to by a foreign key, with their first short texts. A lost
+-- parent takes precedence, because this server may have given its key to another row.
+CREATE FUNCTION list_parents(t merge_tables, f merge_foreign_keys) RETURNS TABLE (key text, texts json)
+LANGUAGE plpgsql AS $$
+DECLARE
+    key_type text := (SELECT atttypid::regtype FROM pg_attribute
+                       WHERE (attrelid, attname) = (f.parent, f.parent_columns[1])
+                         AND atttypid = ANY ('{int2,int4,int8,uuid,text,varchar}'::regtype[]));
+    shown text := list('%1$L, nullif(left(concat(%1$I), 100), '''')', ARRAY(
+        SELECT attname FROM pg_attribute JOIN pg_type ON oid = atttypid
+         WHERE attrelid = f.parent AND typcategory = 'S' AND hint_of(attname, atttypid) <> 'secret'
+         ORDER BY attnum LIMIT 6));
+    pair text := format('json_build_array(%I::text, json_strip_nulls(json_build_object(%s)))',
+                        f.parent_columns[1], shown);
+    wanted text[];
+    lost text;
+BEGIN
+    IF key_type IS NULL OR shown IS NULL THEN
+        RETURN;
+    END IF;
+    EXECUTE format('SELECT array_agg(DISTINCT %I) FROM %I', f.child_columns[1], original_of(t)) INTO wanted;
+    SELECT string_agg(format(' UNION ALL SELECT %s, 1 FROM %I WHERE "#change" IN (''i'', ''d'')',
+                             pair, original_of(p)), '')
+      INTO lost FROM merge_tables AS p WHERE f.parent = ANY (ancestors);
+    RETURN QUERY EXECUTE format($query$
+        SELECT DISTINCT ON (1) pair ->> 0, pair -> 1
+          FROM (SELECT ask_owner($1, $2)::json, 2 %s) AS p (pair, rank) ORDER BY 1, rank
+        $query$, lost)
+      USING f.parent, format('SELECT %s FROM %s WHERE %I = ANY (%L::%s[])',
+                             pair, whole(f.parent), f.parent_columns[1], wanted, key_type);
+EXCEPTION WHEN data_exception OR syntax_error_or_access_rule_violation OR lock_not_available THEN
+    RAISE WARNING 'the report lacks the rows of % that % refers to: %', f.parent, t.name, SQLERRM;
 END $$;

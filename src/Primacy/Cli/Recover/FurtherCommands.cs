@@ -1,0 +1,46 @@
+using System.CommandLine;
+
+namespace Primacy.Cli.Recover;
+
+/// <summary>The commands that follow a run of <c>primacy recover</c>, for the same servers and the same copy.</summary>
+internal static class FurtherCommands
+{
+    public static string Undo(CommandCall call)
+    {
+        var namesPrimary = (call.GetValue(RecoverOptions.Cluster) ?? call.GetValue(RecoverOptions.Primary)) is not null;
+        return Format(call, "--undo", namesPrimary ? [] : [RecoverOptions.From]);
+    }
+
+    public static string Report(CommandCall call) =>
+        $"{ForCopy(call, "--dry-run --output html")} > "
+        + ConsoleOutput.ShellQuoted($"{call.GetValue(RecoverOptions.Cluster) ?? "report"}.html");
+
+    public static string ForCopy(CommandCall call, string arguments) =>
+        Format(call, arguments, [RecoverOptions.From, RecoverOptions.Side]);
+
+    /// <summary>Repeats the options that select the servers, except for a connection string with a password.</summary>
+    static string Format(CommandCall call, string arguments, Option[] ofCopy)
+    {
+        List<string> words = ["primacy recover"];
+        if (call.GetValue(RecoverOptions.Cluster) is { } cluster)
+            words.Add(ConsoleOutput.ShellQuoted(cluster));
+        words.Add(arguments);
+        Option[] options =
+        [
+            RecoverOptions.Primary,
+            RecoverOptions.Database,
+            RecoverOptions.Config,
+            .. ServiceConnection.Options,
+            .. ofCopy,
+        ];
+        foreach (var option in options)
+        {
+            foreach (var token in call.Arguments.GetResult(option)?.Tokens ?? [])
+            {
+                var isSecret = option == RecoverOptions.Primary && PrimaryFinder.HasPassword(token.Value);
+                words.Add($"{option.Name} {(isSecret ? "CONNINFO" : ConsoleOutput.ShellQuoted(token.Value))}");
+            }
+        }
+        return string.Join(' ', words);
+    }
+}
