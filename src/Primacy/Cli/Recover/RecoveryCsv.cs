@@ -14,7 +14,7 @@ internal static partial class RecoveryCsv
 {
     /// <summary>Excel reads UTF-8 only after a byte order mark.</summary>
     const string Header =
-        "\uFEFFdatabase,transaction,committed_utc,state,reason,table,change,before,after,fate,new_keys,decided_by,unchanged\r\n";
+        "\uFEFFdatabase,transaction,committed_utc,state,reason,table,change,before,after,fate,new_keys,decided_by,other_columns\r\n";
 
     /// <summary>Excel continues a cell of more than 32,767 characters in new cells, which could be formulas.</summary>
     const int CellLengthMax = 32_000;

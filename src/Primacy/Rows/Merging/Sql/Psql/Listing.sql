@@ -25,22 +25,26 @@ BEGIN
 END $$;
 
 -- An update has the columns that identify its row, and those that it changes. Unknown values are left out.
--- "context" has its other values, as far as they are exported.
+-- "context" has the other values of the row before its first lost update, as far as they are exported.
 CREATE FUNCTION list_lost_rows(t merge_tables)
 RETURNS TABLE (id int8, number int, change text, before json, after json, context json) LANGUAGE plpgsql AS $$
 BEGIN
     RETURN QUERY EXECUTE format($query$
         SELECT id, r, CASE change WHEN 'i' THEN 'insert' WHEN 'u' THEN 'update' ELSE 'delete' END, v.*
-          FROM (SELECT b."#transaction", b."#row", b."#change", b."#columns", o."#unknown", to_jsonb(o.*), to_jsonb(b.*)
+          FROM (SELECT b."#transaction", b."#row", b."#change", b."#columns", o."#unknown", to_jsonb(o.*),
+                       to_jsonb(b.*), coalesce(to_jsonb(f.*), to_jsonb(o.*))
                   FROM %1$I AS b LEFT JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" IN ('o', 'd', 'm')
+                  LEFT JOIN (SELECT DISTINCT ON (1) coalesce("#net", "#row") AS "#of", * FROM %1$I
+                              WHERE "#change" = 'b' OR "#change" = 'i' AND "#net" IS NOT NULL ORDER BY 1, "#row") AS f
+                    ON f."#of" = b."#net" AND b."#change" = 'u'
                  WHERE b."#change" NOT IN ('o', 'b') OFFSET 0
-               ) AS c (id, r, change, changed, unknown, at_fork, at_end), LATERAL (
+               ) AS c (id, r, change, changed, unknown, at_fork, at_end, at_first), LATERAL (
                SELECT json_object_agg(name, at_fork -> name ORDER BY i)
                           FILTER (WHERE is_shown AND change <> 'i' AND (i = ANY (unknown)) IS NOT TRUE),
                       json_object_agg(name, CASE WHEN change = 'i' OR i = ANY (changed) THEN at_end ELSE at_fork END
                                             -> name ORDER BY i) FILTER (WHERE is_shown AND change IN ('i', 'u')),
-                      json_object_agg(name, at_fork -> name ORDER BY i)
-                          FILTER (WHERE NOT is_shown AND at_fork ->> name IS NOT NULL)
+                      json_object_agg(name, at_first -> name ORDER BY i)
+                          FILTER (WHERE NOT is_shown AND at_first ->> name IS NOT NULL)
                  FROM (SELECT *, change <> 'u' OR i = ANY (changed) OR name = ANY ($2) AS is_shown
                          FROM unnest($1) WITH ORDINALITY AS n (name, i)) AS n) AS v
         $query$, original_of(t)) USING t.columns::text[], t.matched::text[];
