@@ -11,6 +11,11 @@ internal static class InputFile
     public static byte[] ReadAllBytes(string path)
     {
         using var file = File.OpenRead(path);
+        return ReadAllBytes(file);
+    }
+
+    public static byte[] ReadAllBytes(Stream file)
+    {
         using var content = new MemoryStream();
         Span<byte> buffer = stackalloc byte[4096];
         // Pipes and devices have no length.

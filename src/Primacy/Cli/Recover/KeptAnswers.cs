@@ -12,10 +12,13 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     /// <summary>The name of the kept answers in an error about one of their lines.</summary>
     public const string KeptName = "the kept answers";
 
+    /// <summary>Standard input, which a process can read only once.</summary>
+    static readonly Lazy<byte[]> Input = new(() => InputFile.ReadAllBytes(Console.OpenStandardInput()));
+
     public DecisionText Current { get; private set; } = new("");
 
-    /// <summary>The file that is used instead of the kept answers; null if there is none.</summary>
-    public string? File => call.GetValue(RecoverOptions.Decisions);
+    /// <summary>The name of the file that is used instead of the kept answers; null if there is none.</summary>
+    public string? File => RecoverOptions.ReadsInput(call) ? "standard input" : call.GetValue(RecoverOptions.Decisions);
 
     public static KeptAnswers Of(CommandCall call, RecoveryService service) =>
         new(call, service.ReadAnswersAsync, service.WriteAnswersAsync);
@@ -35,7 +38,7 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         );
     }
 
-    async Task LoadAsync() => Current = File is null ? await read() : ReadFile(File);
+    async Task LoadAsync() => Current = File is null ? await read() : await ReadFileAsync(File);
 
     /// <summary>Loads the decisions for a merge, and warns of those that no database would get.</summary>
     public async Task LoadAsync(IReadOnlyList<string> databases)
@@ -158,15 +161,31 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
             call.Report(ConsoleOutput.Sanitize($"warning: the names in {file} are not checked. {errors}"));
     }
 
-    static DecisionText ReadFile(string path)
+    async Task<DecisionText> ReadFileAsync(string path)
     {
         try
         {
-            return new(MergeStatements.DecodeDecisions(InputFile.ReadAllBytes(path)));
+            return RecoverOptions.ReadsInput(call)
+                ? await ReadInputAsync()
+                : new(MergeStatements.DecodeDecisions(InputFile.ReadAllBytes(path)));
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or InvalidDataException)
         {
             throw new RecoveryException($"--decisions: cannot read '{path}': {fault.Message}", fault);
         }
+    }
+
+    /// <summary>Unlike an empty file, an empty input is a mistake, and must not replace the kept answers.</summary>
+    async Task<DecisionText> ReadInputAsync()
+    {
+        const string Remedy = "Add '< FILE' to the command. With kubectl, use 'exec -i', without -t.";
+        if (call.Services.ReadLine is not null)
+            throw new RecoveryException($"--decisions -: standard input is a terminal. {Remedy}");
+        // Reading a pipe cannot be cancelled, so it has a thread of its own.
+        var content = await Task.Run(() => Input.Value, call.Cancellation).WaitAsync(call.Cancellation);
+        var text = MergeStatements.DecodeDecisions(content);
+        return string.IsNullOrWhiteSpace(text)
+            ? throw new RecoveryException($"--decisions -: standard input is empty, so nothing was changed. {Remedy}")
+            : new(text);
     }
 }

@@ -59,7 +59,7 @@ internal static class RecoverOptions
     public static readonly Option<string?> Decisions = Text(
         "--decisions",
         "FILE",
-        "Use this file instead of the kept answers."
+        "Use this file instead of the kept answers. With -, read standard input."
     );
 
     public static readonly Option<bool> Answers = Flag(
@@ -234,6 +234,8 @@ internal static class RecoverOptions
         {
             ShowsValues = showsValues,
         };
+
+    public static bool ReadsInput(CommandCall call) => call.GetValue(Decisions) is "-";
 
     public static TimeSpan? ReadPruneAge(CommandCall call) =>
         call.GetValue(Prune) is { } text

@@ -54,7 +54,12 @@ internal sealed class RecoveryDialog(CommandCall call)
             return "y";
         if (!MayAsk)
         {
-            ReportError("a confirmation is required: add --yes, or use a terminal (with kubectl: exec -it)");
+            ReportError(
+                RecoverOptions.ReadsInput(call)
+                    ? "a confirmation is required, but standard input has the decisions: "
+                        + "add --yes to apply them, or --dry-run to preview them"
+                    : "a confirmation is required: add --yes, or use a terminal (with kubectl: exec -it)"
+            );
             return "n";
         }
         var prompt = $"{ConsoleOutput.Sanitize(question)} [{string.Join('/', ["y", "N", .. others])}]";

@@ -1,5 +1,7 @@
 using System.Text;
 using System.Text.Json;
+using CliWrap;
+using CliWrap.Buffered;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;
@@ -45,6 +47,37 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     {
         await _lab.DisposeAsync();
         _home.Dispose();
+    }
+
+    [Fact]
+    public async Task Decisions_FromStandardInput_AreKeptOrApplied_ButNeverEmpty()
+    {
+        const string Decision = "[store]\nadd products.stock\n";
+        await _lab.ExportAsync();
+
+        Expect(await PipeAsync(Decision), 1, "add --yes to apply them");
+        Expect(await PipeAsync("\n", "--yes"), 1, "standard input is empty");
+        Expect(await RunAsync("--decisions", "-", "--yes"), 1, "standard input is a terminal");
+        Assert.Equal(Before, await ReadShopAsync());
+        Expect(await PipeAsync(Decision, "--yes"), 0);
+        Assert.Equal(Merged, await ReadShopAsync());
+
+        Expect(await PipeAsync(Decision, "--answers"), 0);
+        Expect(await PipeAsync("", "--answers"), 1, "standard input is empty", "exec -i");
+        Expect(await PipeAsync("plus products.stock", "--answers"), 1, "standard input, line 1");
+        Expect(await RunAsync("--answers"), 0, "add products.stock");
+
+        async Task<CliRun> PipeAsync(string input, params string[] options)
+        {
+            var result = await (input | new Command(TestedProgram.Path))
+                .WithArguments(["recover", .. Target, "--decisions", "-", .. options])
+                .WithEnvironmentVariables(variables =>
+                    variables.Set("XDG_STATE_HOME", _home.Path).Set("PGPASSWORD", _lab.Servers.Lab.Password)
+                )
+                .WithValidation(CommandResultValidation.None)
+                .ExecuteBufferedAsync(TestContext.Current.CancellationToken);
+            return new(result.ExitCode, result.StandardOutput, result.StandardError);
+        }
     }
 
     [Fact]
