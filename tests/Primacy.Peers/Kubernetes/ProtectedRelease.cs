@@ -150,7 +150,8 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     /// Lets the primary acknowledge rows that no standby gets, and return after its successor has served a client.
     /// pgpool has not failed over yet.
     /// </summary>
-    public async Task<ReleaseRound> ReturnAsync()
+    /// <param name="recover">Gets the lost rows back; null for <c>recover --yes</c>.</param>
+    public async Task<ReleaseRound> ReturnAsync(Func<Task>? recover = null)
     {
         var start = await BeginAsync();
         var former = await FailOverWithLossAsync(start);
@@ -163,7 +164,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         ReleaseHold();
         await UntilAsync(() => Find(Split, start) is not null, "a split");
         await node.RunAsync("nft", "delete table ip split");
-        return await JudgeAsync(start);
+        return await JudgeAsync(start, recover);
     }
 
     /// <summary>Lets pgpool follow a failover, and go back to the old primary when that has returned.</summary>
@@ -253,18 +254,18 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         );
     }
 
-    async Task<ReleaseRound> JudgeAsync(DateTimeOffset start)
+    async Task<ReleaseRound> JudgeAsync(DateTimeOffset start, Func<Task>? recover = null)
     {
         await UntilAsync(() => Find("repair.end", start) is not null, "the end of a repair");
         var ended = Find("repair.end", start)!.Value;
         if (Find("verify, is done", start) is null)
             throw Failure("The repair was not verified.");
         await UntilAsync(() => HasWholeCommit(ended), "a commit after the repair");
-        return await MeasureAsync(start, Find("fence (pod), is done", start)!.Value);
+        return await MeasureAsync(start, Find("fence (pod), is done", start)!.Value, recover);
     }
 
     /// <param name="brokenAt">A time at which the cluster was not whole yet.</param>
-    async Task<ReleaseRound> MeasureAsync(DateTimeOffset start, DateTimeOffset brokenAt)
+    async Task<ReleaseRound> MeasureAsync(DateTimeOffset start, DateTimeOffset brokenAt, Func<Task>? recover = null)
     {
         var split = Find(Split, start) ?? throw Failure("No split was reported.");
         var fenced = FenceTexts.Min(text => Find(text, start)) ?? throw Failure("No fence was reported.");
@@ -274,7 +275,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         var missing = (await CountRowsAsync()).Where(row => row.Count == 0).Select(row => row.Mark).ToHashSet();
         var moved = Later(fenced + MoveTime, commits.First(one => one.At > fenced && !missing.Contains(one.Mark)).At);
         var staleReads = _application.CountStaleReads(moved, missing);
-        await RecoverAsync();
+        await (recover ?? RecoverAsync)();
         var rows = await CountRowsAsync();
         DateTimeOffset[] times = [start, .. commits.Select(one => one.At)];
         return new(
