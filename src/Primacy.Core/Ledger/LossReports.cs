@@ -72,7 +72,7 @@ internal static class LossReports
             },
             // Without them, a new replica would take the warning after a merge for a loss that is still to be merged.
             Merges = loss is { Outcome: null, IsMerged: true } ? loss.Merges : [],
-            Count = loss.Count with { Tables = [] },
+            Count = loss.Count with { Tables = [], Period = null },
             HasUnsentNews = false,
         };
 

@@ -17,6 +17,9 @@ internal sealed record LossCount
     /// <summary>The end of the last commit record in its recordings; null if none is known.</summary>
     public Lsn? LastCommit { get; init; }
 
+    /// <summary>The times of the exported commits, for people; null if unknown.</summary>
+    public CommitPeriod? Period { get; init; }
+
     /// <summary>The tables with changed rows, for people. It may lack some.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 
@@ -37,6 +40,16 @@ internal sealed record LossCount
 /// <param name="LastCommit">The end of the last commit in that count.</param>
 /// <param name="Confirmed">The highest count from another source, which no export lowers.</param>
 internal sealed record LossEstimate(Lsn LastCommit, long Confirmed);
+
+/// <summary>The times of the first and the last commit, by the clock of their server.</summary>
+internal sealed record CommitPeriod(DateTimeOffset First, DateTimeOffset Last)
+{
+    /// <summary>Returns the period that covers all of these; null if none is known.</summary>
+    public static CommitPeriod? Covering(params IEnumerable<CommitPeriod?> periods) =>
+        periods.OfType<CommitPeriod>().ToList() is [_, ..] known
+            ? new(known.Min(one => one.First), known.Max(one => one.Last))
+            : null;
+}
 
 /// <summary>The rows that an abandoned branch has changed in a table.</summary>
 /// <param name="Name">The schema and name of the table.</param>

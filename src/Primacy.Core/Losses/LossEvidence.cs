@@ -252,6 +252,7 @@ internal static class LossEvidence
             && !loss.HasUncountedCommit
         )
             return loss;
+        loss = loss with { Count = loss.Count with { Period = CommitPeriod.Covering(loss.Count.Period, copy.Period) } };
         var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Branch.Reached;
         return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To)
             .WithBookkeeping(copy.Bookkeeping, copy.Commits);

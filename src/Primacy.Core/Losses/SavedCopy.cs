@@ -57,6 +57,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>The transactions that its scripts do not hold back themselves; null if unknown.</summary>
     public long? Applicable { get; init; }
 
+    /// <inheritdoc cref="LossCount.Period"/>
+    public CommitPeriod? Period { get; init; }
+
     /// <summary>The changed tables, without bookkeeping.</summary>
     public EquatableArray<LostTable> Tables { get; init; }
 

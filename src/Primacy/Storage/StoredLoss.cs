@@ -56,8 +56,11 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] long Bookkeeping = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsFetchRefused = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsWriterGone = false,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? HeldTo = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? HeldTo = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null
 );
+
+internal sealed record StoredCommitPeriod(string First, string Last);
 
 internal sealed record StoredLossEstimate(string LastCommit, long Confirmed);
 

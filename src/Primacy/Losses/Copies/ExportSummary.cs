@@ -63,6 +63,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             To = side is { To: { } to } and ({ Commits: > 0 } or { Databases: not null }) ? Lsn.Parse(to) : null,
             Commits = side.Commits,
             Applicable = side.Applicable,
+            Period = side.Period,
             MayHaveOptions = side is { WorkWithoutRows: true, OnlyRows: false },
             Bookkeeping = side.Commits > 0 ? side.Bookkeeping : 0,
             Tables = [.. side.Tables],
@@ -113,6 +114,9 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
                 select side with
                 {
                     Applicable = scripts.Sum(MergeScriptReader.CountApplicable),
+                    Period = CommitPeriod.Covering(
+                        scripts.SelectMany(MergeScriptReader.ReadCommitTimes).Select(at => new CommitPeriod(at, at))
+                    ),
                     Bookkeeping = side.CountBookkeeping(scripts),
                     Databases = side.Databases?.Union(scripts.Select(MergeScriptReader.ReadDatabase)).ToArray(),
                 },
@@ -144,6 +148,10 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     /// <inheritdoc cref="SavedCopy.Applicable"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? Applicable { get; init; }
+
+    /// <inheritdoc cref="LossCount.Period"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public CommitPeriod? Period { get; init; }
 
     /// <summary>True if the server was a standby.</summary>
     public bool Standby { get; init; }

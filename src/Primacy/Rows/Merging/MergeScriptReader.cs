@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 
@@ -53,6 +54,25 @@ internal static partial class MergeScriptReader
 
     /// <summary>Returns the ID and the time of each commit, which are the same in every copy of a branch.</summary>
     public static IEnumerable<string> ReadCommits(string path) => ReadTransactions(path).Select(one => one.Commit);
+
+    /// <summary>Returns the time of each commit; none for an unreadable script.</summary>
+    public static IReadOnlyList<DateTimeOffset> ReadCommitTimes(string path)
+    {
+        try
+        {
+            var times = ReadCommits(path).Select(commit => commit.Split(' ', 2)[1]);
+            return
+            [
+                .. times.Select(at =>
+                    DateTimeOffset.Parse(at, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal)
+                ),
+            ];
+        }
+        catch (Exception fault) when (fault is InvalidDataException or FormatException)
+        {
+            return [];
+        }
+    }
 
     /// <summary>
     /// Checks whether some transactions can only be applied together, as all writers of a row up to release 0.5.
