@@ -98,6 +98,7 @@ internal static class WebServices
         services.AddSingleton<LossRoutes>();
         services.AddSingleton<PruneRoutes>();
         services.AddSingleton<DecisionRoutes>();
+        services.AddSingleton<MergeRoutes>();
         services.AddSingleton<RescueRoutes>();
         services.AddSingleton<CatchUpRoutes>();
         services.AddSingleton<SilenceRoutes>();

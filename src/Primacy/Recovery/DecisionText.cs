@@ -16,6 +16,8 @@ internal sealed partial record DecisionText(string Text)
         .Matches(MergeSql.Read("Verbs"))
         .ToDictionary(row => row.Groups[1].Value, row => row.Groups[2].Value);
 
+    public static bool IsAboutTransactions(string verb) => Verbs.GetValueOrDefault(verb) is "transaction";
+
     /// <summary>Returns the text for one database. Other lines are emptied, so that line numbers stay.</summary>
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
@@ -145,7 +147,7 @@ internal sealed partial record DecisionText(string Text)
 
         public string[] Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
 
-        public bool IsAboutTransactions => Words is [var verb, ..] && Verbs.GetValueOrDefault(verb) is "transaction";
+        public bool IsAboutTransactions => Words is [var verb, ..] && DecisionText.IsAboutTransactions(verb);
 
         /// <summary>The time or the fork by which a line names its loss.</summary>
         public string? Anchor => Words.SkipWhile(word => word is not "at").ElementAtOrDefault(1);

@@ -21,6 +21,9 @@ internal sealed class MergeRunner(
 
     static readonly TimeSpan SlowCommit = TimeSpan.FromSeconds(3);
 
+    /// <summary>Receives each commit at once, because the run may be interrupted in the next database.</summary>
+    public Func<CommittedMerge, Task>? Audit { get; init; }
+
     /// <param name="evidence">That of an earlier dry run, which spares another search.</param>
     public Task<MergeResult> DryRunAsync(
         SavedScript script,
@@ -178,6 +181,8 @@ internal sealed class MergeRunner(
             var result = await read(new(session, database));
             isCommitting = mayCommit(result);
             await (isCommitting ? CommitAsync(session, options) : session.RunAsync(new MergeStatement("ROLLBACK")));
+            if (isCommitting && Audit is not null)
+                await Audit(CommittedMerge.Of($"{primary.Host}:{primary.Port}", primary.User, options, result));
             return result with { Committed = isCommitting };
         }
         catch (Exception fault)

@@ -285,7 +285,10 @@ internal sealed class RecoverCommand(
     }
 
     MergeRunner CreateRunner(PrimaryLogin primary) =>
-        new(primary.Settings, () => Primaries.CheckAgainAsync(primary), dialog.Warn, call.Time, call.Cancellation);
+        new(primary.Settings, () => Primaries.CheckAgainAsync(primary), dialog.Warn, call.Time, call.Cancellation)
+        {
+            Audit = service is null ? null : service.AuditAsync,
+        };
 
     async Task<RecoveryReport> ReportAsync(PrimaryLogin? primary, IReadOnlyList<CopyReport> copies)
     {

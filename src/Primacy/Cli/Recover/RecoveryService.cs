@@ -128,6 +128,23 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
             ApiJson.Compact.IReadOnlyListLossReport
         );
 
+    /// <summary>Reports a commit. A failure is only a warning, as with a service before version 0.7.</summary>
+    public async Task AuditAsync(CommittedMerge merge)
+    {
+        var (environment, type) = (call.Services.Environment, ApiJson.Compact.CommittedMerge);
+        var account = environment.GetVariable("SUDO_USER") ?? environment.UserName;
+        merge = merge with { Undo = call.GetValue(RecoverOptions.Undo), Account = account is "" ? null : account };
+        try
+        {
+            await RequestAsync(ServiceRequest.Send(HttpMethod.Post, $"{_path}/merges", merge, type), type);
+        }
+        catch (RecoveryException fault)
+        {
+            var warning = $"warning: the changes in {merge.Database} are committed, but are not in the audit log";
+            call.Report(ConsoleOutput.Sanitize($"{warning}: {fault.Message}"));
+        }
+    }
+
     public Task<ClusterReport> ReadClusterAsync() =>
         RequestAsync(ServiceRequest.Get(_path), ApiJson.Compact.ClusterReport);
 

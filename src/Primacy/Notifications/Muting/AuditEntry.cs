@@ -9,6 +9,11 @@ internal sealed record AuditEntry(DateTimeOffset At, Actor Actor, string Action,
     /// <summary>The action whose reason is the result of exporting the rows of a fenced primary.</summary>
     public const string RowsAction = "repair.rows";
 
+    /// <summary>The action whose reason has the result of a merge, and then a line for each decision.</summary>
+    public const string MergeAction = "merge.apply";
+
+    public const string UndoAction = "merge.undo";
+
     /// <summary>Sequence number; 0 until the entry is stored.</summary>
     public long Id { get; init; }
 }

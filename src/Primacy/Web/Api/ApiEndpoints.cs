@@ -12,6 +12,7 @@ internal sealed class ApiEndpoints(Authorization authorization) : IEndpoints
         .. LossRoutes.All,
         .. PruneRoutes.All,
         .. DecisionRoutes.All,
+        .. MergeRoutes.All,
         .. RescueRoutes.All,
         .. CatchUpRoutes.All,
         .. DivergenceRoutes.All,

@@ -23,6 +23,7 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(IReadOnlyList<FailoverReport>))]
 [JsonSerializable(typeof(IReadOnlyList<LossReport>))]
 [JsonSerializable(typeof(DecisionText))]
+[JsonSerializable(typeof(CommittedMerge))]
 [JsonSerializable(typeof(DismissalBody))]
 [JsonSerializable(typeof(PruneBody))]
 [JsonSerializable(typeof(PruneReport))]
