@@ -139,6 +139,9 @@ internal static class IncidentsShowCommand
                 + (incident.ResolvedAt is { } end ? $" until {Time(end)} UTC" : "")
         );
         screen.Line(ConsoleOutput.Sanitize(incident.Summary));
+        screen.Section("Summary:", [.. (timeline.Summary ?? []).Select(line => $"{line.Name}: {line.Text}")]);
+        screen.Commands("To list each lost row, and what became of it:", timeline.ReportCommands ?? []);
+        screen.Commands("Other incidents of this event:", [.. (timeline.Incidents ?? []).Except([incident.Key])]);
         screen.Line();
         screen.Table(["TIME (UTC)", "KIND", "EVENT"], timeline.Moments.Select(Row));
         foreach (var gap in timeline.Gaps)

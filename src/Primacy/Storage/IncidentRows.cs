@@ -132,6 +132,20 @@ internal static class IncidentRows
         return other.Since is { } since ? FindNearest(connection, other, since) : FindLatest(connection, other);
     }
 
+    /// <summary>Returns the nearest incidents of each code before and after one, also withdrawn ones.</summary>
+    public static IReadOnlyList<Incident> Around(SqliteConnection connection, Incident incident, int limit) =>
+        connection.Query(
+            $"""
+            SELECT body FROM incident JOIN (
+                SELECT key, row_number() OVER (
+                    PARTITION BY code, since > {incident.Since}
+                    ORDER BY CASE WHEN since > {incident.Since} THEN since END, since DESC) AS distance
+                FROM incident WHERE cluster = {incident.Cluster}) USING (key)
+            WHERE distance <= {limit}
+            """,
+            Read
+        );
+
     public static Incident Read(SqliteDataReader row) => StoredIncident.Read(row.GetString(0));
 
     /// <summary>

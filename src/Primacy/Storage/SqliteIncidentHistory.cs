@@ -1,4 +1,5 @@
 using Microsoft.Data.Sqlite;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Timelines;
 using Primacy.Topology;
@@ -20,6 +21,9 @@ internal sealed class SqliteIncidentHistory(JournalFile file) : IIncidentHistory
     /// </summary>
     const int ViewsAtEachEnd = 1000;
 
+    /// <summary>The number of earlier and of later incidents of each code in which an event is searched.</summary>
+    const int NeighboursMax = 100;
+
     public RecordedRoles Roles(string cluster, DateTimeOffset from) =>
         Read(connection => ClusterViewRows.Roles(connection, cluster, from));
 
@@ -36,6 +40,9 @@ internal sealed class SqliteIncidentHistory(JournalFile file) : IIncidentHistory
                 }
                 : null
         );
+
+    public IncidentGroup FindGroup(Incident incident) =>
+        IncidentGroup.Of(incident, Read(connection => IncidentRows.Around(connection, incident, NeighboursMax)));
 
     public ObservationRange ReadObservations(
         string cluster,

@@ -156,14 +156,15 @@ internal static class AuditRows
 
     /// <summary>
     /// Returns the actions on an incident and the configuration reloads while it was open, in order. Repairs may end
-    /// after the incident, because they are verified afterwards.
+    /// after the incident, because they are verified afterwards, and an undo follows the end of a loss.
     /// </summary>
     public static IReadOnlyList<AuditEntry> ForIncident(SqliteConnection connection, Incident incident, int limit) =>
         connection.Query(
             $"""
             SELECT id, at, actor, how, came_from, act, target, why FROM audit
             WHERE at >= {incident.Since}
-                AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB 'repair.*')
+                AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB 'repair.*'
+                    OR act GLOB 'merge.*' OR act GLOB 'loss.*')
                 AND (target = {incident.Key} OR act = 'configuration.reload')
             ORDER BY id LIMIT {limit}
             """,

@@ -14,6 +14,9 @@ internal interface IIncidentHistory
     /// <summary>Returns the stored data of an incident; null if there is none.</summary>
     IncidentRecord? FindIncident(string incident);
 
+    /// <summary>Returns the incidents of the same event.</summary>
+    IncidentGroup FindGroup(Incident incident);
+
     /// <summary>
     /// Reads the stored observations of a cluster in a period, preceded by the last one before it.
     /// </summary>

@@ -6,10 +6,18 @@ using Primacy.Notifications.Muting;
 
 namespace Primacy.Timelines;
 
-/// <summary>Timeline of an incident, as far as the journal still contains it.</summary>
+/// <summary>Timeline of the event to which an incident belongs, as far as the journal still contains it.</summary>
 internal sealed record IncidentTimeline
 {
+    /// <summary>The incident that was requested.</summary>
     public required Incident Incident { get; init; }
+
+    public required IncidentGroup Group { get; init; }
+
+    /// <summary>The incidents of the group that have entries, oldest first.</summary>
+    public required IReadOnlyList<Incident> Incidents { get; init; }
+
+    public required IReadOnlyList<SummaryLine> Summary { get; init; }
 
     /// <summary>End of the incident, or the current time while it is open.</summary>
     public required DateTimeOffset Until { get; init; }
@@ -34,16 +42,28 @@ internal sealed record IncidentTimeline
 
     public IncidentStatus Status => IncidentStatus.Of(Incident);
 
-    /// <summary>The outcome first: how long it lasted, who decided, what was lost, and where that is kept.</summary>
+    /// <summary>The incident that has the sides and the cause: a split, if the event has one.</summary>
+    public Incident Lead => Incident.Verdict.Split is null ? Group.Splits.LastOrDefault(Incident) : Incident;
+
+    /// <summary>The commands that list the rows of each loss.</summary>
+    public IReadOnlyList<string> ReportCommands =>
+        [.. Group.Losses.Select(one => EventSummary.FindReportCommand(one, namesLoss: true)).OfType<string>()];
+
+    /// <summary>Returns the event of a notification, with its alert if there are several.</summary>
+    public string EventOf(DeliveryRecord delivery)
+    {
+        var alert = Incidents.Count > 1 ? Incidents.FirstOrDefault(one => one.Key == delivery.Incident) : null;
+        return $"{alert?.Code.Slug} {delivery.Kind.ToString().ToLowerInvariant()}".TrimStart();
+    }
+
+    /// <summary>The details after the summary: who decided, where the rows are kept, and the alert's times.</summary>
     public IEnumerable<(string Name, string Text)> Facts()
     {
-        var verdict = Incident.Verdict;
+        var verdict = Lead.Verdict;
         yield return ("Duration", $"{HumanReadable.Elapsed(Duration)}{(IsOver ? "" : " so far")}");
         foreach (var entry in Actions.Where(one => one.Action is "repair.approve").TakeLast(3))
             yield return ("Decided by", $"{entry.Actor.Name} at {entry.At:HH:mm:ss} UTC, {entry.Reason}");
-        foreach (
-            var side in (verdict.Split?.Sides ?? []).Where(side => Incident.Kept is { } kept && kept != side.Instance)
-        )
+        foreach (var side in (verdict.Split?.Sides ?? []).Where(side => Lead.Kept is { } kept && kept != side.Instance))
             yield return (
                 "Discarded",
                 $"{side.Instance}: {side.Harm}{(side.LastCommitAt is { } at ? $"; last commit at {at:HH:mm:ss} UTC" : "")}"

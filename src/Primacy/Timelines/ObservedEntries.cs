@@ -10,7 +10,8 @@ namespace Primacy.Timelines;
 /// Creates the timeline entries for changes in the cluster, by comparing consecutive observations. A page that shows an
 /// open incident requests its timeline every few seconds; each observation is analyzed only once.
 /// </summary>
-internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy)
+/// <param name="listsMembers">True to list the members at the start and the end, which an event needs once.</param>
+internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, bool listsMembers)
 {
     /// <summary>Maximum length of a sentence, since names and messages of servers can be very long.</summary>
     public const int TextMax = 1000;
@@ -33,10 +34,14 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy)
 
     /// <summary>
     /// Returns true if reading can continue. An incident that has been resolved meanwhile is read again from the start,
-    /// since its end changes the entries.
+    /// since its end changes the entries. So is one whose period a later event has cut short.
     /// </summary>
-    public bool CanContinue(Incident current, AnalysisPolicy currentPolicy) =>
-        incident.Key == current.Key && incident.ResolvedAt == current.ResolvedAt && policy == currentPolicy;
+    public bool CanContinue(Incident current, AnalysisPolicy currentPolicy, bool lists, DateTimeOffset until) =>
+        incident.Key == current.Key
+        && incident.ResolvedAt == current.ResolvedAt
+        && policy == currentPolicy
+        && listsMembers == lists
+        && !(_previous?.At > until);
 
     /// <summary>Reads the observations that are new since the last call.</summary>
     public void ReadNew(IIncidentHistory history, DateTimeOffset from, DateTimeOffset until)
@@ -58,14 +63,14 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy)
         if (!_hasStarted && view.At >= incident.Since)
         {
             _hasStarted = true;
-            Add(view, [MembersOf(view, "")]);
+            Add(view, listsMembers ? [MembersOf(view, "")] : []);
         }
         if (_hasStarted && !_hasEnded)
             Add(view, _verdicts.In(view, Analyzer.Analyze(view, policy)));
         if (!_hasEnded && view.At >= incident.ResolvedAt)
         {
             _hasEnded = true;
-            Add(view, [MembersOf(view, "At resolution, ")]);
+            Add(view, listsMembers ? [MembersOf(view, "At resolution, ")] : []);
         }
         _previous = view;
     }

@@ -16,8 +16,20 @@ namespace Primacy.Timelines;
 /// </summary>
 internal static class RecordedEntries
 {
-    /// <summary>Creates the entry for a state change of the incident.</summary>
-    public static TimelineEntry Of(IncidentEvent incidentEvent)
+    const int DecisionsMax = 20;
+    const int DecisionLengthMax = 200;
+
+    /// <summary>Creates the entries for the state changes and the notifications of an incident.</summary>
+    /// <param name="namesAlert">True if the timeline has other incidents, too.</param>
+    public static IEnumerable<TimelineEntry> Of(IncidentRecord record, bool namesAlert)
+    {
+        var alert = namesAlert ? $" ({record.Incident.Code.Slug})" : "";
+        // The audit log has the steps of a repair in more detail.
+        var changes = record.Events.Where(one => one.Incident.Repair is null).Select(one => Of(one, alert));
+        return changes.Concat(record.Deliveries.Select(one => Of(one, alert)));
+    }
+
+    static TimelineEntry Of(IncidentEvent incidentEvent, string alert)
     {
         var (summary, severity) = (incidentEvent.Incident.Verdict.Summary, incidentEvent.Incident.Verdict.Severity);
         var firing = severity is Severity.Critical ? ExplanationMark.Grave : ExplanationMark.Doubtful;
@@ -27,9 +39,12 @@ internal static class RecordedEntries
             IncidentEventKind.Opened => ($"Pending: {summary}", ExplanationMark.Doubtful),
             IncidentEventKind.Fired => ($"Firing: {summary}", firing),
             IncidentEventKind.Changed => ($"Findings changed: {summary}", firing),
-            IncidentEventKind.Withdrawn => ("Ended while pending; no notification was due.", ExplanationMark.Good),
+            IncidentEventKind.Withdrawn => (
+                $"Ended while pending{alert}; no notification was due.",
+                ExplanationMark.Good
+            ),
             IncidentEventKind.Resolved => (
-                incidentEvent.Incident.Loss?.Outcome?.Text ?? "Resolved.",
+                incidentEvent.Incident.Loss?.Outcome?.Text ?? $"Resolved{alert}.",
                 ExplanationMark.Good
             ),
             _ => throw new UnreachableException(),
@@ -40,6 +55,8 @@ internal static class RecordedEntries
     /// <summary>Creates the entry for an action of a user.</summary>
     public static TimelineEntry Of(AuditEntry entry)
     {
+        if (entry.Action is AuditEntry.MergeAction or AuditEntry.UndoAction)
+            return OfMerge(entry);
         var user = entry.Actor.Name;
         return Action(
             entry.At,
@@ -52,10 +69,21 @@ internal static class RecordedEntries
                 "loss.dismiss" => $"{user} dismissed the loss: {entry.Reason}",
                 "repair.approve" => $"{user} approved a {entry.Reason}",
                 var action when action.StartsWith("repair.", StringComparison.Ordinal) => $"Repair: {entry.Reason}",
+                "merge.decisions" => $"{user} changed the kept answers for merges",
                 "configuration.reload" => $"{user} reloaded the configuration",
                 _ => $"{user}: {entry.Action}",
             }
         );
+    }
+
+    static TimelineEntry OfMerge(AuditEntry entry)
+    {
+        var lines = (entry.Reason ?? "").Split('\n');
+        var verb = entry.Action is AuditEntry.UndoAction ? "undid the merge of" : "merged";
+        var decisions = lines[1..].Select(line => $"Decision: {TextSanitizer.ToSingleLine(line, DecisionLengthMax)}");
+        if (lines.Length - 1 > DecisionsMax)
+            decisions = decisions.Take(DecisionsMax).Append("The audit log has the other decisions.");
+        return Action(entry.At, $"{entry.Actor.Name} {verb} {lines[0]}") with { Details = [.. decisions] };
     }
 
     /// <summary>
@@ -74,11 +102,11 @@ internal static class RecordedEntries
     }
 
     /// <summary>Creates the entry for a notification: delivered, failed, pending or muted.</summary>
-    public static TimelineEntry Of(DeliveryRecord record)
+    static TimelineEntry Of(DeliveryRecord record, string alert)
     {
         var (text, mark) = Describe(record);
         var at = record.DeliveredAt ?? record.SettledAt ?? record.CreatedAt;
-        return Entry(at, TimelineEntryKind.Notification, $"{record.Receiver} {text}.", mark) with
+        return Entry(at, TimelineEntryKind.Notification, $"{record.Receiver} {text}{alert}.", mark) with
         {
             // After a single attempt the error is none: it names the replica that delivered.
             Details = record is { IsDelivered: true, Attempts: > 1, LastError: { } error }

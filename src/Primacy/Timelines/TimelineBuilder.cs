@@ -5,7 +5,7 @@ using Primacy.Notifications.Muting;
 namespace Primacy.Timelines;
 
 /// <summary>
-/// Builds the timeline of an incident from the journal: observations, state changes, actions of users and
+/// Builds the timeline of an incident's event from the journal: observations, state changes, actions of users and
 /// notifications. Builds one at a time, because a long timeline takes a second of processor time.
 /// </summary>
 internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mutes, TimeProvider time) : IDisposable
@@ -20,7 +20,10 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
     static readonly TimeSpan StoredEvery = TimeSpan.FromSeconds(45);
 
     /// <summary>Number of incidents whose observations are cached.</summary>
-    const int ReadersMax = 4;
+    const int ReadersMax = 16;
+
+    /// <summary>Number of an event's incidents that get entries, which only a flapping cluster exceeds.</summary>
+    const int IncidentsMax = 12;
 
     readonly SemaphoreSlim _lock = new(1);
     readonly List<ObservedEntries> _readers = [];
@@ -49,42 +52,81 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
 
     public void Dispose() => _lock.Dispose();
 
-    IncidentTimeline Build(IncidentRecord record, AnalysisPolicy policy)
+    IncidentTimeline Build(IncidentRecord requested, AnalysisPolicy policy)
     {
-        var incident = record.Incident;
-        var until = incident.ResolvedAt ?? Later(incident.LastSeen, time.GetUtcNow());
-        var reader = ReaderOf(incident, policy);
-        reader.ReadNew(
-            history,
-            incident.Since - Before,
-            incident.ResolvedAt is { } end ? EndOfPeriodAfter(record, end) : until
-        );
+        var (incident, now) = (requested.Incident, time.GetUtcNow());
+        var group = history.FindGroup(incident);
+        var others = group.Members.Where(one => one.Key != incident.Key && HasEntries(one)).ToList();
+        var records = others
+            .OrderBy(one => (one.Since - incident.Since).Duration())
+            .Take(IncidentsMax - 1)
+            .Select(one => history.FindIncident(one.Key))
+            .OfType<IncidentRecord>()
+            .Append(requested)
+            .OrderBy(one => (one.Incident.Since, one.Incident.Code))
+            .ToList();
+        var lead = records.Find(one => one.Incident.Code is VerdictCode.MultiplePrimaries) ?? records[0];
+        var readers = records
+            .Where(one => one == lead || !group.IsReopened(one.Incident))
+            .Select(one => Observe(one, group, policy, isLead: one == lead, now))
+            .ToList();
+        var actions = records.SelectMany(one => one.AuditEntries).Distinct().OrderBy(one => one.Id).ToList();
         TimelineEntry[] entries =
         [
-            .. reader.All,
-            // The audit log has the steps of a repair in more detail.
-            .. record.Events.Where(one => one.Incident.Repair is null).Select(RecordedEntries.Of),
-            .. record.AuditEntries.Select(RecordedEntries.Of),
-            .. mutes
-                .Between(incident, incident.Since, until)
-                .SelectMany(one => RecordedEntries.Of(one.From, one.Mute, until)),
-            .. record.Deliveries.Select(RecordedEntries.Of),
+            .. readers.SelectMany(one => one.All).Distinct(),
+            .. records.SelectMany(one => RecordedEntries.Of(one, namesAlert: records.Count > 1)),
+            .. actions.Select(RecordedEntries.Of),
+            .. records
+                .SelectMany(one => ListMutes(one.Incident, now))
+                .DistinctBy(one => one.Key)
+                .Select(one => one.Entry),
         ];
+        var range = new ObservationRange(readers.Min(one => one.Range.First), readers.Max(one => one.Range.Omitted));
         return new IncidentTimeline
         {
             Incident = incident,
-            Until = until,
+            Group = group,
+            Incidents = records.ConvertAll(one => one.Incident),
+            Summary = EventSummary.Of(group, records.SelectMany(one => one.Events), now),
+            Until = EndOf(incident, now),
             // The sort is stable: entries of the same time and kind keep their order.
             Entries = [.. entries.OrderBy(one => one.At).ThenBy(one => one.Kind)],
-            Deliveries = record.Deliveries,
-            Actions = record.AuditEntries,
-            Gaps = [.. Gaps(record, reader.Range, until)],
+            Deliveries = [.. records.SelectMany(one => one.Deliveries).OrderBy(one => one.Id)],
+            Actions = actions,
+            Gaps = [.. Gaps(records, range, others.Count + 1 - records.Count, now)],
         };
     }
 
-    ObservedEntries ReaderOf(Incident incident, AnalysisPolicy policy)
+    /// <summary>A loss may be merged behind a fence before its alert fires.</summary>
+    static bool HasEntries(Incident incident) =>
+        !IncidentGroup.IsWithdrawn(incident) || incident.Loss is { IsCounted: true };
+
+    IEnumerable<((string, string) Key, TimelineEntry Entry)> ListMutes(Incident incident, DateTimeOffset now) =>
+        from one in mutes.Between(incident, incident.Since, EndOf(incident, now))
+        from entry in RecordedEntries.Of(one.From, one.Mute, EndOf(incident, now))
+        select (($"{one.Mute.Id} {one.Mute.Until:O}", entry.Text), entry);
+
+    /// <summary>Reads the observations around an incident, without those of the events before and after it.</summary>
+    ObservedEntries Observe(
+        IncidentRecord record,
+        IncidentGroup group,
+        AnalysisPolicy policy,
+        bool isLead,
+        DateTimeOffset now
+    )
     {
-        var reader = _readers.Find(one => one.CanContinue(incident, policy)) ?? new ObservedEntries(incident, policy);
+        var incident = record.Incident;
+        var from = incident.Since - Before;
+        if (group.Neighbours.Any(one => one.Since < incident.Since && one.ResolvedAt > from))
+            from = incident.Since;
+        var until = group
+            .Neighbours.Where(one => one.Since > incident.Since)
+            .Select(one => one.Since.AddTicks(-1))
+            .Append(incident.ResolvedAt is { } end ? EndOfPeriodAfter(record, end) : EndOf(incident, now))
+            .Min();
+        var reader =
+            _readers.Find(one => one.CanContinue(incident, policy, isLead, until)) ?? new(incident, policy, isLead);
+        reader.ReadNew(history, from, until);
         _readers.RemoveAll(one => one.Incident == incident.Key);
         _readers.Add(reader);
         if (_readers.Count > ReadersMax)
@@ -92,23 +134,33 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         return reader;
     }
 
-    static IEnumerable<string> Gaps(IncidentRecord record, ObservationRange range, DateTimeOffset until)
+    static IEnumerable<string> Gaps(
+        List<IncidentRecord> records,
+        ObservationRange range,
+        int omitted,
+        DateTimeOffset now
+    )
     {
+        if (omitted > 0)
+            yield return $"The timeline omits {HumanReadable.Count(omitted, "further incident")} of this event.";
         if (range.First is null)
             yield return "No observations of the cluster are stored for this period.";
-        else if (range.First > record.Incident.Since + StoredEvery)
+        else if (range.First > records[0].Incident.Since + StoredEvery)
             yield return $"Observations before {HumanReadable.Utc(range.First.Value)} are not stored.";
         if (range.Omitted > 0)
             yield return $"{range.Omitted} observations in the middle are omitted; 'primacy explain CLUSTER --at 03:12:05' shows the one at that time.";
-        if (record.Incident.FiredAt is { } && record.Deliveries.Count == 0)
+        if (records.Exists(one => one.Incident.FiredAt is { }) && records.TrueForAll(one => one.Deliveries is []))
             yield return "No notifications are stored: there was no receiver, or they have expired.";
-        if (record.Events.Count == 0 && until > record.Incident.Since)
+        if (records.Exists(one => one.Events is [] && EndOf(one.Incident, now) > one.Incident.Since))
             yield return "The state changes of the incident are no longer stored.";
     }
 
     /// <summary>Returns the end of the period after the incident, which the next incident cuts short.</summary>
     static DateTimeOffset EndOfPeriodAfter(IncidentRecord record, DateTimeOffset end) =>
         record.NextIncidentSince is { } next && next < end + After ? Later(end, next.AddTicks(-1)) : end + After;
+
+    static DateTimeOffset EndOf(Incident incident, DateTimeOffset now) =>
+        incident.ResolvedAt ?? Later(incident.LastSeen, now);
 
     static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
 }

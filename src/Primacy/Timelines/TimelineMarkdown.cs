@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using Primacy.Analysis;
 using Primacy.Explaining;
-using Primacy.Notifications;
 using Primacy.Notifications.Messages;
 using static Primacy.Timelines.MarkdownEscaping;
 
@@ -18,15 +17,19 @@ internal static class TimelineMarkdown
         Line(text, $"# {Escaped(incident.Cluster)}: {incident.Code.Slug}");
         Line(text, "");
         Line(text, Escaped(timeline.Status.Headline));
-        Line(text, "\n| | |\n| --- | --- |");
+        Summary(text, timeline);
+        Title(text, "Details");
+        Line(text, "| | |\n| --- | --- |");
         foreach (var (name, value) in timeline.Facts())
             Row(text, name, value);
         Row(text, "State", timeline.IsOver ? "resolved" : $"open, as of {Instant(timeline.Until)}");
-        Row(text, "Severity", incident.Verdict.Severity is Severity.Critical ? "critical" : "warning");
+        Row(text, "Severity", incident.Verdict.Severity.ToString().ToLowerInvariant());
         Row(text, "Incident", incident.Key);
-        Writes(text, incident.Verdict);
+        foreach (var other in timeline.Incidents.Where(one => one.Key != incident.Key))
+            Row(text, "Same event", other.Key);
+        Writes(text, timeline.Lead.Verdict);
         Entries(text, timeline);
-        Notifications(text, timeline.Deliveries);
+        Notifications(text, timeline);
         if (timeline.Gaps.Count > 0)
         {
             Title(text, "Missing data");
@@ -37,6 +40,19 @@ internal static class TimelineMarkdown
         foreach (var section in (string[])["Root cause", "Action items"])
             Line(text, $"- {section}:");
         return text.ToString();
+    }
+
+    static void Summary(StringBuilder text, IncidentTimeline timeline)
+    {
+        if (timeline.Summary is [])
+            return;
+        Title(text, "Summary");
+        foreach (var (name, value) in timeline.Summary)
+            Line(text, $"- **{name}:** {Escaped(value)}");
+        if (timeline.ReportCommands is not [])
+            Line(text, "\nTo list each lost row, and what became of it:\n");
+        foreach (var command in timeline.ReportCommands)
+            Line(text, $"    {TextSanitizer.ToSingleLine(command, int.MaxValue)}");
     }
 
     static void Writes(StringBuilder text, Verdict verdict)
@@ -72,19 +88,19 @@ internal static class TimelineMarkdown
         }
     }
 
-    static void Notifications(StringBuilder text, IReadOnlyList<DeliveryRecord> deliveries)
+    static void Notifications(StringBuilder text, IncidentTimeline timeline)
     {
-        if (deliveries.Count == 0)
+        if (timeline.Deliveries.Count == 0)
             return;
         Title(text, "Notifications");
         Line(text, "| Receiver | Event | State | Created | Completed | Attempts | Last error |");
         Line(text, "| --- | --- | --- | --- | --- | --- | --- |");
-        foreach (var one in deliveries)
+        foreach (var one in timeline.Deliveries)
         {
             Row(
                 text,
                 one.Receiver,
-                one.Kind.ToString().ToLowerInvariant(),
+                timeline.EventOf(one),
                 one.State,
                 Instant(one.CreatedAt),
                 one.SettledAt is { } settled ? Instant(settled) : "not yet",

@@ -75,10 +75,20 @@ internal sealed record TimelineEntryReport
 
 internal sealed record IncidentTimelineReport
 {
+    /// <summary>The outage, the loss and the merges of the event, for people; null before version 0.7.</summary>
+    public IReadOnlyList<SummaryLine>? Summary { get; init; }
+
+    /// <summary>The commands that list the lost rows; null before version 0.7.</summary>
+    public IReadOnlyList<string>? ReportCommands { get; init; }
+
+    /// <summary>The keys of the event's incidents, oldest first; null before version 0.7.</summary>
+    public IReadOnlyList<string>? Incidents { get; init; }
+
+    /// <summary>The incident that was requested.</summary>
     public required IncidentReport Incident { get; init; }
 
     /// <summary>
-    /// The end of the timeline: when the incident was resolved, or the time of the report while it is open.
+    /// The end of that incident: when it was resolved, or the time of the report while it is open.
     /// </summary>
     public required DateTimeOffset Until { get; init; }
 
@@ -97,6 +107,9 @@ internal sealed record IncidentTimelineReport
     public static IncidentTimelineReport From(IncidentTimeline timeline, IncidentReport incident) =>
         new()
         {
+            Summary = timeline.Summary,
+            ReportCommands = timeline.ReportCommands,
+            Incidents = [.. timeline.Incidents.Select(one => one.Key)],
             Incident = incident,
             Until = timeline.Until,
             Seconds = timeline.Duration.TotalSeconds,

@@ -25,10 +25,22 @@ internal sealed record IncidentPage(IncidentTimeline Timeline, int RequestedPart
     public IReadOnlyList<TimelineMinute> Minutes => TimelineMinute.Of(_parts[Part - 1]);
 
     public IReadOnlyList<SplitSideRow> Sides =>
-        [.. (Incident.Verdict.Split?.Sides ?? []).Select(side => new SplitSideRow(side, Incident.Verdict))];
+        [.. (Timeline.Lead.Verdict.Split?.Sides ?? []).Select(side => new SplitSideRow(side, Timeline.Lead.Verdict))];
 
     public IReadOnlyList<DeliveryRow> Deliveries =>
-        [.. Timeline.Deliveries.TakeLast(DeliveriesMax).Select(record => new DeliveryRow(record))];
+        [
+            .. Timeline
+                .Deliveries.TakeLast(DeliveriesMax)
+                .Select(record => new DeliveryRow(record, Timeline.EventOf(record))),
+        ];
+
+    /// <summary>The cards of the event's losses. The summary suffices for a branch that has lost nothing.</summary>
+    public IEnumerable<LossSection> Losses =>
+        from incident in Timeline.Group.Losses
+        where incident.Key == Key || incident.Loss is { Outcome: null } or { IsCounted: true }
+        select new LossSection(incident, incident.Loss!) { IsOnIncidentPage = true };
+
+    public IReadOnlyList<Incident> Others => [.. Timeline.Incidents.Where(one => one.Key != Key)];
 
     public string Key => Incident.Key;
 
@@ -171,11 +183,11 @@ internal sealed record TimelineEntryLine(TimelineEntry Entry, Incident Incident)
 }
 
 /// <summary>The delivery of one notification, as a table row.</summary>
-internal sealed class DeliveryRow(DeliveryRecord record)
+internal sealed class DeliveryRow(DeliveryRecord record, string eventName)
 {
     public string Receiver => record.Receiver;
 
-    public string Event => record.Kind.Word;
+    public string Event => eventName;
 
     public string State => record.State;
 

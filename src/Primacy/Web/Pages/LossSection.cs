@@ -3,6 +3,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Timelines;
 
 namespace Primacy.Web.Pages;
 
@@ -57,6 +58,8 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     /// <summary>True if the service has the rows, or can export them now.</summary>
     public bool OffersDownload =>
         IsOpen && !Loss.IsMerged && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
+
+    public string? ReportCommand => EventSummary.FindReportCommand(Incident, namesLoss: IsOnIncidentPage);
 
     /// <summary>True if no copy has anything to merge.</summary>
     public bool OffersDismissal => IsOpen && (Loss.IsMerged || LossDescription.StepOf(Loss) is LossStep.Dismiss);

@@ -51,7 +51,11 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
             """,
             Cancellation
         );
-        _service = TestService.StartProgram(lab.Password, "--config", _files["primacy.yaml"]);
+        _service = TestService.StartProgramIn(
+            [("PGPASSWORD", lab.Password), ("POD_NAMESPACE", "ops"), ("POD_NAME", "primacy-1")],
+            "--config",
+            _files["primacy.yaml"]
+        );
         await _service.ReadyAsync();
     }
 
@@ -76,6 +80,11 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await Expect(page.Locator(".missing tbody tr > *"))
             .ToHaveTextAsync(["public.orders in postgres", "2", "0", "0", "public.stock in postgres", "0", "1", "0"]);
         await Expect(page.Locator(".saved")).ToContainTextAsync("3 transactions");
+        await Expect(page.Locator(".report code"))
+            .ToHaveTextAsync(
+                "kubectl --namespace ops exec primacy-1 -- /app/primacy "
+                    + "recover shop --dry-run --output html > shop.html"
+            );
         await CheckLayoutAsync(page, "saved");
         var script = await DownloadAsync(page);
 
@@ -91,6 +100,10 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         await ClickAsync(page, "Next step");
         await Expect(page.Locator("#story-page .next")).ToContainTextAsync("on the host of node-1");
         await Expect(page.Locator("#story-page .merges td")).ToHaveTextAsync(["3", "0"]);
+        await page.Locator(".same-event a").First.ClickAsync();
+        await Expect(page.Locator("h1")).ToHaveTextAsync("shop: Failover");
+        await Expect(page.Locator(".event-summary")).ToContainTextAsync("3 transactions of node-1, committed");
+        await Expect(page.Locator(".report code")).ToContainTextAsync("recover shop --loss shop/lost-commits/");
         await CheckLayoutAsync(page, "incident");
         await Axe.Accept(page);
 

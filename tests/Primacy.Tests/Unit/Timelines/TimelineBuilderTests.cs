@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Incidents;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
@@ -261,6 +262,8 @@ sealed class CountingIncidentHistory(IIncidentHistory real) : IIncidentHistory
     public int Visits { get; private set; }
 
     public IncidentRecord? FindIncident(string incident) => real.FindIncident(incident);
+
+    public IncidentGroup FindGroup(Incident incident) => real.FindGroup(incident);
 
     public ObservationRange ReadObservations(
         string cluster,

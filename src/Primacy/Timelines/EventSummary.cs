@@ -1,0 +1,175 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Kubernetes;
+using Primacy.Losses;
+using Primacy.Notifications.Messages;
+
+namespace Primacy.Timelines;
+
+/// <summary>The start of a post-mortem: how long writes failed, what was lost, and what came back.</summary>
+internal static class EventSummary
+{
+    const int TablesMax = 8;
+    const int IncidentsMax = 5;
+
+    /// <summary>Returns nothing for an incident that is only a warning.</summary>
+    public static IReadOnlyList<SummaryLine> Of(
+        IncidentGroup group,
+        IEnumerable<IncidentEvent> events,
+        DateTimeOffset now
+    )
+    {
+        var outages = group.ListOutages(now);
+        if (outages is [] && !group.Splits.Any() && !group.Losses.Any())
+            return [];
+        var failovers = group.Members.Where(one => one.Code is VerdictCode.Failover);
+        SummaryLine[] lines =
+        [
+            new("Writes failed", DescribeOutages(outages, failovers.Any(), now)),
+            .. failovers.TakeLast(IncidentsMax).Select(DescribeFailover),
+            .. group.Splits.TakeLast(IncidentsMax).Select(split => DescribeSplit(split, now)),
+            .. DescribeFences(group, events),
+            .. group.Losses.SelectMany(DescribeLoss).DefaultIfEmpty(DescribeUnrecordedLoss(group)),
+        ];
+        return
+        [
+            .. lines.Select(one => one with { Text = TextSanitizer.ToSingleLine(one.Text, ObservedEntries.TextMax) }),
+        ];
+    }
+
+    /// <summary>Returns the command that lists each lost row; null if this service has had no copy of them.</summary>
+    /// <param name="namesLoss">True if the command must still mean this loss after later ones.</param>
+    public static string? FindReportCommand(Incident incident, bool namesLoss)
+    {
+        if (
+            incident.Loss is not { Outcome: null or { Kind: LossEnding.Merged or LossEnding.Accepted } } loss
+            || (loss.LocalExport is null && loss.FindSource() is not LossSource.Service)
+        )
+            return null;
+        var (program, cluster) = (OwnPod.Current?.Program ?? "primacy", incident.Cluster);
+        var selection = namesLoss ? $" --loss {incident.Key}" : "";
+        return $"{program} recover {cluster}{selection} --dry-run --output html > {cluster}.html";
+    }
+
+    /// <param name="hasFailover">True if it is measured from the last answer of the old primary.</param>
+    static string DescribeOutages(
+        IReadOnlyList<(DateTimeOffset From, DateTimeOffset Until)> outages,
+        bool hasFailover,
+        DateTimeOffset now
+    )
+    {
+        if (outages is [])
+            return "No outage was observed.";
+        var total = HumanReadable.Elapsed(TimeSpan.FromTicks(outages.Sum(one => (one.Until - one.From).Ticks)));
+        var parts = outages.Count > 1 ? $" in {outages.Count} periods" : "";
+        return outages[^1].Until == now
+            ? $"For about {total}{parts} so far, since {HumanReadable.Utc(outages[0].From)}."
+            : $"For {(hasFailover ? "up to" : "about")} {total}{parts}, {Period(outages[0].From, outages[^1].Until)}.";
+    }
+
+    static SummaryLine DescribeFailover(Incident failover) =>
+        new(
+            "Failover",
+            $"{HumanReadable.List(failover.Verdict.Primaries)} took over from "
+                + $"{HumanReadable.List(failover.Verdict.Subjects)} at {HumanReadable.Utc(failover.LastSeen)}."
+        );
+
+    static SummaryLine DescribeSplit(Incident split, DateTimeOffset now)
+    {
+        var course = split.ResolvedAt is null
+            ? $"have been primaries for {HumanReadable.Elapsed(now - split.Since)}, "
+                + $"since {HumanReadable.Utc(split.Since)}"
+            : $"were primaries for {HumanReadable.Elapsed(split.LastSeen - split.Since)}, "
+                + Period(split.Since, split.LastSeen);
+        var kept = split.Kept is { } one ? $" {one} was kept." : "";
+        return new("Split", $"{HumanReadable.List(split.Verdict.Subjects)} {course}.{kept}");
+    }
+
+    /// <summary>Only the replica that has fenced a server has the time.</summary>
+    static IEnumerable<SummaryLine> DescribeFences(IncidentGroup group, IEnumerable<IncidentEvent> events)
+    {
+        var reported =
+            from one in events
+            where one.Incident.Repair is { Phase: RepairPhase.Fenced, Subject: not null }
+            select (Server: one.Incident.Repair!.Subject!, Time: $" at {HumanReadable.Utc(one.At)}");
+        var observed =
+            from split in @group.Splits
+            from side in split.Verdict.Split?.Sides ?? []
+            where side.IsFenced
+            select (Server: side.Instance.Name, Time: "");
+        return reported
+            .UnionBy(observed, one => one.Server)
+            .Select(one => new SummaryLine("Fence", $"{one.Server} was fenced{one.Time}."));
+    }
+
+    static SummaryLine DescribeUnrecordedLoss(IncidentGroup group) =>
+        new(
+            "Lost",
+            group.Splits.LastOrDefault() switch
+            {
+                null => "No loss is recorded.",
+                { ResolvedAt: null } => "Not known until the split is decided.",
+                var split => IncidentStatus.Of(split).Headline,
+            }
+        );
+
+    static IEnumerable<SummaryLine> DescribeLoss(Incident incident)
+    {
+        var (loss, status) = (incident.Loss!, IncidentStatus.Of(incident));
+        if (!loss.IsCounted || loss.Outcome?.Kind is LossEnding.Restored)
+        {
+            yield return new("Lost", status.Headline);
+            yield break;
+        }
+        var amount = (loss.IsExact ? "" : "At least ") + HumanReadable.Count(loss.Transactions ?? 0, "transaction");
+        var times = loss.Count.Period is { } period ? $", committed {Period(period.First, period.Last)}" : "";
+        yield return new("Lost", $"{amount} of {loss.Instance}{times}.");
+        if (loss.Count.Tables.Count > 0)
+            yield return new("Tables", DescribeTables(loss.Count.Tables));
+        yield return new("Came back", DescribeMerges(loss));
+        if (loss.Outcome is null)
+            yield return new("Still open", status.Headline);
+        else if (loss.Outcome.Kind is LossEnding.Accepted)
+            yield return new("Closed", status.Headline);
+    }
+
+    static string DescribeTables(EquatableArray<LostTable> tables)
+    {
+        var largest = tables.OrderByDescending(one => one.Inserted + one.Updated + one.Deleted).Take(TablesMax);
+        var rest = tables.Count > TablesMax ? $"; and {tables.Count - TablesMax} more" : "";
+        return $"{string.Join("; ", largest.Select(Describe))}{rest}.";
+
+        static string Describe(LostTable table) =>
+            $"{table.Name} in {table.Database}: "
+            + ListCounts((table.Inserted, "inserted"), (table.Updated, "updated"), (table.Deleted, "deleted"));
+    }
+
+    static string DescribeMerges(Loss loss)
+    {
+        if (loss.Merges is [])
+            return "Nothing was merged.";
+        var others = ListCounts(
+            (loss.Merges.Sum(one => one.Held), "held back or undone"),
+            (loss.Merges.Sum(one => one.Skipped), "entered again or left out by a decision")
+        );
+        return $"{HumanReadable.Count(loss.Merges.Sum(one => one.Carried), "transaction")}, "
+            + $"as of {HumanReadable.Utc(loss.Merges.Max(one => one.At))}."
+            + (others is "" ? "" : $" Not applied: {others}.");
+    }
+
+    static string ListCounts(params (long Count, string Word)[] counts) =>
+        string.Join(", ", counts.Where(one => one.Count > 0).Select(one => $"{one.Count} {one.Word}"));
+
+    static string Period(DateTimeOffset from, DateTimeOffset until)
+    {
+        var (first, last) = (HumanReadable.Utc(from), HumanReadable.Utc(until));
+        if (first == last)
+            return $"at {first}";
+        return from.UtcDateTime.Date == until.UtcDateTime.Date
+            ? $"from {from.UtcDateTime:yyyy-MM-dd HH:mm:ss} to {until.UtcDateTime:HH:mm:ss} UTC"
+            : $"from {first} to {last}";
+    }
+}
+
+/// <summary>A statement of a post-mortem's summary, for people.</summary>
+internal sealed record SummaryLine(string Name, string Text);
