@@ -1,5 +1,7 @@
 using System.Text.Json;
+using Microsoft.Data.Sqlite;
 using Primacy.Lab;
+using Primacy.Storage;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Repair;
 using Primacy.Web.Api;
@@ -51,6 +53,14 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         var audit = await service.GetAsync("/api/v1/audit");
         Assert.Matches("merge.apply.*merge.undo.*merge.apply", audit);
         Assert.DoesNotContain("example.com", audit, StringComparison.Ordinal);
+        var options = Assert.Single(report.ReportCommands!).Split(' ')[3..^2];
+        Expect(await terminal.RecoverAsync([.. orders, .. options]), 2, "nothing more to merge", "bob@example.com");
+
+        await using var journal = new SqliteConnection($"Data Source={directory}/state/primacy.db;Pooling=false");
+        await journal.OpenAsync(Cancellation);
+        journal.Execute($"CREATE TRIGGER refuse BEFORE INSERT ON audit BEGIN SELECT raise(ABORT, 'refused'); END");
+        Expect(await terminal.RecoverAsync([.. orders, "--yes", "--undo"]), 0, "not in the audit log");
+        Assert.Equal(35, await Lab.QueryScalarAsync<int>(1, "SELECT amount FROM stock", Cancellation));
     }
 
     static void AssertWholeEvent(string report)
