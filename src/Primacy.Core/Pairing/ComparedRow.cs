@@ -42,6 +42,9 @@ internal sealed class ComparedColumn
 
     public bool IsNumber { get; init; }
 
+    /// <summary>True if its name is that of a secret, even if it has the role of a key.</summary>
+    public bool IsSecret { get; init; }
+
     /// <summary>True if a decision says what becomes of a value that both servers have changed.</summary>
     public bool HasRule { get; init; }
 }

@@ -22,6 +22,15 @@ internal sealed partial record DecisionText(string Text)
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
 
+    /// <summary>Checks whether a line is a choice from a report.</summary>
+    public bool HasReviews() => Parse().Any(line => line.IsReview);
+
+    public DecisionText OnlyReviews() => Join(Parse().Where(line => line.IsHeading || line.IsReview));
+
+    /// <summary>Empties these lines, so that line numbers stay.</summary>
+    public DecisionText WithoutReviews() =>
+        Join(Parse().Select(line => line.IsReview ? line with { Text = "" } : line));
+
     /// <summary>Returns the decisions for one loss, without comments and those about transactions.</summary>
     public IReadOnlyList<string> List(string database, string fork) =>
         [
@@ -144,6 +153,8 @@ internal sealed partial record DecisionText(string Text)
             new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
 
         public bool IsSkip => Text.StartsWith("skip ", StringComparison.Ordinal);
+
+        public bool IsReview => Words is ["review", ..];
 
         public string[] Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
 

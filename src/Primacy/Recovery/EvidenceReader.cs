@@ -87,6 +87,9 @@ internal sealed class EvidenceReader(MergeSession session)
                 row[3],
                 row[4]
             )
+            {
+                Twins = row[5],
+            }
         );
     }
 
@@ -107,7 +110,7 @@ internal sealed class EvidenceReader(MergeSession session)
     async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
     {
         var columns = await session.ListAsync(
-            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number "
+            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, is_secret "
                 + "FROM merge_compared_columns ORDER BY number",
             row => (Table: row[0], Column: ToColumn(row))
         );
@@ -144,6 +147,7 @@ internal sealed class EvidenceReader(MergeSession session)
                 IsSum = row[7] is "add",
                 HasRule = row[7] is not "",
                 IsNumber = row[8] is "t",
+                IsSecret = row[9] is "t",
             };
     }
 

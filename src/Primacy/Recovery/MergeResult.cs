@@ -109,6 +109,14 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<ReviewCase> Cases { get; init; } = [];
 
+    /// <summary>The given lines from a report that later runs need.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> ReviewLines { get; init; } = [];
+
+    /// <summary>True if it failed because a client changed a row of a report just before the locks.</summary>
+    [JsonIgnore]
+    public bool IsOvertaken { get; init; }
+
     /// <summary>True if it failed because the transactions are those of the primary's own history.</summary>
     [JsonIgnore]
     public bool IsOwnBranch { get; init; }
@@ -202,6 +210,10 @@ internal sealed record QuestionItem(
 {
     /// <summary>False if the work is applied while there is no answer.</summary>
     public bool Held { get; init; } = true;
+
+    /// <summary>The keys of the newer rows, as in the decision "wait"; empty if they are unknown.</summary>
+    [JsonIgnore]
+    public string Twins { get; init; } = "";
 
     /// <summary>The time of the repetition, if its rows show that.</summary>
     public DateTimeOffset? Again { get; init; }

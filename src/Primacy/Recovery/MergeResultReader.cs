@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Proposals;
+using Primacy.Recovery.Review;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -82,6 +83,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 "SELECT line, reason FROM merge_inferences ORDER BY 1",
                 row => new MergeInference(row[0], row[1])
             ),
+            ReviewLines = await session.ListAsync("SELECT line FROM merge_new_reviews", row => row[0]),
             NotApplied = await session.ListAsync("SELECT change FROM merge_unapplied", row => row[0]),
             Rows = rowsPerTable == 0 ? [] : await ReadRowsAsync(rowsPerTable),
         };
@@ -108,6 +110,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             result = result with { Questions = [] };
         if (!result.NeedsChoice && result.Applied + result.Held > 0)
             result = await new EvidenceReader(session).AddEvidenceAsync(result, evidence);
+        if (listing is MergeListing.Cases)
+            result = result with { Cases = await new CaseReader(session).ReadAsync(result) };
         if (listing is MergeListing.None && result.Restore is null)
             return result;
         await session.RunAsync(new MergeStatement(MergeSql.Read("Listing")));

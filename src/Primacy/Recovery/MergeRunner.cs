@@ -19,6 +19,8 @@ internal sealed class MergeRunner(
     /// <summary>The limit of -2 marks a database whose DROP was interrupted.</summary>
     const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY 1";
 
+    const int AttemptsMax = 3;
+
     static readonly TimeSpan SlowCommit = TimeSpan.FromSeconds(3);
 
     /// <summary>Receives each commit at once, because the run may be interrupted in the next database.</summary>
@@ -44,14 +46,25 @@ internal sealed class MergeRunner(
         );
 
     /// <param name="mayCommit">Checks the result, which can differ from a dry run while clients write.</param>
-    public Task<MergeResult> ApplyAsync(SavedScript script, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
-        RunAsync(
-            script.Database,
-            options,
-            given => MergeStatements.ForMerge(script.Path, given),
-            reader => reader.ReadMergeAsync(rowsPerTable: 0),
-            mayCommit
-        );
+    public async Task<MergeResult> ApplyAsync(
+        SavedScript script,
+        MergeOptions options,
+        Func<MergeResult, bool> mayCommit
+    )
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            var result = await RunAsync(
+                script.Database,
+                options,
+                given => MergeStatements.ForMerge(script.Path, given),
+                reader => reader.ReadMergeAsync(rowsPerTable: 0),
+                mayCommit
+            );
+            if (!result.IsOvertaken || attempt == AttemptsMax)
+                return result;
+        }
+    }
 
     public Task<MergeResult> UndoAsync(string database, MergeOptions options, Func<MergeResult, bool> mayCommit) =>
         RunAsync(database, options, MergeStatements.ForUndo, reader => reader.ReadCountsAsync(), mayCommit);
@@ -196,6 +209,7 @@ internal sealed class MergeRunner(
                     ? $"the commit was not confirmed; a dry run shows whether it succeeded: {reason}"
                     : reason,
                 IsOwnBranch = fault is ServerErrorException { SqlState: SqlStates.DuplicateObject },
+                IsOvertaken = fault is ServerErrorException { SqlState: SqlStates.SerializationFailure },
                 HasInvalidDecision = fault is ServerErrorException { SqlState: SqlStates.ConfigFileError },
             };
         }

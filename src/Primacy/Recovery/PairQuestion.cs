@@ -26,10 +26,9 @@ internal sealed class PairQuestion(
         HashSet<long> held = [.. result.HeldBack.SelectMany(one => one.Transactions)];
         var count = HumanReadable.Count(pairs.Sum(pair => pair.Work.Count), "lost transaction");
         var table = pairs[0].MainTable.Name;
-        var expected = Math.Min(pairs.Length, (long)Math.Round(chance, MidpointRounding.AwayFromZero));
         var question = Create(
             $"The current primary has newer rows with the content of {count}, in {table}. "
-                + $"Chance alone would give {(expected == 0 ? "none" : $"about {expected}")}.",
+                + DescribeChance(pairs.Length, chance),
             [.. pairs.Select(pair => ToItem(pair, held))]
         );
         return question with { Table = table, Chance = chance };
@@ -51,10 +50,17 @@ internal sealed class PairQuestion(
                 Proposal.Wait,
                 tables,
                 "newer rows have their content",
-                [.. pairs.Select(pair => FormatWithTwins("wait", pair))]
+                [.. pairs.Select(pair => $"{FormatLine("wait", pair)} '{FormatAllTwins(pair)}'")]
             );
 
-    public string FormatSame(WorkPair pair) => FormatWithTwins("same", pair);
+    public string FormatSame(WorkPair pair) =>
+        FormatLine("same", pair) + (pair.NeededRows is [] ? "" : $" '{ListNeededTwins(pair).ToJsonString()}'");
+
+    public static string DescribeChance(int pairs, double chance)
+    {
+        var expected = Math.Min(pairs, (long)Math.Round(chance, MidpointRounding.AwayFromZero));
+        return $"Chance alone would give {(expected == 0 ? "none" : $"about {expected}")}.";
+    }
 
     static MergeQuestion Create(string finding, IReadOnlyList<QuestionItem> items) =>
         new(
@@ -73,18 +79,30 @@ internal sealed class PairQuestion(
         };
 
     /// <summary>JSON escapes single quotes and control characters, so the twins are one word.</summary>
-    string FormatWithTwins(string verb, WorkPair pair)
+    JsonObject ListNeededTwins(WorkPair pair) =>
+        new() { ["timeline"] = timeline, ["twins"] = ToJson(pair, pair.NeededRows) };
+
+    /// <summary>Also names the twins that a later report only shows, unless their key is a secret.</summary>
+    string FormatAllTwins(WorkPair pair)
     {
-        if (pair.NeededRows is [])
-            return FormatLine(verb, pair);
-        var twins = pair.NeededRows.Select(needed => new JsonArray(
-            needed.Row.Table.Name,
-            ToJson(needed.Row, needed.Columns.Where(column => column.IsNaming)),
-            ToJson(pair.Twins.All[needed.Row], needed.Columns)
-        ));
-        var json = new JsonObject { ["timeline"] = timeline, ["twins"] = new JsonArray([.. twins]) };
-        return $"{FormatLine(verb, pair)} '{json.ToJsonString()}'";
+        var others =
+            from row in pair.Twins.All.Keys.Except(pair.NeededRows.Select(needed => needed.Row))
+            let key = Array.FindAll(row.Table.Columns, column => column.IsNaming)
+            where key is not [] && !key.Any(column => column.IsSecret)
+            select new NeededRow(row, key);
+        var json = ListNeededTwins(pair);
+        json["rows"] = ToJson(pair, others);
+        return json.ToJsonString();
     }
+
+    static JsonArray ToJson(WorkPair pair, IEnumerable<NeededRow> rows) =>
+        new([
+            .. rows.Select(needed => new JsonArray(
+                needed.Row.Table.Name,
+                ToJson(needed.Row, needed.Columns.Where(column => column.IsNaming)),
+                ToJson(pair.Twins.All[needed.Row], needed.Columns)
+            )),
+        ]);
 
     /// <summary>Returns a time as the function exact_time does.</summary>
     static string FormatAnchor(DateTimeOffset committed) =>
@@ -106,6 +124,7 @@ internal sealed class PairQuestion(
         {
             Held = pair.Work.All(work => held.Contains(work.Id) || answers.Contains(("skip", work.Id))),
             Again = PairDescription.FindTimeOfRepetition(pair),
+            Twins = FormatAllTwins(pair),
             Dependents = pair.Dependents,
             Differences = [.. PairDescription.ListDifferences(pair)],
             LaterChanges = [.. PairDescription.ListLaterChanges(pair)],
@@ -115,6 +134,6 @@ internal sealed class PairQuestion(
     static string FormatLine(string verb, WorkPair pair) =>
         $"{verb} {string.Join(' ', pair.Work.Select(work => work.Id))} at {FormatAnchor(pair.Work[0].Committed)}";
 
-    static JsonObject ToJson(ComparedRow row, IEnumerable<ComparedColumn> columns) =>
+    public static JsonObject ToJson(ComparedRow row, IEnumerable<ComparedColumn> columns) =>
         new(columns.Select(column => KeyValuePair.Create(column.Name, (JsonNode?)row.ValueOf(column))));
 }

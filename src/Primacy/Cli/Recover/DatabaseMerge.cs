@@ -57,6 +57,7 @@ internal sealed class DatabaseMerge(
             Decisions = kept.Current.For(script.Database),
             DecisionsName = kept.File ?? KeptAnswers.KeptName,
             AreDecisionsKept = kept.File is null,
+            KeptLines = kept.Further.For(script.Database).Split('\n'),
             Answers = [.. AnswerLines, .. _implied],
             Proposals = [.. _accepted.SelectMany(one => one.Lines)],
         };
@@ -65,7 +66,7 @@ internal sealed class DatabaseMerge(
     public async Task DryRunAsync()
     {
         var result = await DryRunOnceAsync();
-        Proposal[] fresh = dialog.AcceptsProposals ? [.. result.Proposals.Where(IsNew)] : [];
+        Proposal[] fresh = [.. result.Proposals.Where(IsAccepted).Where(IsNew)];
         _accepted.AddRange(fresh.Select(one => one with { Accepted = true }));
         _implied.AddRange(result.ImpliedDecisions);
         if (result.ImpliedDecisions is not [])
@@ -76,6 +77,10 @@ internal sealed class DatabaseMerge(
         if (fresh is not [] || result.ImpliedDecisions is not [])
             result = await DryRunOnceAsync();
         Result = dialog.AcceptsProposals ? result with { Proposals = [.. _accepted] } : result;
+
+        // A pair that the reader of a report has left open must not be applied.
+        bool IsAccepted(Proposal proposal) =>
+            dialog.AcceptsProposals || (proposal.Rule is Proposal.Wait && kept.Current.HasReviews());
 
         bool IsNew(Proposal proposal) =>
             !_accepted.Concat(_declined).Any(known => known.Lines.SequenceEqual(proposal.Lines));
@@ -119,7 +124,10 @@ internal sealed class DatabaseMerge(
     {
         await kept.AddAsync(script.Database, AnswerLines);
         if (Result.Committed)
+        {
             await kept.RemoveUsedAsync(Result);
+            await KeepWaitsAsync();
+        }
         _answers.Clear();
         if (_leftOut is not [])
             await KeepSkipsAsync();
@@ -130,13 +138,13 @@ internal sealed class DatabaseMerge(
             ? kept.KeepSkipsAsync(Result)
             : Task.CompletedTask;
 
-    /// <summary>Only a merge that applies something saves its proposals, but pairs have to wait in any case.</summary>
+    /// <summary>Only a merge that applies something saves the waiting pairs, and the choices from a report.</summary>
     public async Task KeepWaitsAsync()
     {
-        foreach (
-            var waits in _accepted.Where(one => one.Rule is Proposal.Wait && Result is { Applied: 0, Error: null })
-        )
-            await kept.KeepWaitsAsync(script.Database, waits.Lines);
+        var waits = _accepted.Where(one => one.Rule is Proposal.Wait).SelectMany(one => one.Lines);
+        string[] lines = [.. waits, .. Result.ReviewLines];
+        if (lines is not [] && Result is { Applied: 0, Error: null })
+            await kept.KeepLinesAsync(script.Database, lines);
     }
 
     /// <summary>Asks again if new rows of clients lead to a decision that the operator has not seen.</summary>

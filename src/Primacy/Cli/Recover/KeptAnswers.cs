@@ -17,6 +17,9 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
 
     public DecisionText Current { get; private set; } = new("");
 
+    /// <summary>The kept answers that count, too: those from reports, or all if the file is from a report.</summary>
+    public DecisionText Further { get; private set; } = new("");
+
     /// <summary>The name of the file that is used instead of the kept answers; null if there is none.</summary>
     public string? File => RecoverOptions.ReadsInput(call) ? "standard input" : call.GetValue(RecoverOptions.Decisions);
 
@@ -45,8 +48,9 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     {
         await LoadAsync();
         CorrectHeadings(databases);
-        if (File is not null)
-            Current = Current.WithSkipsOf(await read());
+        var kept = File is null ? Current : await read();
+        Current = File is null ? kept.WithoutReviews() : Current.WithSkipsOf(kept);
+        Further = Current.HasReviews() ? kept.SpelledAs(databases) : kept.OnlyReviews();
     }
 
     void CorrectHeadings(IReadOnlyList<string> databases)
@@ -90,8 +94,13 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         await TryKeepAsync(kept => kept.WithoutFallbacksOf(merge) ?? kept);
     }
 
-    public Task KeepWaitsAsync(string database, IEnumerable<string> lines) =>
-        TryKeepAsync(kept => kept.Add(database, string.Join('\n', lines)));
+    /// <summary>Keeps lines for which there is no undo log.</summary>
+    public Task KeepLinesAsync(string database, IEnumerable<string> lines) =>
+        TryKeepAsync(kept =>
+            lines.Except(kept.For(database).Split('\n')).ToArray() is [_, ..] added
+                ? kept.Add(database, string.Join('\n', added))
+                : kept
+        );
 
     async Task TryKeepAsync(Func<DecisionText, DecisionText> change)
     {

@@ -16,6 +16,7 @@ internal static class MergeSql
         "Owners",
         "Verbs",
         "Decisions",
+        "Reviews",
         "Target",
         "Locks",
         "Steps",

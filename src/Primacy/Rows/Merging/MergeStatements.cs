@@ -79,6 +79,7 @@ internal static class MergeStatements
                     {SqlLiteral.Of(options.User)});
             INSERT INTO merge_further_lines
             SELECT 'answer', unnest({SqlText.ArrayOf(options.Answers, "text")})
+            UNION ALL SELECT 'kept', unnest({SqlText.ArrayOf(options.KeptLines, "text")})
             UNION ALL SELECT 'proposal', unnest({SqlText.ArrayOf(options.Proposals, "text")})
             """
         );
@@ -113,6 +114,9 @@ internal sealed record MergeOptions
 
     /// <summary>True for the kept answers, of which one that no longer fits the schema is only a warning.</summary>
     public bool AreDecisionsKept { get; init; }
+
+    /// <summary>The kept answers that count beside these decisions.</summary>
+    public IReadOnlyList<string> KeptLines { get; init; } = [];
 
     /// <summary>Further lines of decisions, from the dialogue.</summary>
     public IReadOnlyList<string> Answers { get; init; } = [];

@@ -105,9 +105,10 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
             "retried",
             "CREATE TABLE seat (place text UNIQUE, orders int REFERENCES orders); INSERT INTO orders VALUES (-1), (-2)"
         );
-        var proposed = ProposalCases.Combine("overdraft", "renewal", "instalment");
+        var proposed = ProposalCases.Combine("overdraft", "renewal", "instalment", "words");
         await servers.RunAsync(Lost, "CREATE DATABASE proposed");
         await _lab.RunAsync(Lost, "proposed", proposed.Fork.Split(" | "));
+        await _lab.RunAsync(Lost, "proposed", "ALTER TABLE t_words ADD token text");
         await servers.SplitAsync(Kept);
 
         await _lab.RunAsync(Lost, "proposed", proposed.Lost.Split(" | "));
@@ -197,7 +198,11 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         {
             Proposals = [.. _recorder.LastDryRun!.Proposals.SelectMany(one => one.Lines)],
         };
-        await ExpectAsync("applied limit unconfirmed", Kept, Database, _ => Script(Database)(accepted));
+        await ExpectAsync("applied conflict limit unconfirmed", Kept, Database, _ => Script(Database)(accepted));
+        await _recorder.RunAsync(Kept, Database, Script(Database), new() { IsDryRun = true });
+        var choices = _recorder.LastDryRun.Cases.SelectMany(one => one.Choices[0].Lines);
+        var reviewed = new MergeOptions { Decisions = string.Join('\n', choices) };
+        await ExpectAsync("applied carried repeated", Kept, Database, _ => Script(Database)(reviewed));
     }
 
     async Task ContinueAsync()

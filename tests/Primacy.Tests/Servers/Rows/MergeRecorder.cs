@@ -40,6 +40,12 @@ internal sealed partial class MergeRecorder(MergeLab lab)
     public IEnumerable<string> UncalledRoutines =>
         Routine().Matches(Sql).Select(one => $"called {one.Groups[1]}/{Hash(one.Groups[2].Value)}").Except(_called);
 
+    public static void AssertCasesCoverAll(MergeResult result) =>
+        Assert.Equal(
+            result.HeldBack.SelectMany(one => one.Transactions).Order(),
+            result.Cases.SelectMany(one => one.Transactions.Concat(one.Dependents)).Distinct().Order()
+        );
+
     /// <summary>Returns the code of each transaction by its ID; "applied" if it is not held back.</summary>
     public async Task<Dictionary<string, string>> RunAsync(
         int server,
@@ -58,7 +64,10 @@ internal sealed partial class MergeRecorder(MergeLab lab)
             statements(options).Select(one => one with { Sql = WithoutInlining(one.Sql) }).Prepend(new(Track))
         );
         if (options.IsDryRun)
-            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Rows);
+        {
+            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Cases);
+            AssertCasesCoverAll(LastDryRun);
+        }
         var codes = await session.ListAsync(
             "SELECT id, coalesce(code, 'applied') FROM merge_transactions LEFT JOIN merge_held USING (g)",
             row => (row[0], row[1])

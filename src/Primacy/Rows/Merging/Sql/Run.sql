@@ -21,6 +21,9 @@ END $$;
 -- Sets aside what this server has already, and what a person has left out.
 CREATE PROCEDURE apply_choices() LANGUAGE plpgsql AS $$
 BEGIN
+    CALL read_reviews();
+    CALL read_kept_skips();
+    CALL read_pair_answers();
     CALL hold_repeated_merges();
     CALL hold_transactions();
     CALL hold_skipped();
@@ -125,6 +128,7 @@ BEGIN
     CALL hold_children_without_twins();
     CALL hold_mentions_of_changed_keys();
     CALL hold_published_rows();
+    CALL hold_refused_reviews();
 END $$;
 
 -- Holds nothing further back. Work that stays out for good is not asked about, so it is settled first.

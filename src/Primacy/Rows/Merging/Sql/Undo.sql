@@ -220,13 +220,12 @@ CREATE PROCEDURE publish_undo(undone int8, reopened int8) LANGUAGE sql AS $$
       FROM last
 $$;
 
--- Opens the transactions that the merge's proposals have left out, and returns their number.
+-- Opens the transactions that the merge has left out by a proposal or a report, and returns their number.
 CREATE FUNCTION reopen_pairs() RETURNS int8 LANGUAGE plpgsql AS $$
 DECLARE
     paired int8[] := ARRAY(
         SELECT number FROM merge_comment_lines
-         WHERE verb = 'same' AND substring(line FROM 'skipped=.*') IN (
-                   SELECT name FROM merge_journal WHERE entry = 'paired'));
+         WHERE substring(line FROM 'skipped=.*') IN (SELECT name FROM merge_journal WHERE entry = 'paired'));
 BEGIN
     EXECUTE format('COMMENT ON SCHEMA primacy_merge IS %L', (
         SELECT string_agg(line, E'\n' ORDER BY number) FROM merge_comment_lines WHERE number <> ALL (paired)));

@@ -6,11 +6,11 @@
 --   kept      the kept answers
 --   answer    the dialogue of this run
 --   proposal  a proposal that this run accepts
---   accepted  a proposal that an earlier merge of this loss has accepted
+--   accepted  a proposal, or a choice from a report, that an earlier merge of this loss has accepted
 CREATE TEMP TABLE merge_lines (
     place text, verb text, name text, parent text, kind name, kind_value text, prefix text, arguments text[],
     origin text DEFAULT 'file');
--- The lines of the last three origins.
+-- The lines beside the file.
 CREATE TEMP TABLE merge_further_lines (origin text, line text);
 -- The names by which a decision can mean a table, or a column.
 CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
@@ -41,7 +41,10 @@ BEGIN
                   SELECT format('Begin a line with one of: %s.', string_agg(verb, ', ')) FROM merge_verbs
                    WHERE usage IS NOT NULL);
     END IF;
-    IF result.verb IN ('sum', 'later') THEN
+    IF result.verb = 'review' THEN
+        RETURN QUERY SELECT * FROM parse_review(result, line, words);
+        RETURN;
+    ELSIF result.verb IN ('sum', 'later') THEN
         result.arguments := words[3:];
         last := least(last, 2);
     END IF;
@@ -201,9 +204,8 @@ BEGIN
     UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
     DELETE FROM merge_lines WHERE verb IN (SELECT verb FROM merge_verbs WHERE anchor = 'fork')
        AND prefix IS NOT NULL AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
-    CALL read_kept_skips();
-    CALL read_pair_answers();
-    IF NOT EXISTS (SELECT FROM merge_lines) THEN
+    PERFORM parse_twins(place, parent) FROM merge_lines WHERE verb = 'same';
+    IF NOT EXISTS (SELECT FROM merge_lines WHERE verb NOT IN (TABLE merge_transaction_verbs)) THEN
         RETURN;
     END IF;
     INSERT INTO merge_names
@@ -212,8 +214,9 @@ BEGIN
            SELECT attname, CASE typtype WHEN 'd' THEN (base_type(oid, -1)).type ELSE oid END
              FROM pg_attribute JOIN pg_type ON oid = atttypid WHERE attrelid = rel AND attnum > 0
            UNION ALL SELECT NULL, NULL) AS c (name, type);
-    UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent);
-    PERFORM resolve_line(l) FROM merge_lines AS l WHERE verb <> 'consumer';
+    UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent)
+     WHERE verb NOT IN (TABLE merge_transaction_verbs);
+    PERFORM resolve_line(l) FROM merge_lines AS l WHERE verb <> 'consumer' AND verb NOT IN (TABLE merge_transaction_verbs);
     -- An answer about a whole column takes precedence over its proposal.
     DELETE FROM merge_decisions WHERE verb IN ('sum', 'later') AND (root, col) IN (
         SELECT root, col FROM merge_decisions

@@ -21,12 +21,15 @@ CREATE TEMP VIEW merge_verbs (verb, subject, anchor, usage) AS VALUES
     ('into', 'table', NULL, 'TABLE...: gets the rows of a table that may have been replaced'),
     ('omit', 'table', NULL, 'TABLE...: is not merged'),
     ('migrations', 'table', NULL, 'TABLE...: records migrations'),
+    ('review', 'transaction', 'time', NULL),
     ('skip', 'transaction', 'time', NULL),
     ('same', 'transaction', 'time', NULL),
     ('wait', 'transaction', 'time', NULL),
     ('distinct', 'transaction', 'time', NULL),
     ('redone', 'transaction', 'time', NULL),
     ('unrelated', 'transaction', 'time', NULL);
+
+CREATE TEMP VIEW merge_transaction_verbs AS SELECT verb FROM merge_verbs WHERE subject = 'transaction';
 
 -- The decisions about a value that both sides have changed. A column can have only one of them.
 CREATE FUNCTION value_rules() RETURNS text[] IMMUTABLE LANGUAGE sql AS $$

@@ -2,7 +2,7 @@
 
 -- Values that both sides have changed, or whose value at the fork is unknown. Those without a rule are held back.
 -- "is_time" is the result of is_stamp. That of a step has the values of its "net" change (StepConflicts.sql).
--- "verdict" is the rule that the evidence of this one row gives (Sums.sql, Renewals.sql).
+-- "verdict" is the rule for this one row, by its evidence (Sums.sql, Renewals.sql) or from a report (Reviews.sql).
 CREATE TEMP TABLE merge_conflicts (
     staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text,
     is_time bool DEFAULT false, net int, verdict text);
@@ -156,6 +156,8 @@ BEGIN
         CALL index_transactions();
         PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
         ANALYZE merge_conflicts;
+        UPDATE merge_conflicts AS x SET verdict = verb FROM merge_row_answers AS a
+         WHERE (a.r, a.col) = (x.r, x.col) AND (verb <> 'add' OR num_nulls(fork, loser, kept) = 0);
         PERFORM explain_conflicts(c, key) FROM merge_checked_sums;
         PERFORM judge_renewals(c, seconds) FROM merge_renewed_columns;
         CALL split_net_conflicts();

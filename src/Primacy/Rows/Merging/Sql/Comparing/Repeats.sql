@@ -36,6 +36,7 @@ SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, colum
 CREATE TEMP VIEW merge_agreements AS
 SELECT x.*, root, hint,
        is_known AND fork IS DISTINCT FROM loser
+                  AND (coalesce(net, r), col) NOT IN (SELECT r, col FROM merge_row_answers)
                   AND (transaction IN (TABLE merge_untied_reruns)) IS NOT TRUE
                   AND (NOT is_time OR hint = 'event' OR fork IS NULL AND NOT is_touched) AS is_sign
   FROM merge_conflicts AS x JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col)

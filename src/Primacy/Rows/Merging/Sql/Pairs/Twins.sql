@@ -3,7 +3,7 @@
 --
 --   same 740 at TIME '{"timeline":"00000002","twins":[["public.orders",{"id":"17"},{"id":"10001"}]]}'
 
--- The transactions that only a proposal of this run leaves out. An undo opens them again.
+-- The transactions that this run leaves out by a proposal or a report. An undo opens them again.
 CREATE TEMP TABLE merge_proposed_pairs (id int8);
 -- "lost" has the values that identify an inserted row, and "again" those of its twin.
 CREATE TEMP TABLE merge_named_twins (name text, lost jsonb, again jsonb);
@@ -26,7 +26,7 @@ $$;
 CREATE FUNCTION parse_twins(place text, twins text) RETURNS SETOF merge_named_twins STRICT LANGUAGE plpgsql AS $$
 BEGIN
     RETURN QUERY SELECT one ->> 0, one -> 1, one -> 2 FROM jsonb_array_elements(twins::jsonb -> 'twins') AS one
-                  WHERE twins::jsonb ->> 'timeline' = current_timeline();
+                  WHERE twins::jsonb ->> 'timeline' = current_timeline() AND one::text NOT LIKE '%"#secret"%';
 EXCEPTION WHEN data_exception THEN
     RAISE '%: the list of rows is damaged', place
           USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
@@ -38,11 +38,9 @@ CREATE PROCEDURE read_pair_answers() LANGUAGE plpgsql AS $$
 DECLARE
     contradicted int8;
 BEGIN
-    PERFORM parse_twins(place, parent) FROM merge_lines WHERE verb = 'same';
     DELETE FROM merge_lines WHERE (origin, verb) = ('accepted', 'same') AND (SELECT replaces FROM merge_choice);
     ANALYZE merge_lines, merge_transactions;
-    WITH lines AS (
-        DELETE FROM merge_lines WHERE verb IN (SELECT verb FROM merge_verbs WHERE subject = 'transaction') RETURNING *),
+    WITH lines AS (DELETE FROM merge_lines WHERE verb IN (TABLE merge_transaction_verbs) RETURNING *),
     given AS (
         SELECT origin, place, verb, parent, array_agg(id ORDER BY id) AS ids,
                verb = 'wait' OR origin IN ('proposal', 'accepted') AS yields

@@ -11,11 +11,12 @@ CREATE TEMP TABLE merge_terms (root regclass, col name, key name, sign int, chil
 -- The rows with lost changes of such a sum. "base" is the value at the fork, with what earlier runs have added.
 CREATE TEMP TABLE merge_summed_rows (staged text, col name, r int, base numeric, is_explained bool);
 
--- The answer "add" needs no evidence.
+-- The answer "add" needs no evidence. A column without terms is added up only in the rows that a report has decided.
 CREATE TEMP VIEW merge_checked_sums AS
-SELECT t, c, key FROM (SELECT DISTINCT ON (root, col) root, col AS name, key FROM merge_terms) AS s
+SELECT t, c, key FROM (SELECT root, col AS name, coalesce(min(key)::name, col) AS key FROM merge_decisions
+                         LEFT JOIN merge_terms USING (root, col) WHERE verb = 'sum' GROUP BY root, col) AS s
   JOIN merge_columns AS c USING (root, name) JOIN merge_tables AS t USING (staged)
- WHERE number > 0 AND answer_of(c) IS DISTINCT FROM 'add' AND is_decided(c, 'sum') AND EXISTS (TABLE merge_terms);
+ WHERE number > 0 AND answer_of(c) IS DISTINCT FROM 'add' AND EXISTS (SELECT FROM merge_decisions WHERE verb = 'sum');
 
 CREATE FUNCTION read_sum(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -76,6 +77,8 @@ BEGIN
           FROM changes LEFT JOIN shares USING (id, key) GROUP BY r
         $query$, original_of(t), c.name, key, coalesce(shares, 'SELECT 0, NULL, 0'), sets(c)) USING c.staged, c.name;
     ANALYZE merge_summed_rows;
+    UPDATE merge_summed_rows AS s SET is_explained = verb = 'add' FROM merge_row_answers AS a
+     WHERE (a.r, a.col) = (s.r, s.col);
     UPDATE merge_cells SET difference = NULL
      WHERE (staged, col) = (c.staged, c.name)
        AND net NOT IN (SELECT r FROM merge_summed_rows WHERE col = c.name AND is_explained);

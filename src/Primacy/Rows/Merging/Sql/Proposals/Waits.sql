@@ -1,5 +1,6 @@
 -- Holds back the pairs that a person has yet to decide. "wait" has the words of "same" (Twins.sql), so that a pair can
--- still be confirmed when its twin has changed, and the search no longer finds it.
+-- still be confirmed when its twin has changed, and the search no longer finds it. Its further list "rows" has the
+-- twins that only a report needs.
 
 CREATE TEMP TABLE merge_waits (ids int8[], twins text);
 
@@ -11,12 +12,13 @@ $$;
 
 -- Lists them without those that the search has found again, with the lines of both answers.
 CREATE FUNCTION list_waits(found int8[])
-RETURNS TABLE (ids text, committed timestamptz, content text, same text, other text) LANGUAGE sql AS $$
+RETURNS TABLE (ids text, committed timestamptz, content text, same text, other text, twins text) LANGUAGE sql AS $$
     WITH waits AS MATERIALIZED (
         SELECT * FROM merge_waits WHERE NOT ids && found AND ids && ARRAY(
             SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE code = 'unconfirmed'))
     SELECT array_to_string(ids, ' '), min(committed), string_agg(content, '; ' ORDER BY id),
-           concat(for_transactions('same', ids), ' ' || quote_word(twins)), for_transactions('distinct', ids)
+           concat(for_transactions('same', ids), ' ' || quote_word(twins)), for_transactions('distinct', ids),
+           CASE WHEN twins::jsonb ->> 'timeline' = current_timeline() THEN twins END
       FROM waits, unnest(ids) AS w (id) JOIN merge_transactions USING (id)
       LEFT JOIN describe_work(ARRAY(SELECT unnest(ids) FROM waits)) USING (id) GROUP BY ids, twins ORDER BY 2
 $$;

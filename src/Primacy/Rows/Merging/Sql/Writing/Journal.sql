@@ -8,8 +8,8 @@
 --                "name" is the origin of the transactions
 --   table        "name" is the staged table, and "facts" has the columns of its rows
 --   decision     "facts" has a reference or a rule
---   proposal     "name" is an accepted proposal, as a line of decisions. It holds for later runs of the same loss
---   paired       "name" is the skip_mark of a transaction that a proposal has left out
+--   proposal     "name" is the line of an accepted proposal, or from a report. It holds for later runs of the same loss
+--   paired       "name" is the skip_mark of a transaction that such a line has left out
 --   transaction  a carried transaction
 --   original     a transaction that a carried one has merged on the loser (LostMerges.sql)
 --   base         a transaction of an earlier run that this one has continued; "before" is the time of its commit
@@ -130,6 +130,8 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
       FROM merge_columns AS c, rule_of(c) AS rule WHERE rule IN ('add', 'greatest')
     UNION ALL
     SELECT 'proposal', line, NULL FROM merge_further_lines WHERE origin = 'proposal'
+    UNION ALL
+    SELECT 'proposal', line, NULL FROM merge_new_reviews
     UNION ALL
     SELECT 'paired', skip_mark(id, committed), NULL FROM merge_proposed_pairs JOIN merge_transactions USING (id);
     INSERT INTO merge_journal (entry, r, col, name) SELECT 'dispute', net, col, name FROM merge_open_disputes;

@@ -1,0 +1,146 @@
+using System.Text.Json.Nodes;
+
+namespace Primacy.Recovery.Review;
+
+/// <summary>Puts each waiting transaction into a case, or among the dependents of one.</summary>
+internal sealed class CaseFinder(WaitingWork work, MergeResult result)
+{
+    /// <summary>The rows that a conflict or a question shows of its transactions.</summary>
+    const int FurtherRowsMax = 10;
+
+    static readonly ChoiceDraft LeaveOut = new(
+        "skip",
+        "Leave out",
+        "Nothing of these lost transactions is applied. Work that depends on them keeps waiting."
+    );
+
+    readonly List<CaseDraft> _cases = [];
+    readonly HashSet<long> _asked = [];
+    readonly HashSet<long> _covered = [];
+
+    /// <summary>A follower gets a case of its own only if no other decision can free it.</summary>
+    public List<CaseDraft> Find()
+    {
+        var groups = work.Transactions.Values.GroupBy(one => one.Group, (_, members) => members.ToArray()).ToArray();
+        var questions = result.Questions.Where(one => work.Asked.Contains(one.Subject)).ToArray();
+        var disputes = work.ListRows(work.Transactions.Keys).Where(row => work.Conflicts.Contains(row.Number));
+        Add(new PairCases(work, result).List());
+        if (!result.NeedsChoice)
+            Add(disputes.GroupBy(row => row.Net).Select(steps => OfConflict([.. steps])));
+        Add(questions.Where(one => one.IsCause).Select(OfQuestion));
+        Add(groups.Where(all => !all.Any(one => one.IsFollower || _asked.Contains(one.Id))).Select(OfReason));
+        Add(questions.Where(one => !_covered.IsSupersetOf(work.Asked[one.Subject])).Select(OfQuestion));
+        Add(groups.Where(all => !_covered.Contains(all[0].Id)).Select(OfReason));
+        return _cases;
+    }
+
+    void Add(IEnumerable<CaseDraft> drafts)
+    {
+        foreach (var draft in drafts)
+        {
+            var (own, dependents) = (draft.Case.Transactions, work.ListDependents(draft.Case.Transactions));
+            _cases.Add(draft with { Case = draft.Case with { Dependents = dependents } });
+            _asked.UnionWith(own);
+            _covered.UnionWith(own.Concat(dependents));
+        }
+    }
+
+    CaseDraft OfConflict(WaitingRow[] steps)
+    {
+        var first = steps[0];
+        long[] ids = [.. steps.Select(step => step.Transaction).Distinct()];
+        DisputedValue[] values = [.. steps.SelectMany(one => work.Conflicts[one.Number]).DistinctBy(one => one.Column)];
+        var (before, lost) = (first.Before!.DeepClone().AsObject(), new JsonObject());
+        foreach (var (column, value) in steps.SelectMany(step => step.Lost ?? []))
+            lost[column] = (string?)value;
+        foreach (var value in values)
+            (before[value.Column], lost[value.Column]) = (value.Before, value.Lost);
+        var disputed = Array.ConvertAll(values, one => one.Column);
+        var names = string.Join(", ", disputed);
+        var rest = ShowFurther(work.ListRows(ids).Where(row => row.Net != first.Net));
+        var question = $"Both servers changed {names} in this row. Which value is right?";
+        return new(
+            new(ReviewCase.Conflict, first.Table, question, ids)
+            {
+                Notes = rest is [] ? [] : ["The lost work also wrote other rows. If it was done again, leave it out."],
+            },
+            first.Step,
+            [first with { Before = before, Lost = lost }, .. rest],
+            [.. ListRules(first.Step, names, values), LeaveOut]
+        )
+        {
+            Disputed = disputed,
+        };
+    }
+
+    static IEnumerable<ChoiceDraft> ListRules(string step, string names, DisputedValue[] values)
+    {
+        const string Rest = "and the rest of the lost work is applied.";
+        var columns = new JsonArray([.. values.Select(one => (JsonNode)one.Column)]);
+        var facts = new JsonObject { ["step"] = step, ["columns"] = columns };
+        if (values.All(one => one.MayTake))
+            yield return new("loser", "Take the lost value", $"The row gets the lost {names}, {Rest}", facts);
+        yield return new("kept", "Keep the primary's value", $"The row keeps its present {names}, {Rest}", facts);
+        var totals = string.Join(", ", values.Select(one => $"{one.Column} becomes {one.Total}"));
+        if (values.All(one => one.Total is not ""))
+            yield return new("add", "Add both changes", $"{totals}, {Rest}", facts);
+    }
+
+    CaseDraft OfQuestion(MergeQuestion question)
+    {
+        long[] ids = [.. work.Asked[question.Subject]];
+        var table = TableOf(ids[0]);
+        var answers = question.Choices.Select(choice => new ChoiceDraft(
+            "answer",
+            choice.Label,
+            $"This holds for all rows of this loss: {choice.Line}",
+            new() { ["line"] = choice.Line }
+        )
+        {
+            Code = choice.Label,
+        });
+        return new(
+            new(ReviewCase.Other, table, question.Question, ids)
+            {
+                Notes = question.Example is "" ? [] : [$"Example: {question.Example}"],
+            },
+            question.Subject,
+            ShowFurther(work.ListRows(ids).OrderBy(row => row.Table != table)),
+            [.. answers, LeaveOut]
+        );
+    }
+
+    /// <summary>After a restore, leaving out one transaction would count as the choice that frees all others.</summary>
+    CaseDraft OfReason(WaitingTransaction[] group)
+    {
+        var (first, ids) = (group[0], Array.ConvertAll(group, one => one.Id));
+        var rows = work.ListRows(ids).Select(row => row with { IsCause = row.Table == first.Table });
+        return new(
+            new(ReviewCase.Other, TableOf(first.Id), Explain(first.Code), ids)
+            {
+                Notes = [$"The reason in detail: {first.Reason}."],
+            },
+            "reason",
+            [.. rows.OrderBy(row => (!row.IsCause, row.Key is null)).Take(FurtherRowsMax)],
+            result.NeedsChoice ? [] : [LeaveOut]
+        );
+    }
+
+    static string Explain(string code) =>
+        code switch
+        {
+            "key-taken" => "Another row now has a value of this lost work that must be unique.",
+            "row-missing" => "This lost work changes a row that the primary no longer has.",
+            "row-changed" => "This lost work removes a row that was changed on the primary.",
+            "parent-missing" or "parent-deleted" => "This lost work refers to a row that the primary does not have.",
+            "referred-to" => "This lost work deletes a row that is still in use.",
+            "dependent" or "overwrites" => "This lost work builds on other work that is not applied.",
+            _ => "This lost work cannot be applied as the database is now.",
+        } + " It waits until that is corrected, or until it is left out.";
+
+    string TableOf(long id) =>
+        work.Transactions[id].Table is [_, ..] table ? table : work.Rows[id].FirstOrDefault()?.Table ?? "";
+
+    static WaitingRow[] ShowFurther(IEnumerable<WaitingRow> rows) =>
+        [.. rows.Take(FurtherRowsMax).Select(row => row with { IsCause = false })];
+}

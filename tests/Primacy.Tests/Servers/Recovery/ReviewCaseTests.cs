@@ -1,0 +1,342 @@
+using Primacy.Lab;
+using Primacy.Postgres;
+using Primacy.Recovery;
+using Primacy.Recovery.Review;
+using Primacy.Rows.Merging;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Recovery.ProposalCases;
+using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>The cases of a report, and the rows after their choices. All tests share one split.</summary>
+public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture<ReviewCaseTests.Split>, IDisposable
+{
+    const string Changed = "a row has changed since the report was made";
+    const string Orders = "SELECT title, status, (SELECT count(*) FROM notes WHERE orders = o.id) FROM orders AS o";
+    const string Stocks = "SELECT id, n FROM stock";
+    const string Stock = """
+        CREATE TABLE stock (id int PRIMARY KEY, n int DEFAULT 100, name text, updated_at timestamptz DEFAULT now());
+        INSERT INTO stock SELECT generate_series(71, 74)
+        """;
+
+    static readonly string[] Titles = ["red lamp", "blue chair", "green desk"];
+
+    static readonly (string, string, string) Shop = (
+        """
+        CREATE TABLE orders (id serial PRIMARY KEY, title text, status text DEFAULT 'new');
+        CREATE TABLE notes (orders int REFERENCES orders)
+        """,
+        $"{Order(Titles)} | INSERT INTO notes VALUES (1) | {Order("free")}",
+        Order(["other", .. Titles])
+    );
+
+    static readonly (string, string, string) Counters = (Stock, $"{Take(3)} | {Take(4)}", Take(10));
+
+    static readonly Dictionary<string, (string Fork, string Lost, string Kept)> Databases = new()
+    {
+        ["pairs"] = Shop,
+        ["unmerged"] = Shop,
+        ["counters"] = Counters,
+        ["busy"] = Counters,
+        ["locked"] = Counters,
+        ["sums"] = Combine("stocktaking", "sales"),
+        ["halves"] = (
+            Stock,
+            "UPDATE stock SET name = 'lost', n = 97 WHERE id < 73",
+            "UPDATE stock SET name = 'now', n = 90"
+        ),
+        ["secrets"] = (
+            """
+            CREATE TABLE sessions (token text PRIMARY KEY, who text, page text, password text);
+            INSERT INTO sessions VALUES ('sesame', 'bob', 'home', 'sesame 1')
+            """,
+            """
+            INSERT INTO sessions VALUES (concat('sesame', md5('a')), 'ann smith', 'home')
+             | UPDATE sessions SET page = 'cart' WHERE who <> 'bob' | UPDATE sessions SET password = 'sesame 2' WHERE who = 'bob'
+            """,
+            "UPDATE sessions SET password = 'sesame 3' | INSERT INTO sessions VALUES (concat('sesame', md5('b')), 'ann smith', 'home')"
+        ),
+        ["others"] = (
+            """
+            CREATE TABLE seat (id int PRIMARY KEY, place int UNIQUE, who text); CREATE TABLE log (line text);
+            CREATE TABLE bill (name text PRIMARY KEY, status text); INSERT INTO bill VALUES ('a', 'open'), ('b', 'open');
+            CREATE TABLE orders (id serial PRIMARY KEY, title text); CREATE TABLE mail (order_id int)
+            """,
+            $"""
+            INSERT INTO seat VALUES (50, 70, 'ann') | {Order("lost")}; INSERT INTO mail VALUES (1)
+             | UPDATE bill SET status = 'paid' WHERE name = 'a'; INSERT INTO log VALUES ('card')
+             | UPDATE bill SET status = 'void' WHERE name = 'b'; INSERT INTO log VALUES ('refund')
+            """,
+            $"INSERT INTO seat VALUES (60, 70, 'bob') | UPDATE bill SET status = 'paid' | {Order("newer")}"
+        ),
+    };
+
+    readonly TemporaryDirectory _home = new();
+    string _database = "";
+    IReadOnlyList<ReviewCase> _cases = [];
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    MergeLab Lab => split.Lab;
+
+    Terminal Operator =>
+        field ??= new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Lab.Servers.Lab.Password });
+
+    ConnectionSettings Login =>
+        WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with
+        {
+            User = LabCluster.SuperuserRole,
+            Database = _database,
+        };
+
+    public void Dispose() => _home.Dispose();
+
+    [Fact]
+    public async Task Pairs_OfAnEarlierRun_ShowTheirChangedTwins_AndAreOpenAgainAfterAnUndo()
+    {
+        _database = "pairs";
+        Expect(await RecoverAsync("--auto"), 3);
+        await RunAsync("UPDATE orders SET title = 'sofa' WHERE title = 'blue chair'");
+        await ReportAsync(_database);
+        Assert.Contains(new("title", null, "blue chair", "sofa", true, false), Find("blue chair").Rows[0].Cells);
+        Assert.Single(Find("red lamp").Dependents);
+        string[] lines = [Choose("red lamp", "same"), Choose("blue chair", "distinct"), Choose("green desk", "same")];
+        await RunAsync("UPDATE orders SET status = 'void' WHERE title = 'green desk'");
+        var before = await ListAsync(Orders);
+
+        Expect(await DecideAsync(lines), 3, "1 decision is not applied", Changed);
+        Expect(await DecideAsync(lines), 3, "1 decision is not applied", "No rows were changed");
+        Expect(await DecideAsync(Choose("red lamp", "distinct")), 3, "has decided otherwise");
+
+        Assert.Equal(
+            "(blue chair,new,0) (green desk,void,0) (red lamp,new,1) (free,new,0) (other,new,0) (sofa,new,0)",
+            await ListAsync(Orders)
+        );
+        Expect(await RecoverAsync("--undo"), 0);
+        Expect(await RecoverAsync(), 3, "4 transactions are held back");
+        Assert.Equal(before, await ListAsync(Orders));
+    }
+
+    [Fact]
+    public async Task Pairs_ThatAreStaleOrUndecided_KeepWaitingWithoutAuto()
+    {
+        await ReportAsync("unmerged");
+        Assert.Contains(Find("red lamp").Notes, note => note.Contains("Chance alone", StringComparison.Ordinal));
+        await RunAsync("DELETE FROM orders WHERE title = 'green desk'");
+
+        Expect(await DecideAsync(Choose("green desk", "distinct")), 3, Changed);
+        Expect(await DecideAsync(Choose("blue chair", "same")), 3);
+        Expect(await RecoverAsync(), 3, "3 transactions are held back");
+
+        Assert.Equal("(blue chair,new,0) (red lamp,new,0) (free,new,0) (other,new,0)", await ListAsync(Orders));
+    }
+
+    [Fact]
+    public async Task Conflicts_OfOneColumn_AreDecidedRowByRow()
+    {
+        await ReportAsync("counters");
+        Assert.Equal([2, 2, 2, 2], _cases.Select(one => one.Transactions.Count));
+        Assert.Contains(new("n", "100", "93", "90", true, false), Find("71").Rows[0].Cells);
+
+        Expect(
+            await DecideAsync(Choose("71", "add"), Choose("72", "loser"), Choose("72", "kept")),
+            3,
+            "another choice"
+        );
+        Assert.Equal("(71,83) (72,90) (73,90) (74,90)", await ListAsync(Stocks));
+        Expect(
+            await DecideAsync(Choose("71", "add"), Choose("72", "loser"), Choose("73", "kept"), Choose("74", "skip")),
+            0
+        );
+        Expect(await RecoverAsync(), 0);
+
+        Assert.Equal("(71,83) (72,93) (73,90) (74,90)", await ListAsync(Stocks));
+        await RunAsync("UPDATE stock SET n = n - 1 WHERE id = 71");
+        Expect(await RecoverAsync("--undo"), 0);
+        Expect(await RecoverAsync("--undo"), 0);
+        Expect(await RecoverAsync(), 3, "8 transactions are held back");
+        Assert.Equal("(71,89) (72,90) (73,90) (74,90)", await ListAsync(Stocks));
+    }
+
+    [Fact]
+    public async Task Choices_SurviveATouchOrABusyCounter_ButNoOtherChangeOrLoss()
+    {
+        await ReportAsync("busy");
+        await RunAsync("UPDATE stock SET updated_at = now(), n = n - (id < 73)::int");
+        var foreign = Choose("74", "loser").Replace(" at 2", " at 1", StringComparison.Ordinal);
+        Expect(await DecideAsync(foreign[..^20]), 1, "line 2: the choice from a report is damaged");
+
+        var run = await DecideAsync(Choose("71", "add"), Choose("72", "loser"), Choose("73", "loser"), foreign);
+
+        Expect(run, 3, Changed, "the report is about another loss");
+        Assert.Equal("(71,82) (72,89) (73,93) (74,90)", await ListAsync(Stocks));
+    }
+
+    [Fact]
+    public async Task Choice_WhoseRowChangesWhileTheMergeWaitsForItsLocks_IsNotApplied()
+    {
+        await ReportAsync("locked");
+        await using var client = await MergeSession.OpenAsync(Login, TimeProvider.System, Cancellation);
+        await client.RunAsync(new MergeStatement("BEGIN; UPDATE stock SET n = 5 WHERE id = 71"));
+
+        var merge = DecideAsync(Choose("71", "loser"), Choose("72", "loser"));
+        await client.RunAsync(
+            new MergeStatement(
+                """
+                SET statement_timeout = '3min';
+                DO $$ BEGIN
+                    WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'stock'::regclass AND NOT granted) LOOP
+                        PERFORM pg_sleep(0.05);
+                    END LOOP;
+                END $$; COMMIT
+                """
+            )
+        );
+
+        Expect(await merge, 3, Changed);
+        Assert.Equal("(71,5) (72,93) (73,90) (74,90)", await ListAsync(Stocks));
+    }
+
+    [Fact]
+    public async Task Rows_ThatASumLeavesOpen_TakeEachChoice()
+    {
+        _database = "sums";
+        Expect(await RecoverAsync("--auto"), 3);
+        await ReportAsync(_database);
+
+        Expect(await DecideAsync(Choose("5001", "add"), Choose("5002", "loser"), Choose("5003", "kept")), 0);
+
+        Assert.Equal("(5001,224,2) (5002,292,2) (5003,232,2)", await ListAsync(RowsOf("stocktaking")));
+    }
+
+    [Fact]
+    public async Task Transaction_WithTwoCases_IsAppliedAfterTwoFiles_WithTheKeptAnswers()
+    {
+        await ReportAsync("halves", "add stock.n");
+        await File.WriteAllTextAsync(_home["kept"], "[halves]\nadd stock.n", Cancellation);
+        Expect(
+            await Operator.RecoverAsync([
+                .. Lab.ListRecoverOptions(_database),
+                "--answers",
+                "--decisions",
+                _home["kept"],
+            ]),
+            0
+        );
+
+        Expect(await DecideAsync(Choose("71", "loser")), 3);
+        Expect(await DecideAsync(Choose("72", "kept")), 0);
+
+        Assert.Equal("(71,87,lost) (72,87,now)", await ListAsync("SELECT id, n, name FROM stock WHERE id < 73"));
+    }
+
+    [Fact]
+    public async Task Secrets_AreInNoCase_AndStillIdentifyTheirRows()
+    {
+        await ReportAsync("secrets");
+        var parts = _cases.SelectMany(one =>
+            (object[])
+                [
+                    one,
+                    .. one.Notes,
+                    .. one.Rows.SelectMany(row => row.Cells),
+                    .. one.Choices.Select(c => $"{c} {c.Lines[0]}"),
+                ]
+        );
+        Assert.DoesNotContain("sesame", string.Join('\n', parts), StringComparison.Ordinal);
+
+        Expect(await DecideAsync(Choose("ann smith", "same"), Choose("bob", "loser")), 0);
+
+        Assert.Equal(
+            "(ann smith,cart,) (bob,home,sesame 2)",
+            await ListAsync("SELECT who, page, password FROM sessions")
+        );
+    }
+
+    [Fact]
+    public async Task Clashes_Steps_AndReferences_HaveCasesThatEndTheLoss()
+    {
+        await ReportAsync("others");
+        Assert.Contains(new("who", null, "ann", "bob", true, false), Find("ann").Rows[0].Cells);
+        var reference = Find("1").Choices[0].Lines[0];
+        await RunAsync("UPDATE seat SET place = 71");
+        Expect(await DecideAsync(Choose("ann", "skip")), 3, Changed, "No rows were changed");
+        await RunAsync("UPDATE seat SET place = 70");
+
+        Expect(await DecideAsync(Choose("ann", "skip"), Choose("a", "same"), Choose("b", "loser"), reference), 0);
+
+        Assert.Equal(
+            "(bob) (lost) (paid) (refund) (void)",
+            await ListAsync(
+                "TABLE log UNION ALL SELECT who FROM seat UNION ALL SELECT status FROM bill "
+                    + "UNION ALL SELECT title FROM mail JOIN orders ON id = order_id"
+            )
+        );
+    }
+
+    static string Order(params string[] titles) =>
+        string.Join(" | ", titles.Select(title => $"INSERT INTO orders (title) VALUES ('{title}')"));
+
+    static string Take(int n) =>
+        string.Join(
+            " | ",
+            Enumerable.Range(71, 4).Select(id => $"UPDATE stock SET n = n - {n}, updated_at = now() WHERE id = {id}")
+        );
+
+    async Task ReportAsync(string database, string decisions = "")
+    {
+        _database = database;
+        var runner = new MergeRunner(Login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
+        var result = await DryRunAsync([]);
+        if (result.Proposals is not [])
+            result = await DryRunAsync([.. result.Proposals.SelectMany(one => one.Lines)]);
+        Assert.True(result.Error is null, result.Error);
+        MergeRecorder.AssertCasesCoverAll(result);
+        _cases = result.Cases;
+
+        Task<MergeResult> DryRunAsync(string[] proposals) =>
+            runner.DryRunAsync(
+                new(Lab.FindFile(database, "merge.node-1.sql"), database),
+                new() { Decisions = decisions, Proposals = proposals },
+                listing: MergeListing.Cases
+            );
+    }
+
+    ReviewCase Find(string lost) => Assert.Single(_cases, one => one.Rows[0].Cells.Any(cell => cell.Lost == lost));
+
+    string Choose(string lost, string code) => Assert.Single(Find(lost).Choices, one => one.Code == code).Lines[0];
+
+    async Task<CliRun> DecideAsync(params string[] lines)
+    {
+        await File.WriteAllLinesAsync(_home["choices"], [$"[{_database}]", .. lines], Cancellation);
+        return await RecoverAsync("--decisions", _home["choices"]);
+    }
+
+    Task<CliRun> RecoverAsync(params string[] options) =>
+        Operator.RecoverAsync([.. Lab.ListRecoverOptions(_database), "--yes", .. options]);
+
+    Task<string> RunAsync(string sql) => Lab.RunAsync(Kept, _database, sql);
+
+    async Task<string> ListAsync(string query) =>
+        (await Lab.ListAsync(Kept, _database, query)).Replace("\"", "", StringComparison.Ordinal);
+
+    /// <summary>The servers after all cases were written and exported.</summary>
+    public sealed class Split : IAsyncLifetime
+    {
+        internal MergeLab Lab { get; private set; } = null!;
+
+        public async ValueTask InitializeAsync()
+        {
+            Lab = new(await WalEvidenceLab.StartAsync());
+            await Lab.SplitDatabasesAsync(Databases);
+            await Lab.ExportAsync();
+        }
+
+        public ValueTask DisposeAsync() => Lab.DisposeAsync();
+    }
+}
