@@ -43,7 +43,7 @@ internal sealed class CaseReader(MergeSession session)
     async Task<WaitingWork> ReadWorkAsync()
     {
         var transactions = await session.ListAsync(
-            "TABLE merge_undecided ORDER BY anchor, id",
+            "TABLE merge_case_work ORDER BY anchor, id",
             row => new WaitingTransaction(Number(row[0]), row[1], row[2], row[3], row[4], row[5], row[6] is "t")
         );
         var rows = await session.ListAsync(

@@ -182,7 +182,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     {
         await ReportAsync("locked");
         await using var client = await MergeSession.OpenAsync(Login, TimeProvider.System, Cancellation);
-        await client.RunAsync(new MergeStatement("BEGIN; UPDATE stock SET n = 5 WHERE id = 71"));
+        await client.RunAsync(new MergeStatement("BEGIN; UPDATE public.stock SET n = 5 WHERE id = 71"));
 
         var merge = DecideAsync(Choose("71", "loser"), Choose("72", "loser"));
         await client.RunAsync(
@@ -190,7 +190,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
                 """
                 SET statement_timeout = '3min';
                 DO $$ BEGIN
-                    WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'stock'::regclass AND NOT granted) LOOP
+                    WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'public.stock'::regclass AND NOT granted) LOOP
                         PERFORM pg_sleep(0.05);
                     END LOOP;
                 END $$; COMMIT

@@ -183,7 +183,7 @@ CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[],
                     WHEN c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
                     THEN greatest(x.kept COLLATE "C", x.loser) END)) AS rules (place, verb, label),
            concat(verb, ' ', name_of(c.root, c.name)) AS line,
-           concat(CASE WHEN is_decided(c, 'sum') OR is_decided(c, 'later') THEN ' otherwise' END) AS rest
+           concat(CASE WHEN has_terms(c) OR is_decided(c, 'later') THEN ' otherwise' END) AS rest
 $$;
 
 -- A column that has an answer is not asked about again: a second one would contradict it. Only the transactions that

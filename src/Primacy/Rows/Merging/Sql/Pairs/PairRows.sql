@@ -88,7 +88,7 @@ tables AS MATERIALIZED (
     SELECT staged, rel, naming_columns(t) AS naming FROM merge_tables AS t JOIN merge_compared_tables USING (staged))
 SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, role_of(c, is_unique) AS role,
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
-       CASE WHEN is_decided(c, 'sum') AND (c.root, c.name) IN (SELECT root, col FROM merge_terms) THEN 'add'
+       CASE WHEN has_terms(c) THEN 'add'
             ELSE coalesce(answer_of(c), CASE WHEN is_decided(c, 'later') THEN 'later' END) END AS rule,
        is_number(type) AS is_number, c.hint = 'secret' AS is_secret
   FROM tables AS t JOIN merge_columns AS c USING (staged),

@@ -18,6 +18,10 @@ SELECT t, c, key FROM (SELECT root, col AS name, coalesce(min(key)::name, col) A
   JOIN merge_columns AS c USING (root, name) JOIN merge_tables AS t USING (staged)
  WHERE number > 0 AND answer_of(c) IS DISTINCT FROM 'add' AND EXISTS (SELECT FROM merge_decisions WHERE verb = 'sum');
 
+CREATE FUNCTION has_terms(c merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT is_decided(c, 'sum') AND (c.root, c.name) IN (SELECT root, col FROM merge_terms)
+$$;
+
 CREATE FUNCTION read_sum(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     words text[] := l.arguments;

@@ -1,23 +1,23 @@
 -- Lists what waits, and why. Only the dry run for a report loads this, after its steps. The client masks the secrets.
 
 -- A "follower" may be freed by the decision about another transaction.
-CREATE TEMP TABLE merge_undecided AS
+CREATE TEMP TABLE merge_case_work AS
 SELECT id, g, exact_time(committed) AS anchor, printable(reason) AS reason, code, root,
        code IN ('dependent', 'possible-reference', 'overwrites', 'taken-back') AS is_follower
   FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' AND id NOT IN (TABLE merge_skipped);
-ANALYZE merge_undecided;
+ANALYZE merge_case_work;
 
 CREATE TEMP VIEW merge_case_links AS
 SELECT * FROM (SELECT g, unnest(dependents) FROM merge_dependents UNION SELECT parent_group, g FROM merge_overwrites
                UNION SELECT parent_group, child_group FROM merge_links UNION TABLE merge_prerequisites) AS e (parent, g)
- WHERE g IN (SELECT g FROM merge_undecided);
+ WHERE g IN (SELECT g FROM merge_case_work);
 
 -- Each server gives an "incidental" column its own value, and any use of a row may change a "busy" one.
 CREATE TEMP VIEW merge_case_columns AS
 SELECT DISTINCT ON (c.root, number) c.root, c.name, hint = 'secret' AS is_secret,
        role IN ('key', 'clock', 'token', 'version') AS is_incidental,
        is_touched OR role = 'version' OR role = 'clock' AND hint <> 'event' OR is_decided(c, 'later')
-           OR (c.root, c.name) IN (SELECT root, col FROM merge_terms) OR answer_of(c) = 'add' AS is_busy,
+           OR has_terms(c) OR answer_of(c) = 'add' AS is_busy,
        role = 'reference' AS is_reference
   FROM merge_columns AS c WHERE role <> 'derived' ORDER BY c.root, number;
 
@@ -51,7 +51,7 @@ BEGIN
           JOIN (SELECT %1$s, %7$s AS "#key" FROM %8$s AS a WHERE %6$s) AS a ON %9$s
         $query$, list('%s AS "#%s"', i.expressions),
         (SELECT string_agg(format('%s AS %I', typed, name), ', ') FROM columns_of(t)), t.staged, touches(t, i.columns),
-        ARRAY(SELECT g FROM merge_undecided WHERE (code, root) = ('key-taken', t.root)), i.condition,
+        ARRAY(SELECT g FROM merge_case_work WHERE (code, root) = ('key-taken', t.root)), i.condition,
         as_object(t, 'a', naming_columns(t)), whole(t.rel), matches(i.operators, i.collations, i.has_equal_nulls)
         )) AS answer;
 EXCEPTION WHEN data_exception THEN
@@ -61,7 +61,7 @@ END $$;
 CREATE TEMP TABLE merge_clashes AS
 SELECT DISTINCT ON (r) c.* FROM (
        SELECT t, i FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
-        WHERE (t).root IN (SELECT root FROM merge_undecided WHERE code = 'key-taken') OFFSET 0) AS indexes,
+        WHERE (t).root IN (SELECT root FROM merge_case_work WHERE code = 'key-taken') OFFSET 0) AS indexes,
        find_clashes(t, i) AS c;
 
 -- Returns the first 50 changes of each transaction, and all that are a "cause" of its waiting. "key" is that of this
@@ -76,7 +76,7 @@ BEGIN
                 SELECT *, row_number() OVER (PARTITION BY "#transaction" ORDER BY "#row") AS "#n",
                        "#row" IN (SELECT r FROM merge_case_conflicts UNION SELECT r FROM merge_repeats
                                   UNION SELECT r FROM merge_clashes) AS "#is_cause"
-                  FROM %1$I WHERE "#change" NOT IN ('o', 'b') AND "#transaction" IN (SELECT id FROM merge_undecided)
+                  FROM %1$I WHERE "#change" NOT IN ('o', 'b') AND "#transaction" IN (SELECT id FROM merge_case_work)
                 ) AS b WHERE "#n" <= 50 OR "#is_cause")
         SELECT b."#transaction", b."#row", coalesce(b."#net", b."#row"), n.name, b."#is_cause",
                CASE WHEN b."#change" <> 'i'
