@@ -18,6 +18,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
 {
     const string Changed = "a row has changed since the report was made";
     const string Orders = "SELECT title, status, (SELECT count(*) FROM notes WHERE orders = o.id) FROM orders AS o";
+    const string Sale = "INSERT INTO orders (title) VALUES ('red lamp'); UPDATE stock SET n = n - 3 WHERE id = 71";
     const string Stocks = "SELECT id, n FROM stock";
     const string Stock = """
         CREATE TABLE stock (id int PRIMARY KEY, n int DEFAULT 100, name text, updated_at timestamptz DEFAULT now());
@@ -44,6 +45,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
         ["counters"] = Counters,
         ["busy"] = Counters,
         ["locked"] = Counters,
+        ["mixed"] = ($"{Stock}; {Shop.Item1}", $"{Sale} | {Take(4)}", $"{Sale} | {Take(10)}"),
         ["sums"] = Combine("stocktaking", "sales"),
         ["halves"] = (
             Stock,
@@ -200,6 +202,18 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
 
         Expect(await merge, 3, Changed);
         Assert.Equal("(71,5) (72,93) (73,90) (74,90)", await ListAsync(Stocks));
+    }
+
+    [Fact]
+    public async Task Counter_ThatWasAddedUp_GetsTheShareOfAPairFromALaterFile()
+    {
+        await ReportAsync("mixed");
+
+        Expect(await DecideAsync(Choose("71", "add")), 3);
+        Assert.Equal("(71,83) (72,90) (73,90) (74,90)", await ListAsync(Stocks));
+        Expect(await DecideAsync(Choose("red lamp", "distinct"), Choose("72", "loser")), 3);
+
+        Assert.Equal("(71,80) (72,96) (73,90) (74,90)", await ListAsync(Stocks));
     }
 
     [Fact]

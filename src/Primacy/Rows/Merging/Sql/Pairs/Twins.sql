@@ -3,7 +3,7 @@
 --
 --   same 740 at TIME '{"timeline":"00000002","twins":[["public.orders",{"id":"17"},{"id":"10001"}]]}'
 
--- The transactions that this run leaves out by a proposal or a report. An undo opens them again.
+-- The transactions that only a proposal of this run leaves out. An undo opens them again.
 CREATE TEMP TABLE merge_proposed_pairs (id int8);
 -- "lost" has the values that identify an inserted row, and "again" those of its twin.
 CREATE TEMP TABLE merge_named_twins (name text, lost jsonb, again jsonb);

@@ -177,7 +177,6 @@ BEGIN
     SELECT place, verb, unnest(ids), anchor, pick(facts, '{timeline,twins,rows}')
       FROM merge_reviews, concat(CASE WHEN problem IS NULL THEN choice WHEN facts ? 'twins' THEN 'wait' END) AS verb
      WHERE verb = 'same' OR NOT is_settled AND verb IN (TABLE merge_transaction_verbs);
-    INSERT INTO merge_proposed_pairs SELECT unnest(ids) FROM merge_new_reviews WHERE leaves_out AND problem IS NULL;
     PERFORM find_row_answers(t) FROM merge_modified;
     INSERT INTO merge_decisions (place, verb, root, col, is_pattern)
     SELECT DISTINCT 'a report', 'sum', root, col, false FROM merge_row_answers JOIN merge_columns USING (staged)
