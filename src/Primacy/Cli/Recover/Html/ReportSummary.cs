@@ -1,4 +1,3 @@
-using Primacy.Analysis;
 using Primacy.Recovery;
 
 namespace Primacy.Cli.Recover.Html;
@@ -57,7 +56,7 @@ internal sealed class ReportSummary(RecoveryReport report)
     string DescribeLoss()
     {
         var sides = string.Join(" and ", Copies.Select(copy => copy.Side ?? "the old primary").Distinct());
-        var lost = HumanReadable.Count(Transactions.Count(), "transaction");
+        var lost = Transactions.Count() is > 1 and var count ? $"{count:N0} transactions" : "1 transaction";
         return $"The database lost {lost} that {sides} had confirmed{DescribePeriod()}.";
     }
 

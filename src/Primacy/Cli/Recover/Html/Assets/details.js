@@ -147,12 +147,20 @@ function drawComparison(row, one) {
         row.hasBefore && element("td", drawValue(cell.before ?? null)),
         element("td.lost-value", row.hasLost ? drawSide(cell, cell.lost, cell.now) : element("i", "deleted")),
         element("td.present-value", row.hasNow ? drawSide(cell, cell.now, cell.lost) : element("i", "no such row"))));
-    const differing = row.cells.filter(cell => cell.differs && !cell.isIncidental).length;
-    const verdict = differing > 0 ? count(differing, "difference") : "same content";
+    const verdict = describeComparison(row);
     return element("div",
-        element("h3", `${shortName(row.table)} `, row.hasLost && row.hasNow && element("span.badge.repeated", verdict)),
+        element("h3", `${shortName(row.table)} `, verdict && element("span.badge.repeated", verdict)),
         drawParents(findLostRow(row, one)),
         table(["Column", ...(row.hasBefore ? ["Before"] : []), "Lost", "In the database now"], lines));
+}
+
+/** @param {ComparedRow} row */
+function describeComparison(row) {
+    const differing = row.cells.filter(cell => cell.differs);
+    const important = differing.filter(cell => !cell.isIncidental);
+    if (important.length > 0) return `differs in ${important.map(cell => cell.column).join(", ")}`;
+    if (row.hasBefore || !row.hasLost || !row.hasNow) return null;
+    return differing.length > 0 ? `equal except for ${differing.map(cell => cell.column).join(", ")}` : "equal";
 }
 
 /**
