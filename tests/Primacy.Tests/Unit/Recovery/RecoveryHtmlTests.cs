@@ -42,6 +42,7 @@ public sealed class RecoveryHtmlTests
 
         AssertHas(html, "no copy", "a &lt;gap&gt;", "DROP TABLE", "public.logs", "no login", "more may be missing");
         Assert.True(Ascii.IsValid(html));
+        AssertHas(Render(new CopyReport { Error = "no copy" }), "This report is incomplete");
     }
 
     [Fact]

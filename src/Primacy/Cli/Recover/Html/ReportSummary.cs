@@ -1,3 +1,4 @@
+using Primacy.Losses.Copies;
 using Primacy.Recovery;
 
 namespace Primacy.Cli.Recover.Html;
@@ -22,9 +23,9 @@ internal sealed class ReportSummary(RecoveryReport report)
     DateTimeOffset? Last => Transactions.Max(one => one.Committed);
 
     public string[] ListSentences() =>
-        Transactions.Any()
-            ? [DescribeLoss(), DescribeFates(), DescribeRest()]
-            : ["This report lists no lost transactions."];
+        Transactions.Any() ? [DescribeLoss(), DescribeFates(), DescribeRest()]
+        : ListWarnings().Any() ? ["This report is incomplete, and cannot list what was lost."]
+        : ["This report lists no lost transactions."];
 
     public IEnumerable<string> ListWarnings()
     {
@@ -55,7 +56,8 @@ internal sealed class ReportSummary(RecoveryReport report)
 
     string DescribeLoss()
     {
-        var sides = string.Join(" and ", Copies.Select(copy => copy.Side ?? "the old primary").Distinct());
+        var names = Copies.Select(copy => copy.Side is null or CopyCatalog.UnnamedSide ? "its old server" : copy.Side);
+        var sides = string.Join(" and ", names.Distinct());
         var lost = Transactions.Count() is > 1 and var count ? $"{count:N0} transactions" : "1 transaction";
         return $"The database lost {lost} that {sides} had confirmed{DescribePeriod()}.";
     }
