@@ -1,6 +1,7 @@
 // Draws a transaction or a case: its entry in the list, and its details.
 
 const changes = { insert: "New in", update: "Changed in", delete: "Deleted from" };
+const timestamp = /^\d{4}-\d\d-\d\d[T ]\d/;
 const kinds = { pair: "Possible duplicate in", conflict: "Conflict in", other: "Waiting in" };
 
 /** @param {Item} item */
@@ -36,22 +37,34 @@ function drawEntry(item) {
 }
 
 /**
- * Returns the texts by which a person recognizes the work, such as its customer. Email addresses come first.
+ * Returns the texts by which a person recognizes the work, such as the customer and the products of an order.
  * @param {Item} item
  */
 function gistOf(item) {
-    const [row] = lostRowsOf(item);
-    if (!row) return "";
-    const texts = [...row.parents.map(parent => parent.values), row.context, row.after ?? row.before]
-        .flatMap(withoutTimes)
-        .map(([, value]) => value)
-        .filter(value => /\p{L}/u.test(value));
-    return [...new Set([...texts.filter(text => text.includes("@")), ...texts])].slice(0, 4).join(" \u00b7 ");
+    const rows = lostRowsOf(item);
+    if (rows.length === 0) return "";
+    const [main] = rows;
+    const parents = rows.flatMap(row => row.parents).filter(parent => parent.table !== main.table);
+    const names = [main.context, ...parents.map(parent => parent.values)].flatMap(one => textsOf(one).slice(0, 1));
+    return [...new Set(emailsFirst([...names, ...textsOf(main.after ?? main.before)]))]
+        .slice(0, 4)
+        .map(text => text.replace(/^(.{80}).+/su, "$1\u2026"))
+        .join(" \u00b7 ");
+}
+
+/** @param {Values} [values] */
+function textsOf(values) {
+    return emailsFirst(withoutTimes(values).map(([, value]) => value).filter(value => /\p{L}/u.test(value)));
+}
+
+/** @param {string[]} texts */
+function emailsFirst(texts) {
+    return texts.toSorted((a, b) => Number(b.includes("@")) - Number(a.includes("@")));
 }
 
 /** @param {Values} [values] */
 function withoutTimes(values = {}) {
-    return Object.entries(values).filter(([, value]) => value && !/^\d{4}-\d\d-\d\d[T ]\d/.test(value));
+    return Object.entries(values).filter(([, value]) => value && !timestamp.test(value));
 }
 
 /** @param {Transaction} transaction @param {(item: Item) => void} open */
@@ -122,9 +135,9 @@ function drawCase(one, open, decide) {
         options.length > 0
             ? element("div.options", options)
             : element("p.notice", "This cannot be decided here. Ask your database administrator."),
+        ...drawLinks("Also waiting for this choice:", one.later, one.dependents.length, open),
         ...paged(one.rows, row => drawComparison(row, one)),
         ...drawLinks("This choice is about", one.own, one.transactions.length, open),
-        ...drawLinks("Also waiting for this choice:", one.later, one.dependents.length, open),
     ];
 }
 
@@ -146,12 +159,26 @@ function drawComparison(row, one) {
         element("th", cell.column),
         row.hasBefore && element("td", drawValue(cell.before ?? null)),
         element("td.lost-value", row.hasLost ? drawSide(cell, cell.lost, cell.now) : element("i", "deleted")),
-        element("td.present-value", row.hasNow ? drawSide(cell, cell.now, cell.lost) : element("i", "no such row"))));
+        element("td.present-value",
+            row.hasNow ? drawSide(cell, cell.now, cell.lost) : element("i", "no such row"),
+            drawDelay(cell))));
     const verdict = describeComparison(row);
     return element("div",
         element("h3", `${shortName(row.table)} `, verdict && element("span.badge.repeated", verdict)),
         drawParents(findLostRow(row, one)),
         table(["Column", ...(row.hasBefore ? ["Before"] : []), "Lost", "In the database now"], lines));
+}
+
+/**
+ * The time between two equal orders is the best sign of whether the second one repeats the first.
+ * @param {Cell} cell
+ */
+function drawDelay({ lost, now }) {
+    if (!timestamp.test(lost) || !timestamp.test(now)) return null;
+    const parse = time => Date.parse(time.replace(" ", "T").replace(/[+-]\d\d$/, "$&:00"));
+    const seconds = (parse(now) - parse(lost)) / 1000;
+    if (!seconds) return null;
+    return [" ", element("span.badge.info", `${duration(Math.abs(seconds))} ${seconds > 0 ? "later" : "earlier"}`)];
 }
 
 /** @param {ComparedRow} row */

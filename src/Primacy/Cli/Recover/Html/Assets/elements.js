@@ -84,6 +84,14 @@ function count(value, noun) {
     return `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
 }
 
+/** @param {number} seconds */
+function duration(seconds) {
+    for (const [unit, length] of Object.entries({ day: 86400, hour: 3600, minute: 60, second: 1 })) {
+        if (seconds >= 2 * length) return count(Math.round(seconds / length), unit);
+    }
+    return "a moment";
+}
+
 /** @param {string} time */
 function utc(time) {
     return `${new Date(time).toISOString().slice(0, 19).replace("T", " ")} UTC`;
