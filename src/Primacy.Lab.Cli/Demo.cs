@@ -84,7 +84,7 @@ internal sealed class Demo(DemoOutput output, LabCluster lab, DemoService servic
         await service.DisposeAsync();
         await lab.DisposeAsync();
         // Also printed after Ctrl-C, to confirm that nothing is left behind.
-        output.WriteEvent("end", "blue", "Removed all servers and files.");
+        output.WriteEvent("end", "blue", "Removed all servers and their files.");
     }
 
     public LabClients StartClients(int server, int count)

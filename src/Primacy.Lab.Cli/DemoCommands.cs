@@ -35,7 +35,7 @@ internal static class DemoCommands
         Three PostgreSQL servers and a Primacy service are started. The standbys fall behind, server 1 is killed, and
         server 2 takes over without three orders. One customer orders again. Primacy saves the orders, and raises an
         alert. 'primacy recover' asks about the repeated order, and puts the other two on server 2; the demonstration
-        types the answers. All servers and files are removed at the end.
+        types the answers. The servers are removed at the end. An HTML report of the loss stays, and its path is shown.
         """
     );
 

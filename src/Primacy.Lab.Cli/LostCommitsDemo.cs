@@ -1,5 +1,6 @@
 using CliWrap.Buffered;
 using Primacy.Analysis;
+using Primacy.Cli;
 using Primacy.Lab.Servers;
 using static Primacy.Lab.Cli.Demo;
 
@@ -32,8 +33,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
             await CatchUpAsync();
         await demo.PromoteAsync();
         await demo.UntilFailedOverAsync();
-        if (!catchesUp)
-            await LoseAndRecoverAsync();
+        var report = catchesUp ? null : await LoseAndRecoverAsync();
         Output.WriteEvent("orders", "blue", $"{Name(Promoted)} now has:");
         if (!await _shop.ShowAsync(Promoted))
             throw new LabException(
@@ -42,9 +42,12 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
             );
         var remark = catchesUp ? "There is nothing to merge." : "None exists twice.";
         Output.WriteEvent("COMPLETE", "green", $"Every confirmed order is there. {remark}");
+        if (report is not null)
+            await SaveReportAsync(report);
     }
 
-    async Task LoseAndRecoverAsync()
+    /// <summary>Returns the HTML report from before the merge, in which the repeated order still waits.</summary>
+    async Task<string> LoseAndRecoverAsync()
     {
         await _shop.OrderAsync(Promoted, "Bob", "lemon cake");
         Output.WriteEvent("lost", "red", $"The three orders are gone. Bob orders again, so {Name(Promoted)} has:");
@@ -54,6 +57,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         Output.WriteEvent("rebuilt", "yellow", $"{Name(Primary)} is a standby. No server has the lost orders now.");
         await UntilFetchedAsync();
         Output.WriteEvent("ALERT", "red", await demo.UntilAlertAsync());
+        var report = await CreateReportAsync();
         Output.WriteEvent("recover", "blue", $"$ primacy recover {Lab.Name}");
         var command = demo.Service.PrepareCommand(Lab, ["recover", Lab.Name]);
         var exit = await new DemoTerminal(Output, Answer).RunAsync(command, Lab.Directory, demo.Cancellation);
@@ -62,6 +66,23 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
                 $"the demonstration failed: 'primacy recover' has exited with {exit}. "
                     + "Correct the cause that it has printed above, and run the demonstration again."
             );
+        return report;
+    }
+
+    async Task<string> CreateReportAsync()
+    {
+        string[] command = ["recover", Lab.Name, "--dry-run", "--auto", "--output", "html"];
+        var result = await demo.Service.RunCommandAsync(Lab, command, demo.Cancellation);
+        return result.ExitCode == ExitCodes.Incomplete ? result.StandardOutput : Check(result);
+    }
+
+    /// <summary>The file is outside of the lab's directory, which is removed.</summary>
+    async Task SaveReportAsync(string report)
+    {
+        var file = Path.Combine(Directory.CreateTempSubdirectory("primacy-report-").FullName, "report.html");
+        await File.WriteAllTextAsync(file, report, demo.Cancellation);
+        Output.WriteEvent("report", "blue", "The shop's team could also have decided Bob's order in a browser. Open:");
+        Output.WriteVerbatim(file);
     }
 
     /// <summary>Confirms the repeated order and the merge, and quits at any other question.</summary>

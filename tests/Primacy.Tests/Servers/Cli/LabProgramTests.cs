@@ -61,6 +61,11 @@ public sealed class LabProgramTests
                 + @".*now has:\s+ID.*ITEM\n( +\d+ +(Alice|Bob|Carol) [^\n]+\n){3}\n.* COMPLETE ",
             run.Out
         );
+        var file = run.Out.Split('\n').Single(line => line.EndsWith("/report.html", StringComparison.Ordinal)).Trim();
+        var report = await File.ReadAllTextAsync(file, Cancellation);
+        File.Delete(file);
+        Directory.Delete(Path.GetDirectoryName(file)!);
+        Assert.Matches("(?is)^<!doctype html>.*lemon cake", report);
     }
 
     [Fact]
