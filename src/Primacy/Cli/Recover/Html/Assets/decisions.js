@@ -73,7 +73,10 @@ function askAboutGroup(group, done) {
             byId("dialog").close();
             done();
         };
-        return button("option", decide, element("b", label), element("small", count(offering.length, "case")));
+        const results = new Set(offering.map(one => one.choices.find(choice => choice.code === code).result));
+        return button("option", decide,
+            element("b", label),
+            element("small", `${count(offering.length, "case")}. `, results.size === 1 && [...results]));
     });
     const sharedNotes = group[0].notes.filter(note => group.every(one => one.notes.includes(note)));
     showDialog(
