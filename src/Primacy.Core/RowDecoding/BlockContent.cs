@@ -44,8 +44,8 @@ internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHead
         return blocks;
     }
 
-    /// <summary>Returns the page of the image; null if it cannot be decompressed.</summary>
-    public byte[]? RestorePage(WalFormat format, Decompressor zstd)
+    /// <summary>Fills a page from the image. Returns false if it cannot be decompressed.</summary>
+    public bool TryRestorePage(WalFormat format, Decompressor zstd, Span<byte> page)
     {
         var method = Header.Flags & format.CompressionFlags;
         var length = method == 0 ? Image.Length : WalReader.PageBytes - Header.CompressedHoleLength;
@@ -59,11 +59,11 @@ internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHead
             _ => null,
         };
         if (stored is null)
-            return null;
-        var page = new byte[WalReader.PageBytes];
+            return false;
+        page.Clear();
         stored.AsSpan(..Header.HoleOffset).CopyTo(page);
-        stored.AsSpan(Header.HoleOffset).CopyTo(page.AsSpan(^(length - Header.HoleOffset)));
-        return page;
+        stored.AsSpan(Header.HoleOffset).CopyTo(page[^(length - Header.HoleOffset)..]);
+        return true;
     }
 }
 

@@ -22,11 +22,7 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     /// <summary>The size of the fields that precede them on a page.</summary>
     public const int SkippedBytes = 18;
 
-    const int PageHeaderBytes = 24;
-    const int BytesPerEntry = 80;
-    const int BytesPerPage = 300;
-
-    readonly Dictionary<(RelationFile, uint Block), Dictionary<ushort, StoredRow>> _pages = [];
+    readonly Dictionary<(RelationFile, uint Block), RememberedPage> _pages = [];
     long _rememberedBytes;
     Lsn _previous;
 
@@ -63,14 +59,12 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
 
     /// <summary>Returns the row at a position after the last record; null if it is not known.</summary>
     public StoredRow? Find(RelationFile file, RowPosition position) =>
-        _pages.TryGetValue((file, position.Block), out var page) && page.TryGetValue(position.Offset, out var row)
-            ? row
-            : null;
+        _pages.GetValueOrDefault((file, position.Block))?.Find(position.Offset);
 
     public void Forget(RelationFile file, uint block)
     {
         if (_pages.Remove((file, block), out var page))
-            _rememberedBytes -= BytesPerPage + page.Values.Sum(row => row.Bytes.Length + BytesPerEntry);
+            _rememberedBytes -= page.Bytes;
     }
 
     /// <summary>Returns the changes of a record.</summary>
@@ -84,8 +78,8 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
         }
         catch (Exception fault) when (MalformedData.HasCaused(fault))
         {
-            Remember(content.First, null);
-            Remember(content.Second, null);
+            Forget(content.First.File, content.First.Block);
+            Forget(content.Second.File, content.Second.Block);
             return [new(content.First.File, RowOperation.Update, null, null)];
         }
     }
@@ -95,7 +89,7 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
         var changes = new List<StoredChange>();
         var blocks = MayBeNeeded(record, content) ? BlockContent.Of(record) : [];
         foreach (var block in blocks.Where(block => block.Image.Length > 0 && IsNeeded(block.Reference)))
-            Remember(block.Reference, block.RestorePage(record.Format, zstd));
+            RememberImage(block, record.Format);
         var operation = record.Operation & HeapRecord.Operations;
         if (record.ResourceManager is ResourceManager.Heap2 && operation == HeapRecord.MultiInsert)
             AddInserted(record, content, blocks.FirstOrDefault(), changes);
@@ -185,36 +179,31 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
         return [.. row[..values], .. old.AsSpan(FindData(old), prefix), .. row[values..], .. old.AsSpan(^suffix)];
     }
 
-    /// <param name="page">Null if the image cannot be read. What was known of the page may be outdated then.</param>
-    void Remember(BlockReference block, byte[]? page)
+    /// <summary>If an image cannot be read, what was known of its page may be outdated.</summary>
+    void RememberImage(BlockContent block, WalFormat format)
     {
-        Forget(block.File, block.Block);
-        if (page is null)
+        var (file, number) = (block.Reference.File, block.Reference.Block);
+        var page = _pages.GetValueOrDefault((file, number)) ?? new();
+        Forget(file, number);
+        var image = page.Image ?? new byte[WalReader.PageBytes];
+        if (!block.TryRestorePage(format, zstd, image))
             return;
-        var count = (ReadUInt16LittleEndian(page.AsSpan(12)) - PageHeaderBytes) / 4;
-        for (var i = 0; i < count; i++)
-        {
-            var item = (int)ReadUInt32LittleEndian(page.AsSpan(PageHeaderBytes + 4 * i));
-            var (start, isInUse, length) = (item & 0x7FFF, (item >> 15 & 3) == 1, item >>> 17);
-            var row = isInUse ? page[(start + SkippedBytes)..(start + length)] : null;
-            var writer = isInUse ? ReadUInt32LittleEndian(page.AsSpan(start)) : 0;
-            Remember(block.File, new RowPosition(block.Block, (ushort)(i + 1)), row, writer);
-        }
+        page.Replace(image);
+        _pages[(file, number)] = page;
+        _rememberedBytes += page.Bytes;
     }
 
     public void Remember(RelationFile file, RowPosition position, byte[]? row, uint writer)
     {
-        if (_pages.TryGetValue((file, position.Block), out var page) && page.Remove(position.Offset, out var former))
-            _rememberedBytes -= former.Bytes.Length + BytesPerEntry;
-        if (row is null || !isNeeded(file, position.Block))
+        StoredRow? known = row is not null && isNeeded(file, position.Block) ? new(row, writer) : null;
+        if (_pages.TryGetValue((file, position.Block), out var page))
+            _rememberedBytes -= page.Bytes;
+        else if (known is null)
             return;
-        if (page is null)
-        {
-            page = _pages[(file, position.Block)] = [];
-            _rememberedBytes += BytesPerPage;
-        }
-        page.Add(position.Offset, new StoredRow(row, writer));
-        _rememberedBytes += row.Length + BytesPerEntry;
+        else
+            page = _pages[(file, position.Block)] = new();
+        page.Write(position.Offset, known);
+        _rememberedBytes += page.Bytes;
     }
 }
 

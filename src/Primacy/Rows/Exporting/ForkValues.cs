@@ -16,7 +16,7 @@ internal sealed class ForkValues
     const int BytesPerEntry = 120;
 
     /// <summary>The most memory that the rows of one page take in a <see cref="RowDecoder"/>.</summary>
-    const int BytesPerPage = 32 << 10;
+    const int BytesPerPage = 36 << 10;
 
     /// <summary>The rows of the fork, which either side's WAL may have.</summary>
     readonly Dictionary<(RelationFile, RowPosition), byte[]> _atFork = [];
