@@ -176,7 +176,8 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
             .Where(row => row.Origin is not null)
             .Select(row => (row.Table, Origin: row.Origin!.Value))
             .ToList();
-        await _values.ReadAsync(side, olds, cancellation);
+        var written = batch.Where(row => row.At is not null).Select(row => (row.Table, row.At!.Value)).ToList();
+        await _values.ReadAsync(side, olds, written, cancellation);
         var identifying = olds.Where(row => row.Table.Rows is { HasPrimaryKey: false })
             .SelectMany(row => _values.FindUnchangedValues(row.Table, row.Origin));
         await StoredChunks.ReadAsync(side.Session, identifying, _values);
@@ -185,11 +186,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
             var supplied = await kept.ReadAsync(olds.Where(row => NeedsKeptRow(row.Table, row.Origin)));
             await _values.ReadAsync(side, supplied, cancellation);
         }
-        await _values.ReadPresentAsync(
-            side,
-            [.. batch.Where(row => row.At is not null).Select(row => (row.Table, row.At!.Value))],
-            cancellation
-        );
+        await _values.ReadPresentAsync(side, written, cancellation);
         var versioned = batch
             .Where(row => row.Weight > 1)
             .Select(row => new VersionedRow(row.Table, row.At, row.History));

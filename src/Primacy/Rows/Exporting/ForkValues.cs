@@ -63,9 +63,17 @@ internal sealed class ForkValues
     public bool TryReserve(long bytes) => (NeededBytes += bytes + BytesPerEntry) <= BytesMax;
 
     /// <summary>Reads the WAL of a side again, for rows that it has changed.</summary>
+    public Task ReadAsync(
+        ExportedSide side,
+        IReadOnlyList<(ExportedTable Table, RowPosition Origin)> rows,
+        CancellationToken cancellation
+    ) => ReadAsync(side, rows, [], cancellation);
+
+    /// <param name="written">Further rows, for which <see cref="ReadPresentAsync"/> then needs no reading.</param>
     public async Task ReadAsync(
         ExportedSide side,
         IReadOnlyList<(ExportedTable Table, RowPosition Origin)> rows,
+        IReadOnlyList<(ExportedTable Table, RowPosition At)> written,
         CancellationToken cancellation
     )
     {
@@ -85,6 +93,7 @@ internal sealed class ForkValues
                 wanted.Add(version);
         }
         wanted.UnionWith(olds);
+        wanted.UnionWith(written.Select(row => FindVersion(row.Table, row.At)).OfType<RowVersion>());
         await ReplayAsync(side, wanted, Add, Supplied, cancellation);
         // Replacing a large value deletes its chunks, so WAL has their pages, too.
         await ReadChunksAsync(
