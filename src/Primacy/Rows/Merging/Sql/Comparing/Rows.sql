@@ -19,9 +19,10 @@ $$;
 -- whose old values are not those of the fork.
 CREATE FUNCTION first_after_fork() RETURNS int8 LANGUAGE sql AS $$
     SELECT coalesce((SELECT last_transaction + 1 FROM merge_fork),
-                    CASE WHEN bool_or(began_before_fork) THEN min(id) FILTER (WHERE NOT began_before_fork) END,
+                    (SELECT min(id) FROM merge_transactions WHERE NOT began_before_fork
+                        AND EXISTS (SELECT FROM merge_transactions WHERE began_before_fork)),
                     (SELECT first_transaction::text::int8 FROM merge_source))
-      FROM merge_transactions HAVING count(began_before_fork) > 0 AND is_same_system()
+     WHERE EXISTS (SELECT FROM merge_transactions WHERE began_before_fork IS NOT NULL) AND is_same_system()
 $$;
 
 -- Returns how many IDs this server has used from one on. A quiet server may not have reached that of the loser yet.

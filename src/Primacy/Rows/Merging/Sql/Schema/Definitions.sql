@@ -10,6 +10,9 @@ $$;
 
 CREATE PROCEDURE find_migration_parts() LANGUAGE plpgsql AS $$
 BEGIN
+    IF NOT EXISTS (SELECT FROM merge_recorders UNION ALL SELECT FROM merge_transactions WHERE changes_definitions) THEN
+        RETURN;
+    END IF;
     EXECUTE format($query$
         WITH marked AS (
             SELECT *, %s AS may_record, %s AS records FROM merge_transactions
