@@ -12,12 +12,22 @@ internal sealed class EvidenceReader(MergeSession session)
 {
     const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
 
+    /// <summary>Returns a row if no transaction has committed on this server since the fork.</summary>
+    const string UntouchedSql = """
+        SELECT first FROM first_after_fork() AS first
+         WHERE first IS NOT NULL AND NOT EXISTS (
+                   SELECT FROM (SELECT generate_series(first, first + count_ids_from(first) - 1)) AS used (id)
+                    WHERE status_of(id) IS DISTINCT FROM 'aborted')
+        """;
+
     /// <summary>A failed search does not fail the recovery, which then has no proposals.</summary>
     public async Task<MergeResult> AddEvidenceAsync(MergeResult result, RowEvidence? known)
     {
         await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
         try
         {
+            if (result is { Restore: not null, Held: 0 } && await ListAsync(UntouchedSql) is [_])
+                known ??= RowEvidence.Of([], [], isWholeLoss: true);
             return await AddAsync(result, known ?? await SearchAsync(result.Held > 0));
         }
         catch (ServerErrorException fault)

@@ -8,6 +8,9 @@ namespace Primacy.Recovery;
 /// <summary>Reads the reports of a merge or an undo, before its transaction ends.</summary>
 internal sealed class MergeResultReader(MergeSession session, string database)
 {
+    /// <summary>True if the merge of a stated choice follows, so that nobody reads the list of a restore.</summary>
+    public bool HasChosen { get; init; }
+
     /// <summary>Reads the part that a merge and an undo have in common.</summary>
     public async Task<MergeResult> ReadCountsAsync()
     {
@@ -112,7 +115,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             result = await new EvidenceReader(session).AddEvidenceAsync(result, evidence);
         if (listing is MergeListing.Cases)
             result = result with { Cases = await new CaseReader(session).ReadAsync(result) };
-        if (listing is MergeListing.None && result.Restore is null)
+        if (listing is MergeListing.None && (result.Restore is null || (HasChosen && result.Applied > 0)))
             return result;
         await session.RunAsync(new MergeStatement(MergeSql.Read("Listing")));
         return result with

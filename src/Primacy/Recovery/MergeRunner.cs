@@ -21,29 +21,88 @@ internal sealed class MergeRunner(
 
     const int AttemptsMax = 3;
 
+    /// <summary>The usual ratio of their times.</summary>
+    const double WritingPerDryRun = 0.5;
+
     static readonly TimeSpan SlowCommit = TimeSpan.FromSeconds(3);
+
+    /// <summary>There is one run at a time.</summary>
+    OpenRun? _open;
 
     /// <summary>Receives each commit at once, because the run may be interrupted in the next database.</summary>
     public Func<CommittedMerge, Task>? Audit { get; init; }
 
+    public StepProgress? Progress { get; init; }
+
     /// <param name="evidence">That of an earlier dry run, which spares another search.</param>
+    /// <param name="hasChosen">See <see cref="MergeResultReader.HasChosen"/>.</param>
+    /// <param name="staysOpen">
+    /// True if the merge follows without a question. After a restore, the transaction then stays open for
+    /// <see cref="ApplyAfterRestoreAsync"/>, until the next run or <see cref="CloseAsync"/>.
+    /// </param>
     public Task<MergeResult> DryRunAsync(
         SavedScript script,
         MergeOptions options,
         int rowsPerTable = 0,
         MergeListing listing = MergeListing.None,
-        RowEvidence? evidence = null
+        RowEvidence? evidence = null,
+        bool hasChosen = false,
+        bool staysOpen = false
     ) =>
-        RunAsync(
+        CatchAsync(
             script.Database,
-            options with
+            async () =>
             {
-                IsDryRun = true,
-            },
-            given => MergeStatements.ForMerge(script.Path, given),
-            reader => reader.ReadDryRunAsync(rowsPerTable, listing, evidence),
-            _ => false
+                var session = await BeginDryRunAsync(script, options);
+                await session.RunAsync(new MergeStatement("SAVEPOINT decided"));
+                var reader = new MergeResultReader(session, script.Database) { HasChosen = hasChosen };
+                var result = await reader.ReadDryRunAsync(rowsPerTable, listing, evidence);
+                if (staysOpen && result is { Restore: not null, Applied: > 0 })
+                    await session.RunAsync(new MergeStatement("ROLLBACK TO decided; RELEASE decided"));
+                else
+                    await CloseAsync();
+                return result;
+            }
         );
+
+    /// <summary>Decides only once, unless a client writes meanwhile. ApplyDryRun.sql has the rule.</summary>
+    /// <param name="options">They must lead to the same result as those of a dry run that is still open.</param>
+    public Task<MergeResult> ApplyAfterRestoreAsync(
+        SavedScript script,
+        MergeOptions options,
+        Func<MergeResult, bool> mayCommit
+    ) =>
+        CatchAsync(
+            script.Database,
+            async () =>
+            {
+                await checkPrimary();
+                var session =
+                    _open is { } open && open.Script == script ? open.Session : await BeginDryRunAsync(script, options);
+                Progress?.Start(time.GetElapsedTime(_open!.Started) * WritingPerDryRun);
+                try
+                {
+                    await session.RunAsync(new MergeStatement(MergeSql.Read("ApplyDryRun")));
+                }
+                // A run that was cancelled, or has given way to writers, must not block them again.
+                catch (ServerErrorException fault)
+                    when (fault.SqlState is not (SqlStates.QueryCanceled or SqlStates.AdminShutdown))
+                {
+                    return await ApplyAsync(script, options, mayCommit);
+                }
+                var result = await new MergeResultReader(session, script.Database).ReadMergeAsync(rowsPerTable: 0);
+                return await EndAsync(session, options, result, mayCommit(result));
+            }
+        );
+
+    /// <summary>Ends the open run, if there is one, without changing anything.</summary>
+    public async Task CloseAsync()
+    {
+        // The server ends a closed session only later, so the next run would have to wait for the lock of merges.
+        if (_open?.Session.RunAsync(new MergeStatement("ROLLBACK")) is { } rollback)
+            await rollback.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await DisconnectAsync();
+    }
 
     /// <param name="mayCommit">Checks the result, which can differ from a dry run while clients write.</param>
     public async Task<MergeResult> ApplyAsync(
@@ -175,32 +234,74 @@ internal sealed class MergeRunner(
     Task<MergeSession> OpenAsync(string database) =>
         MergeSession.OpenAsync(primary with { Database = database }, time, cancellation);
 
-    async Task<MergeResult> RunAsync(
+    Task<MergeResult> RunAsync(
         string database,
         MergeOptions options,
         Func<MergeOptions, IEnumerable<MergeStatement>> statements,
         Func<MergeResultReader, Task<MergeResult>> read,
         Func<MergeResult, bool> mayCommit
-    )
+    ) =>
+        CatchAsync(
+            database,
+            async () =>
+            {
+                if (!options.IsDryRun)
+                    await checkPrimary();
+                var session = await BeginAsync(database, null, statements(options));
+                var result = await read(new(session, database));
+                return await EndAsync(session, options, result, mayCommit(result));
+            }
+        );
+
+    Task<MergeSession> BeginDryRunAsync(SavedScript script, MergeOptions options) =>
+        BeginAsync(script.Database, script, MergeStatements.ForMerge(script.Path, options with { IsDryRun = true }));
+
+    async Task<MergeSession> BeginAsync(string database, SavedScript? script, IEnumerable<MergeStatement> statements)
     {
-        var isCommitting = false;
+        await CloseAsync();
+        Progress?.Start();
+        var session = await OpenAsync(database);
+        _open = new(session, script, time.GetTimestamp());
+        (session.Warn, session.Progress) = (warn, Progress);
+        await session.RunAsync(statements);
+        return session;
+    }
+
+    async Task<MergeResult> EndAsync(MergeSession session, MergeOptions options, MergeResult result, bool commits)
+    {
+        if (!commits)
+        {
+            await CloseAsync();
+            return result;
+        }
+        _open!.IsCommitting = true;
+        await CommitAsync(session, options);
+        if (Audit is not null)
+            await Audit(CommittedMerge.Of($"{primary.Host}:{primary.Port}", primary.User, options, result));
+        await DisconnectAsync();
+        return result with { Committed = true };
+    }
+
+    async Task DisconnectAsync()
+    {
+        if (_open is not null)
+            await _open.Session.DisposeAsync();
+        _open = null;
+    }
+
+    /// <summary>Ends a run that fails, and returns an expected failure as its result.</summary>
+    async Task<MergeResult> CatchAsync(string database, Func<Task<MergeResult>> run)
+    {
         try
         {
-            if (!options.IsDryRun)
-                await checkPrimary();
-            await using var session = await OpenAsync(database);
-            session.Warn = warn;
-            await session.RunAsync(statements(options));
-            var result = await read(new(session, database));
-            isCommitting = mayCommit(result);
-            await (isCommitting ? CommitAsync(session, options) : session.RunAsync(new MergeStatement("ROLLBACK")));
-            if (isCommitting && Audit is not null)
-                await Audit(CommittedMerge.Of($"{primary.Host}:{primary.Port}", primary.User, options, result));
-            return result with { Committed = isCommitting };
+            return await run();
         }
         catch (Exception fault)
-            when (fault is InvalidDataException or RecoveryException || ConnectionErrors.IsExpected(fault))
         {
+            var isCommitting = _open is { IsCommitting: true };
+            await DisconnectAsync();
+            if (fault is not (InvalidDataException or RecoveryException) && !ConnectionErrors.IsExpected(fault))
+                throw;
             cancellation.ThrowIfCancellationRequested();
             var reason = fault is ServerErrorException error ? MergeSession.Describe(error) : fault.Message;
             return new(database)
@@ -213,6 +314,12 @@ internal sealed class MergeRunner(
                 HasInvalidDecision = fault is ServerErrorException { SqlState: SqlStates.ConfigFileError },
             };
         }
+    }
+
+    /// <param name="Script">Set for the dry run of a merge.</param>
+    sealed record OpenRun(MergeSession Session, SavedScript? Script, long Started)
+    {
+        public bool IsCommitting { get; set; }
     }
 }
 

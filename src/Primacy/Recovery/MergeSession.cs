@@ -20,6 +20,8 @@ internal sealed class MergeSession(PostgresConnection connection) : IAsyncDispos
     /// <summary>Receives the warnings of the server as they arrive.</summary>
     public Action<string>? Warn { get; set; }
 
+    public StepProgress? Progress { get; set; }
+
     /// <summary>Opens a session without a time limit for statements, since their time grows with the rows.</summary>
     public static async Task<MergeSession> OpenAsync(
         ConnectionSettings login,
@@ -62,6 +64,8 @@ internal sealed class MergeSession(PostgresConnection connection) : IAsyncDispos
         }
         if (error is not null)
             throw error;
+        if (statement.Share is { } share)
+            Progress?.Reach(share);
     }
 
     /// <summary>Converts all rows of a query. NULL is read as an empty text.</summary>

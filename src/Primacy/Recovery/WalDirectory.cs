@@ -26,6 +26,9 @@ internal sealed partial record WalDirectory(string Path)
     static readonly InstanceId Primary = new("the primary");
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
+    /// <inheritdoc cref="RecordedBranch.Progress"/>
+    public Action<double>? Progress { get; init; }
+
     /// <summary>Returns the directories with WAL in and below a directory.</summary>
     public static WalDirectory[] FindAll(string path) =>
         [
@@ -172,7 +175,7 @@ internal sealed partial record WalDirectory(string Path)
             server = server with { Start = server.Wal.FindDecodingStart(fork, cancellation) };
             damage = [.. FindMissingFiles(files, last, lineage, fork), .. damage];
         }
-        var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork };
+        var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork, Progress = Progress };
         var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd, Holes = [.. damage] };
         var decoded = await DecodeAsync(timeline, source, new(nameTarget(), time), cancellation);
         return decoded with { IsLeftByRestore = isLeftByRestore };

@@ -183,7 +183,7 @@ internal sealed class CopyFinder(
             var timelines = await dialog.WaitAsync(
                 "Decoding the saved WAL",
                 () =>
-                    recording.ExportAsync(
+                    (recording with { Progress = dialog.Progress.Reach }).ExportAsync(
                         primary.Settings,
                         () => Path.Combine(scratch.Create(), "decoded"),
                         call.Time,

@@ -40,7 +40,15 @@ internal sealed class CopyMerge(
                 _output.WriteSentence(
                     "A longer copy follows, which may add later transactions. A dry run counts the others again."
                 );
-            var report = await RunAsync(copy, choice);
+            CopyReport report;
+            try
+            {
+                report = await RunAsync(copy, choice);
+            }
+            finally
+            {
+                await runner.CloseAsync();
+            }
             yield return report;
             if (report.Declined)
                 break;

@@ -156,7 +156,10 @@ internal sealed class DatabaseMerge(
             var shown = Result;
             var real = await dialog.RunAsync(
                 $"Applying in {script.Database}",
-                () => runner.ApplyAsync(script, Options, one => call.GetValue(RecoverOptions.Yes) || IsSeen(one, shown))
+                () =>
+                    shown is { Restore: not null, Applied: > 0 }
+                        ? runner.ApplyAfterRestoreAsync(script, Options, MayCommit)
+                        : runner.ApplyAsync(script, Options, MayCommit)
             );
             // A real run does not search for pairs, because writers would wait for that.
             Result = real with
@@ -171,6 +174,8 @@ internal sealed class DatabaseMerge(
             if (real.Held != shown.Held || hasNewOverlaps || !IsSeen(real, shown))
                 new RecoveryOutput(call).WriteChangedResult(Result);
             seen.UnionWith(real.Inferences.Select(one => one.Line));
+
+            bool MayCommit(MergeResult result) => call.GetValue(RecoverOptions.Yes) || IsSeen(result, shown);
         } while (!Result.Committed && await dialog.ConfirmAsync($"Apply this to {primary}?"));
 
         static (string, string) KeyOf(OverlappingRow row) => (row.Table, row.Key);
@@ -197,12 +202,22 @@ internal sealed class DatabaseMerge(
     {
         var onRequest = dialog.MayAsk ? RowsShown : 0;
         var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
+        var isConfirmed = call.GetValue(RecoverOptions.Yes) && !RecoverOptions.IsDryRun(call);
         // Declined pairs wait like all others.
         if (_evidence is not null && _declined.Exists(one => one.Rule is Proposal.Unique))
             _evidence = _evidence with { Unique = new HashSet<long>() };
         var result = await dialog.RunAsync(
             $"Dry run in {script.Database}",
-            () => runner.DryRunAsync(script, Options, rows, RecoverOptions.ReadListing(call), _evidence)
+            () =>
+                runner.DryRunAsync(
+                    script,
+                    Options,
+                    rows,
+                    RecoverOptions.ReadListing(call),
+                    _evidence,
+                    hasChosen: skips is not null && (isConfirmed || dialog.MayAsk),
+                    staysOpen: isConfirmed
+                )
         );
         _evidence = result.Evidence ?? _evidence;
         return result;

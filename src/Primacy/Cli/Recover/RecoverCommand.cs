@@ -288,6 +288,7 @@ internal sealed class RecoverCommand(
         new(primary.Settings, () => Primaries.CheckAgainAsync(primary), dialog.Warn, call.Time, call.Cancellation)
         {
             Audit = service is null ? null : service.AuditAsync,
+            Progress = dialog.Progress,
         };
 
     async Task<RecoveryReport> ReportAsync(PrimaryLogin? primary, IReadOnlyList<CopyReport> copies)

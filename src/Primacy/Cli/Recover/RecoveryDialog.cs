@@ -12,6 +12,8 @@ internal sealed class RecoveryDialog(CommandCall call)
     readonly Prompt _prompt = new(call);
     readonly HashSet<string> _warnings = [];
 
+    public StepProgress Progress { get; } = new(call.Time);
+
     public bool MayAsk =>
         call.Services.ReadLine is not null
         && !call.GetValue(RecoverOptions.Yes)
@@ -77,14 +79,16 @@ internal sealed class RecoveryDialog(CommandCall call)
         }
     }
 
-    /// <summary>Runs a step, and prints its name and duration while it takes long.</summary>
+    /// <summary>Runs a step, and prints its name, duration and estimated rest while it takes long.</summary>
     public async Task<T> WaitAsync<T>(string step, Func<Task<T>> run)
     {
         var started = call.Time.GetTimestamp();
+        Progress.Start();
         await using var timer = call.Time.CreateTimer(
             _ =>
                 _error.WriteLine(
                     $"{ConsoleOutput.Sanitize(step)} … {call.Time.GetElapsedTime(started).TotalSeconds:0} s"
+                        + (Progress.Rest is { } rest ? $", about {Math.Ceiling(rest.TotalSeconds):0} s left" : "")
                 ),
             null,
             FirstProgress,

@@ -45,6 +45,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
     /// <summary>The fork, if the caller has compared the WAL with that of the primary.</summary>
     public Lsn? ProvenFork { get; init; }
 
+    /// <summary>Receives the share of the time that the steps so far usually take.</summary>
+    public Action<double>? Progress { get; init; }
+
     /// <summary>The error that kept the export from reading WAL on the primary; null if there was none.</summary>
     public string? Interruption { get; private set; }
 
@@ -87,8 +90,10 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         IsEmpty = proven is not null && Gaps.Count == 0 && survey.Commits.Count == 0;
         if (IsEmpty)
             return result;
+        Progress?.Invoke(0.08);
         var tables = await ReadTablesAsync(primary.Settings, survey, fork == proven, cancellation);
         var branch = await ReadBranchAsync(kept, proven, survey, tables, cancellation);
+        Progress?.Invoke(0.25);
         var catalogs = branch is null ? [] : await ReadCatalogsAsync(branch, survey, tables, cancellation);
         var followed = catalogs.Where(one => one.Changed is not null).Select(one => one.Database.Oid).ToHashSet();
         if (survey.Created.Count(file => !followed.Contains(file.Database)) is > 0 and var unexplained)
@@ -102,6 +107,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
             );
         var log = new ChangeLog(recorded.Instance.Name, survey, tables, directory, new(Limits.JsonBytes));
         log.Write(handle => Read(handle, cancellation));
+        Progress?.Invoke(0.5);
         Gaps.AddRange(log.Printer.Gaps);
         var decoder = new TableDecoder(Limits, Gaps)
         {

@@ -30,7 +30,7 @@ internal static class MergeStatements
     /// <summary>Returns the rows of a script of any release, within the SQL of this release.</summary>
     /// <exception cref="InvalidDataException">The file is not a complete script.</exception>
     public static IEnumerable<MergeStatement> ForMerge(string scriptPath, MergeOptions options) =>
-        Begin(options).Concat(MergeScriptReader.Read(scriptPath)).Append(new(MergeSql.Read("Run")));
+        Begin(options).Concat(MergeScriptReader.Read(scriptPath)).Concat(Run(options));
 
     /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
@@ -57,6 +57,14 @@ internal static class MergeStatements
             return Encoding.UTF8.GetString(content).TrimStart('\uFEFF').ReplaceLineEndings("\n");
         var encoding = isUtf16 ? "the encoding UTF-16" : "another encoding than UTF-8, such as Windows-1252";
         throw new InvalidDataException($"The file of decisions has {encoding}. Save it as UTF-8.");
+    }
+
+    /// <summary>Sends the preparation by itself, because its time predicts that of the rest.</summary>
+    static MergeStatement[] Run(MergeOptions options)
+    {
+        var sql = MergeSql.Read("Run");
+        var rest = sql.IndexOf("CALL run_steps('decide_without_locks')", StringComparison.Ordinal);
+        return [new(sql[..rest]) { Share = options.IsDryRun ? 0.35 : 0.2 }, new(sql[rest..])];
     }
 
     static IEnumerable<MergeStatement> Begin(MergeOptions options)
@@ -88,7 +96,11 @@ internal static class MergeStatements
 
 /// <summary>A simple query, which may consist of several statements.</summary>
 /// <param name="Data">The lines for a COPY FROM STDIN. They can be read once, before the next statement.</param>
-internal sealed record MergeStatement(string Sql, IEnumerable<string>? Data = null);
+internal sealed record MergeStatement(string Sql, IEnumerable<string>? Data = null)
+{
+    /// <summary>The share of a run's time that has usually passed after it; null if that is not known.</summary>
+    public double? Share { get; init; }
+}
 
 /// <summary>The options that a script takes as variables of psql (Start.sql).</summary>
 internal sealed record MergeOptions

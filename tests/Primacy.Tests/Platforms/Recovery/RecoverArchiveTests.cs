@@ -75,7 +75,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         // A slow machine adds lines of progress, which are not warnings.
         Assert.All(
             run.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries),
-            line => Assert.Matches(@" … \d+ s$", line)
+            line => Assert.Matches(@" … \d+ s(, about \d+ s left)?$", line)
         );
         Assert.Equal("39 kept lost", await ReadShopAsync());
     }

@@ -64,7 +64,7 @@ CREATE PROCEDURE cancel_waiting_autovacuum() LANGUAGE sql AS $$
        AND EXISTS (SELECT FROM pg_locks AS l JOIN merge_writable ON (t).root = root_of(relation) WHERE l.pid = a.pid);
 $$;
 
-CREATE PROCEDURE lock_all() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE lock_all(attempts int = 15) LANGUAGE plpgsql AS $$
 DECLARE
     locks text[] := ARRAY(SELECT DISTINCT statement FROM merge_locks ORDER BY 1 DESC);
     lock text;
@@ -76,7 +76,7 @@ BEGIN
     END IF;
     -- Autovacuum gives way only to a request that has waited for this time. It needs a superuser.
     PERFORM set_config('deadlock_timeout', '100ms', true) WHERE current_setting('is_superuser')::bool;
-    FOR attempt IN 1..15 LOOP
+    FOR attempt IN 1..attempts LOOP
         CALL cancel_waiting_autovacuum();
         deadline := clock_timestamp() + '500ms';
         BEGIN
@@ -103,12 +103,14 @@ BEGIN
           USING ERRCODE = 'lock_not_available', HINT = 'End the transactions that write to it, and repeat.';
 END $$;
 
-CREATE PROCEDURE write_under_locks() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE write_under_locks(decides_again bool = true) LANGUAGE plpgsql AS $$
 DECLARE
     wait merge_wait := (SELECT w FROM merge_wait AS w);
 BEGIN
     IF has_locks() THEN
-        CALL decide_steps();
+        IF decides_again THEN
+            CALL decide_steps();
+        END IF;
         CALL write_rows();
         CALL drop_stand_ins();
         CALL record_steps();

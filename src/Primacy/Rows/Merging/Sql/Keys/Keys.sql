@@ -18,12 +18,16 @@ CREATE FUNCTION advance(seq regclass, value numeric) RETURNS void LANGUAGE sql A
     UPDATE merge_counters SET after = value WHERE seq = $1 AND value BETWEEN low AND high AND (value - after) * step > 0
 $$;
 
+CREATE FUNCTION read_last_value(seq regclass, step int8) RETURNS SETOF numeric LANGUAGE sql AS $$
+    SELECT ask_owner(seq, format(
+        'SELECT last_value::numeric - CASE WHEN is_called THEN 0 ELSE %s END FROM %s', step, seq))::numeric
+$$;
+
 CREATE PROCEDURE read_sequences() LANGUAGE sql AS $$
     INSERT INTO merge_counters
-    SELECT seq, seqincrement, seqmin, seqmax, last::numeric, last::numeric
+    SELECT seq, seqincrement, seqmin, seqmax, last, last
       FROM (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_sequences) AS s
-      JOIN pg_sequence ON seqrelid = seq, ask_owner(seq, format(
-           'SELECT last_value::numeric - CASE WHEN is_called THEN 0 ELSE %s END FROM %s', seqincrement, seq)) AS last;
+      JOIN pg_sequence ON seqrelid = seq, read_last_value(seq, seqincrement) AS last;
     SELECT advance(seq, value) FROM merge_sequences;
 $$;
 

@@ -28,10 +28,11 @@ CREATE SCHEMA primacy_merge_run;
 SET LOCAL search_path = primacy_merge_run, pg_temp;
 
 -- One row. "decided" is the text of the file of decisions, and "decisions" has those of other options, by their verb.
+-- "has_undrawn_numbers" marks a dry run whose rows must not be written (draw_numbers).
 CREATE TEMP TABLE merge_options (
     dry_run bool, definitions_applied bool, trust_functions bool, other_branch bool, other_cluster bool,
     skipped int8[], file text, decided text, decisions jsonb, kept_merges int, is_psql bool DEFAULT true,
-    file_origin text DEFAULT 'file', decider text);
+    file_origin text DEFAULT 'file', decider text, has_undrawn_numbers bool DEFAULT false);
 -- Spells an option for advice: as a variable of psql, or as a flag of "primacy recover". A switch has the value 1.
 CREATE FUNCTION spell_option(name text, value text = NULL) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN is_psql THEN '-v ' || name ELSE '--' || replace(name, '_', '-') END

@@ -139,6 +139,7 @@ BEGIN
     IF passed > passed_max OR last + (passed + amount) * s.seqincrement NOT BETWEEN s.seqmin AND s.seqmax THEN
         RETURN NULL;
     END IF;
+    UPDATE merge_options SET has_undrawn_numbers = dry_run;
     RETURN ARRAY(SELECT CASE WHEN dry_run THEN (last + i * s.seqincrement)::int8 ELSE nextval(s.seqrelid) END
                    FROM merge_options, generate_series(1, passed + amount) AS i OFFSET passed);
 END $$;
