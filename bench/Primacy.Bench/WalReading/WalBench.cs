@@ -75,10 +75,14 @@ internal sealed class WalBench(LabCluster lab)
 
     public static async Task<int> RunAsync(string[] arguments)
     {
-        string[] known = ["parser", "report", "merge", "decode", "versions"];
-        var parts = BenchSettings.Read(
-            arguments is [var part] ? ["--parts", part] : arguments,
-            settings => settings.Choices("--parts", "parser,report,merge", known)
+        string[] known = ["parser", "report", "merge", "decode", "versions", "restore"];
+        var (parts, transactions) = BenchSettings.Read(
+            arguments is [[not '-', ..], ..] ? ["--parts", .. arguments] : arguments,
+            settings =>
+                (
+                    settings.Choices("--parts", "parser,report,merge", known),
+                    settings.Number("--transactions", 200_000, least: 2)
+                )
         );
         BenchSettings.PrintLimit($"a heap of {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20} MiB");
         if (parts.Contains("parser"))
@@ -94,6 +98,8 @@ internal sealed class WalBench(LabCluster lab)
         }
         if (parts.Contains("decode") || parts.Contains("versions"))
             await RunAsync(2, bench => bench.MeasureDecodingAsync([CountDown]));
+        if (parts.Contains("restore"))
+            await RunAsync(3, bench => bench.MeasureRestoreAsync(transactions));
         return 0;
     }
 
@@ -114,6 +120,8 @@ internal sealed class WalBench(LabCluster lab)
             );
         await measure(bench);
     }
+
+    Task MeasureRestoreAsync(int transactions) => new RestoreBench(lab, ExecuteAsync).RunAsync(transactions);
 
     async Task MeasureParserAsync()
     {
