@@ -4,8 +4,8 @@ namespace Primacy.RowDecoding;
 
 /// <summary>What a record contains for one block. See access/xlogrecord.h of PostgreSQL.</summary>
 /// <param name="Id">The number of the block in its record.</param>
-/// <param name="Image">The stored image of the page after the change; empty without one.</param>
-internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHeader Header, byte[] Image, byte[] Data)
+/// <param name="ImageAt">The offset in the record of the page's image after the change, if it has one.</param>
+internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHeader Header, int ImageAt, byte[] Data)
 {
     const byte BlocksMax = 32;
     const byte Origin = 253;
@@ -38,31 +38,32 @@ internal sealed record BlockContent(byte Id, BlockReference Reference, ImageHead
         foreach (var (id, reference, image) in headers)
         {
             var data = payload[image.Length..(int)reference.Bytes];
-            blocks.Add(new(id, reference, image, payload[..image.Length].ToArray(), data.ToArray()));
+            blocks.Add(new(id, reference, image, record.Bytes.Length - payload.Length, data.ToArray()));
             payload = payload[(int)reference.Bytes..];
         }
         return blocks;
     }
 
     /// <summary>Fills a page from the image. Returns false if it cannot be decompressed.</summary>
-    public bool TryRestorePage(WalFormat format, Decompressor zstd, Span<byte> page)
+    public bool TryRestorePage(in WalRecord record, Decompressor zstd, Span<byte> page)
     {
-        var method = Header.Flags & format.CompressionFlags;
-        var length = method == 0 ? Image.Length : WalReader.PageBytes - Header.CompressedHoleLength;
-        var stored = method switch
+        var image = record.Bytes.Slice(ImageAt, Header.Length);
+        var method = Header.Flags & record.Format.CompressionFlags;
+        var length = method == 0 ? image.Length : WalReader.PageBytes - Header.CompressedHoleLength;
+        var unpacked = method switch
         {
-            0 => Image,
             // The flag of pglz has moved in PostgreSQL 15.
-            0x02 or 0x04 => Decompression.Pglz(Image, length),
-            0x08 => Decompression.Lz4(Image, length),
-            0x10 => zstd(Image, length),
+            0x02 or 0x04 => Decompression.Pglz(image, length),
+            0x08 => Decompression.Lz4(image, length),
+            0x10 => zstd(image, length),
             _ => null,
         };
-        if (stored is null)
+        if (method != 0 && unpacked is null)
             return false;
+        var stored = method == 0 ? image : unpacked.AsSpan();
         page.Clear();
-        stored.AsSpan(..Header.HoleOffset).CopyTo(page);
-        stored.AsSpan(Header.HoleOffset).CopyTo(page[^(length - Header.HoleOffset)..]);
+        stored[..Header.HoleOffset].CopyTo(page);
+        stored[Header.HoleOffset..].CopyTo(page[^(length - Header.HoleOffset)..]);
         return true;
     }
 }

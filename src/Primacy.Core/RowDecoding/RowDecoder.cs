@@ -88,8 +88,8 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     {
         var changes = new List<StoredChange>();
         var blocks = MayBeNeeded(record, content) ? BlockContent.Of(record) : [];
-        foreach (var block in blocks.Where(block => block.Image.Length > 0 && IsNeeded(block.Reference)))
-            RememberImage(block, record.Format);
+        foreach (var block in blocks.Where(block => block.Header.Length > 0 && IsNeeded(block.Reference)))
+            RememberImage(record, block);
         var operation = record.Operation & HeapRecord.Operations;
         if (record.ResourceManager is ResourceManager.Heap2 && operation == HeapRecord.MultiInsert)
             AddInserted(record, content, blocks.FirstOrDefault(), changes);
@@ -180,13 +180,13 @@ internal sealed class RowDecoder(Func<RelationFile, uint, bool> isNeeded, Decomp
     }
 
     /// <summary>If an image cannot be read, what was known of its page may be outdated.</summary>
-    void RememberImage(BlockContent block, WalFormat format)
+    void RememberImage(in WalRecord record, BlockContent block)
     {
         var (file, number) = (block.Reference.File, block.Reference.Block);
         var page = _pages.GetValueOrDefault((file, number)) ?? new();
         Forget(file, number);
         var image = page.Image ?? new byte[WalReader.PageBytes];
-        if (!block.TryRestorePage(format, zstd, image))
+        if (!block.TryRestorePage(record, zstd, image))
             return;
         page.Replace(image);
         _pages[(file, number)] = page;
