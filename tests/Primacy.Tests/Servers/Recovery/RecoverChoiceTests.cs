@@ -197,8 +197,8 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
     [Fact]
     public async Task DryRun_AfterARestore_IsAppliedOnlyIfNothingHasChangedSince()
     {
-        const string Order = """INSERT INTO "Orders" DEFAULT VALUES""";
-        const string Change = "UPDATE products SET stock = 30";
+        const string Order = """INSERT INTO public."Orders" DEFAULT VALUES""";
+        const string Change = "UPDATE public.products SET stock = 30";
         (string Database, string Before, string Between, string Content)[] cases =
         [
             ("quiet", "SELECT", $"BEGIN; {Change}; ROLLBACK", "5 20 1"),
