@@ -204,7 +204,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
             ("quiet", "SELECT", $"BEGIN; {Change}; ROLLBACK", "5 20 1"),
             ("written", "SELECT", Change, "5 30 1"),
             ("begun", $"BEGIN; {Change}", "COMMIT", "5 30 1"),
-            ("drawn", "SELECT", $"BEGIN; {Order}; ROLLBACK", @"5 20 (?!1$)\d+"),
+            ("drawn", "SELECT", $"BEGIN; {Order}; ROLLBACK", "5 20 1"),
         ];
         await Servers.RunAsync(Kept, "ALTER SYSTEM SET autovacuum = off");
         foreach (var one in cases)
@@ -257,7 +257,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
 
             Assert.True(result.Committed, result.Error);
             Assert.Equal((database, database is "quiet" ? 1 : 2), (database, attempts));
-            Assert.Matches($"^{content}$", await _lab.RunAsync(Kept, database, Content));
+            Assert.Equal(content, await _lab.RunAsync(Kept, database, Content));
         }
     }
 
