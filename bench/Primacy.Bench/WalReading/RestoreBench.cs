@@ -99,6 +99,8 @@ internal sealed class RestoreBench(LabCluster lab, Func<int, string[], Task> exe
             Path.Combine(lab.Instances[number - 1].DataDirectory, "postgresql.auto.conf"),
             [$"restore_command = 'cp {Archive}/%f %p'", target, "recovery_target_action = promote"]
         );
+        // The stop has ended the pooled connections.
+        Npgsql.NpgsqlConnection.ClearAllPools();
         var started = Stopwatch.GetTimestamp();
         await lab.StartAsync(number);
         // New connections would add to the processor time, and a long query would hold the replay up.
