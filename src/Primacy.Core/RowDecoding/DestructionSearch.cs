@@ -73,10 +73,12 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
         from effect in _committed
         from series in effect.Value
         let names = databases[effect.Key.Effect.Database]
-        let text = Describe(names, effect.Key.Effect, series.Rows)
+        from member in new[] { series.First, series.Largest }.Distinct()
+        let text = Describe(names, effect.Key.Effect, member.Rows)
         where text is not null
-        let more = series.Count > 1 ? $" (the first of {series.Count} similar transactions)" : ""
-        group (Text: $"{text} in {names.Database}{more}", effect.Key.Size) by series.First into transaction
+        let rank = member == series.First ? "first" : "largest"
+        let more = series.Count > 1 ? $" (the {rank} of {series.Count} similar transactions)" : ""
+        group (Text: $"{text} in {names.Database}{more}", effect.Key.Size) by member.Commit into transaction
         orderby transaction.Max(one => one.Size) descending, transaction.Key.At descending
         select (transaction.Key, transaction.Select(one => one.Text).ToArray());
 
@@ -172,10 +174,16 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
         var key = (effect, effect.IsOfRows ? (int)Math.Log(rows, RowsMin) : int.MaxValue);
         if (!_committed.TryGetValue(key, out var kept))
             _committed[key] = kept = [];
+        var member = new Member(commit, rows);
         if (kept is [.., var last] && commit.At - last.LastAt < PauseMicroseconds)
-            kept[^1] = last with { Count = last.Count + 1, LastAt = commit.At };
+            kept[^1] = last with
+            {
+                Count = last.Count + 1,
+                LastAt = commit.At,
+                Largest = effect.IsOfRows && rows > last.Largest.Rows ? member : last.Largest,
+            };
         else
-            kept.Add(new(commit, rows, Count: 1, commit.At));
+            kept.Add(new(member, member, Count: 1, commit.At));
         if (kept.Count > KeptMax)
             kept.RemoveAt(0);
     }
@@ -186,6 +194,11 @@ internal sealed class DestructionSearch(Dictionary<uint, TableNames> databases, 
         public bool IsOfRows => Kind is Kind.DeletedRows or Kind.UpdatedRows;
     }
 
-    /// <summary>Transactions with one effect and a similar size. A restore has to stop before the first.</summary>
-    sealed record Series(RecordedCommit First, long Rows, long Count, long LastAt);
+    readonly record struct Member(RecordedCommit Commit, long Rows);
+
+    /// <summary>
+    /// Transactions with one effect and a similar size. If a script was wrong, a restore has to stop before the first.
+    /// Among ordinary work, the largest may be the mistake.
+    /// </summary>
+    sealed record Series(Member First, Member Largest, long Count, long LastAt);
 }
