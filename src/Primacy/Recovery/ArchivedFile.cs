@@ -34,6 +34,18 @@ internal sealed class ArchivedFile(string path)
             && SegmentDamage.HidesRecords(content, start);
     }
 
+    /// <summary>Recognises the formats of OpenSSL, which pgBackRest writes, of age and of OpenPGP.</summary>
+    public bool IsEncrypted()
+    {
+        const byte WalMagic = 0xD1;
+        using var file = File.OpenRead(path);
+        Span<byte> start = stackalloc byte[8];
+        file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
+        return start.SequenceEqual("Salted__"u8)
+            || start.SequenceEqual("age-encr"u8)
+            || start is [0x84 or 0x85 or 0xC1, not WalMagic, ..];
+    }
+
     SegmentFile Saved => field ??= new(path);
 
     /// <summary>Returns null for a plain file, and for one that Primacy has compressed.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.RegularExpressions;
 using Primacy.Evidence;
 using Primacy.Files;
 using Primacy.Losses;
@@ -15,7 +13,7 @@ using Primacy.Wal;
 namespace Primacy.Recovery;
 
 /// <summary>Saved WAL: a recording of the service, a copy of pg_wal, or an archive with several timelines.</summary>
-internal sealed partial record WalDirectory(string Path)
+internal sealed class WalDirectory(WalFiles files)
 {
     static readonly Gap UnknownEnd = new(
         GapKind.UnknownEnd,
@@ -26,20 +24,33 @@ internal sealed partial record WalDirectory(string Path)
     static readonly InstanceId Primary = new("the primary");
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
+    public WalDirectory(string path)
+        : this(new WalFiles([path])) { }
+
     /// <inheritdoc cref="RecordedBranch.Progress"/>
     public Action<double>? Progress { get; init; }
 
-    /// <summary>Returns the directories with WAL in and below a directory.</summary>
-    public static WalDirectory[] FindAll(string path) =>
+    public WalFiles Files => files;
+
+    /// <summary>Its directories, for a message.</summary>
+    public string Name => string.Join(" and ", files.Directories);
+
+    /// <summary>Returns the WAL in and below these directories. Files of one history are joined.</summary>
+    public static WalDirectory[] FindAll(IEnumerable<string> paths)
+    {
+        var directories = paths
+            .SelectMany(path => FileTree.Find(path, "*"))
+            .Select(file => file.Name == BranchManifest.FileName ? file.DirectoryName : WalFiles.FindDirectoryOf(file))
+            .OfType<string>()
+            .Distinct()
+            .Order(StringComparer.Ordinal)
+            .ToLookup(directory => File.Exists(Path.Combine(directory, BranchManifest.FileName)));
+        return
         [
-            .. FileTree
-                .Find(path, "*")
-                .Where(file => file.Name == BranchManifest.FileName || SegmentName().IsMatch(file.Name))
-                .Select(file => file.Directory is { Parent: { } all } part && IsPart(part) ? all : file.Directory)
-                .Select(directory => new WalDirectory(directory?.FullName ?? path))
-                .Distinct()
-                .OrderBy(directory => directory.Path, StringComparer.Ordinal),
+            .. directories[true].Select(recording => new WalDirectory(recording)),
+            .. WalFiles.Join(directories[false]).Select(joined => new WalDirectory(joined)),
         ];
+    }
 
     /// <summary>Writes the transactions that the primary lacks, separately for each timeline.</summary>
     /// <param name="nameTarget">Returns the path for a new directory.</param>
@@ -50,19 +61,28 @@ internal sealed partial record WalDirectory(string Path)
         CancellationToken cancellation
     )
     {
-        if (BranchDirectory.ReadManifest(Path) is { } manifest)
+        if (BranchDirectory.ReadManifest(files.Directories[0]) is { } manifest)
         {
-            var recording = new RecordingDecoder(Path).ToSource((Primary, primary), null, time, cancellation);
+            var recording = new RecordingDecoder(files.Directories[0]).ToSource(
+                (Primary, primary),
+                null,
+                time,
+                cancellation
+            );
             return [await DecodeAsync(new(manifest.Timeline), recording, new(nameTarget(), time), cancellation)];
         }
-        var files = ListSegments();
-        List<DecodedWal> results = [.. FindUnread(files)];
-        foreach (var timeline in files.GroupBy(file => file.Timeline))
+        List<DecodedWal> results =
+        [
+            .. from file in files.ListUnread()
+            group file.Path by file.Timeline into names
+            select new DecodedWal(names.Key, [$"Files such as {names.Max()} were not read. Unpack or decrypt them."]),
+        ];
+        foreach (var timeline in files.Segments.GroupBy(file => file.Timeline))
         {
             try
             {
-                if (FindLast(timeline) is { } last)
-                    results.Add(await ExportAsync(files, last, primary, nameTarget, time, cancellation));
+                if (files.FindLast(timeline.Key) is { } last)
+                    results.Add(await ExportAsync(last, primary, nameTarget, time, cancellation));
                 else if (FindDamage(timeline) is [_, ..] damage)
                     results.Add(new(timeline.Key, [.. damage.Select(gap => gap.Text)]));
             }
@@ -71,7 +91,7 @@ internal sealed partial record WalDirectory(string Path)
                 results.Add(new(timeline.Key, [$"{fault.Message}."]));
             }
         }
-        return results is [] ? throw new RecoveryException($"{Path} has no valid segment of WAL") : results;
+        return results is [] ? throw new RecoveryException($"{Name} has no valid segment of WAL") : results;
     }
 
     /// <summary>Returns the files of the primary's history; null if none is of its present timeline.</summary>
@@ -81,42 +101,30 @@ internal sealed partial record WalDirectory(string Path)
         CancellationToken cancellation
     )
     {
-        if (BranchDirectory.ReadManifest(Path) is not null)
+        if (BranchDirectory.ReadManifest(files.Directories[0]) is not null)
             return null;
         await using var server = new ComparedServer(Primary, primary, Timeout, time);
         await server.IdentifyAsync(cancellation);
         if (server is not { Error: null, Info: { Timeline: { } current } info })
             throw new IOException(server.Error);
-        var files = ListSegments();
-        return FindLast(files.Where(file => file.Timeline == current)) is { } last && info.System == $"{last.System}"
-            ? Describe(files, last, Lineage.Of(current, await server.ReadSwitchesAsync(cancellation)))
+        return files.FindLast(current) is { } last && info.System == $"{last.System}"
+            ? Describe(last, Lineage.Of(current, await server.ReadSwitchesAsync(cancellation)))
             : null;
     }
 
-    /// <summary>pgBackRest and Barman have a directory for each 4 GiB, beside the histories.</summary>
-    static bool IsPart(DirectoryInfo directory) =>
-        directory.Name.Length == 16 && directory.Name.All(char.IsAsciiHexDigitUpper);
-
-    /// <summary>Skips unused and recycled files, whose header does not match their name.</summary>
-    static Segment? FindLast(IEnumerable<NamedFile> timeline) =>
-        timeline
-            .OrderByDescending(file => file.Name, StringComparer.Ordinal)
-            .Select(Segment.Read)
-            .FirstOrDefault(segment => segment is not null);
-
     /// <summary>In the last files, damage looks like the end of the WAL.</summary>
-    static Gap[] FindDamage(IEnumerable<NamedFile> files) =>
+    static Gap[] FindDamage(IEnumerable<NamedSegment> segments) =>
         [
-            .. from file in files
-            let name = System.IO.Path.GetFileName(file.Path)
+            .. from file in segments
+            let name = Path.GetFileName(file.Path)
             where new ArchivedFile(file.Path).IsDamagedSegment(file.Name)
             select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off. Copy it again."),
         ];
 
     /// <summary>Names the files between the fork and the last one that the directory lacks.</summary>
-    static Gap[] FindMissingFiles(NamedFile[] files, Segment last, Lineage lineage, Lsn fork)
+    Gap[] FindMissingFiles(ValidSegment last, Lineage lineage, Lsn fork)
     {
-        var present = files.Select(file => file.Name).ToHashSet();
+        var present = files.Segments.Select(file => file.Name).ToHashSet();
         List<string> missing = [];
         for (var start = fork.SegmentStart(last.Bytes); start < last.Start; start = new(start.Value + last.Bytes))
         {
@@ -129,13 +137,12 @@ internal sealed partial record WalDirectory(string Path)
         var names = missing is [var only]
             ? $"the file {only}"
             : $"{missing.Count} files from {missing[0]} to {missing[^1]}";
-        var text = $"The directory lacks {names}. Complete it from the archive, or name the archive with --from.";
+        var text = $"The directory lacks {names}. Add the archive, or another copy, with a further --from.";
         return [new(GapKind.MissingWal, missing[0], text)];
     }
 
     async Task<DecodedWal> ExportAsync(
-        NamedFile[] files,
-        Segment last,
+        ValidSegment last,
         ConnectionSettings primary,
         Func<string> nameTarget,
         TimeProvider time,
@@ -144,7 +151,9 @@ internal sealed partial record WalDirectory(string Path)
     {
         var timeline = last.File.Timeline;
         var damage = FindDamage(
-            files.Where(file => file.Timeline == timeline && string.CompareOrdinal(file.Name, last.File.Name) >= 0)
+            files.Segments.Where(file =>
+                file.Timeline == timeline && string.CompareOrdinal(file.Name, last.File.Name) >= 0
+            )
         );
         RecordedServer server;
         Lsn fork;
@@ -162,7 +171,7 @@ internal sealed partial record WalDirectory(string Path)
                 ReadLineage(timeline)
                 ?? (timeline == current ? own : null)
                 ?? throw new RecoveryException($"{HistoryFile.NameOf(timeline)} is missing or damaged");
-            server = Describe(files, last, lineage);
+            server = Describe(last, lineage);
             var found = await FindForkAsync(server, kept, lineage.FindFork(own), cancellation);
             if (found is null || found.Value.SegmentStart(last.Bytes) > last.Start)
                 return new(timeline, [.. damage.Select(gap => gap.Text)]) { IsEmpty = damage is [] };
@@ -171,9 +180,9 @@ internal sealed partial record WalDirectory(string Path)
             isLeftByRestore =
                 switches.LastOrDefault(one => one.IsAtTarget) is { } restore
                 && restore.At == fork
-                && !(ReadSwitches(timeline) ?? []).Any(one => one.IsAtTarget && one.At >= restore.At);
+                && !(files.ReadSwitches(timeline) ?? []).Any(one => one.IsAtTarget && one.At >= restore.At);
             server = server with { Start = server.Wal.FindDecodingStart(fork, cancellation) };
-            damage = [.. FindMissingFiles(files, last, lineage, fork), .. damage];
+            damage = [.. FindMissingFiles(last, lineage, fork), .. damage];
         }
         var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork, Progress = Progress };
         var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd, Holes = [.. damage] };
@@ -229,52 +238,14 @@ internal sealed partial record WalDirectory(string Path)
         };
     }
 
-    /// <summary>Names the segments that exist only in an unknown form, such as an encrypted one.</summary>
-    IEnumerable<DecodedWal> FindUnread(NamedFile[] known) =>
-        ListFiles()
-            .Where(file => SegmentStart().IsMatch(file.Name))
-            .Select(file => new NamedFile(file.Name, file.Name[..24]))
-            .ExceptBy(known.Select(file => file.Name), file => file.Name)
-            .GroupBy(file => file.Timeline)
-            .Select(files => new DecodedWal(
-                files.Key,
-                [$"Files such as {files.Max(file => file.Path)} were not read. Unpack or decrypt them."]
-            ));
-
-    IEnumerable<FileInfo> ListFiles()
-    {
-        var root = new DirectoryInfo(Path);
-        return root.GetDirectories().Where(IsPart).Prepend(root).SelectMany(directory => directory.GetFiles());
-    }
-
-    /// <summary>A new primary archives its part of the fork's segment as partial, so that comes last.</summary>
-    NamedFile[] ListSegments() =>
-        [
-            .. from file in ListFiles()
-            where SegmentName().IsMatch(file.Name)
-            let name = file.Name[..24]
-            orderby name, file.Name.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal), file.Name
-            select new NamedFile(file.FullName, name),
-        ];
-
     Lineage? ReadLineage(TimelineId timeline) =>
-        ReadSwitches(timeline) is { } switches ? Lineage.Of(timeline, switches) : null;
-
-    TimelineSwitch[]? ReadSwitches(TimelineId timeline)
-    {
-        if (timeline.Value == 1)
-            return [];
-        if (Directory.GetFiles(Path, $"{HistoryFile.NameOf(timeline)}*").Min(StringComparer.Ordinal) is not { } path)
-            return null;
-        using var text = new StreamReader(new ArchivedFile(path).Open());
-        return HistoryFile.Read(text.ReadToEnd()) is { Count: > 0 } switches ? [.. switches] : null;
-    }
+        files.ReadSwitches(timeline) is { } switches ? Lineage.Of(timeline, switches) : null;
 
     /// <summary>Derives from the files of one history what a manifest would state.</summary>
-    static RecordedServer Describe(NamedFile[] files, Segment last, Lineage lineage)
+    RecordedServer Describe(ValidSegment last, Lineage lineage)
     {
         var segments = new Dictionary<Lsn, string> { [last.Start] = last.File.Path };
-        foreach (var file in files)
+        foreach (var file in files.Segments)
         {
             if (
                 WalSegmentWriter.ParseFileName(file.Name, last.Bytes) is { } start
@@ -293,40 +264,14 @@ internal sealed partial record WalDirectory(string Path)
             // An invalid record is the end of the WAL only in the last segment. Earlier, it is reported as damage.
             FlushedLsn = last.Start,
         };
-        var wal = new RecordedWal(segments, last.Bytes) { Prepare = path => new ArchivedFile(path).Open };
+        var wal = new RecordedWal(segments, last.Bytes)
+        {
+            Prepare = path => new ArchivedFile(files.SelectFullest(path)).Open,
+        };
         return new(new(CopyCatalog.UnnamedSide), info, lineage.Switches, wal, segments.Keys.Min())
         {
             HasEarlierWal = true,
         };
-    }
-
-    /// <summary>pgBackRest appends a checksum, and pg_receivewal puts ".partial" last.</summary>
-    [GeneratedRegex(@"\A[0-9A-F]{24}(?:\.partial)?(?:-[0-9a-f]{40})?(?:\.(?:gz|zst|zstd|lz4|bz2|xz))?(?:\.partial)?\z")]
-    private static partial Regex SegmentName();
-
-    /// <summary>The label of a backup begins with the name of a segment, too.</summary>
-    [GeneratedRegex(@"\A[0-9A-F]{24}(?!\.[0-9A-F]{8}\.backup)")]
-    private static partial Regex SegmentStart();
-
-    /// <param name="Name">The name that PostgreSQL has given to the segment.</param>
-    sealed record NamedFile(string Path, string Name)
-    {
-        public TimelineId Timeline =>
-            new(uint.Parse(Name.AsSpan(0, 8), NumberStyles.HexNumber, CultureInfo.InvariantCulture));
-    }
-
-    sealed record Segment(NamedFile File, Lsn Start, ulong Bytes, SystemIdentifier System)
-    {
-        public static Segment? Read(NamedFile file)
-        {
-            Span<byte> header = stackalloc byte[WalPageHeader.LongBytes];
-            using var content = new ArchivedFile(file.Path).Open();
-            content.ReadAtLeast(header, header.Length, throwOnEndOfStream: false);
-            var (bytes, start) = (WalPageHeader.SegmentBytes(header), WalPageHeader.Read(header).Address);
-            return bytes == 0 || start != WalSegmentWriter.ParseFileName(file.Name, bytes)
-                ? null
-                : new(file, start, bytes, WalPageHeader.System(header));
-        }
     }
 }
 

@@ -31,19 +31,37 @@ internal sealed class CopyFinder(
             "Fetching the saved copy",
             () => service.DownloadAsync(loss, scratch.Create())
         );
-        return await SelectAsync(directory, "the saved copy");
+        return await SelectAsync([directory], "the saved copy");
     }
 
     /// <summary>Returns none if a dry run has only found targets for a restore.</summary>
-    public Task<ExportedCopy[]> FindAsync(string path) =>
-        Path.Exists(path)
-            ? SelectAsync(path, $"'{path}'")
-            : throw new RecoveryException($"--from: '{path}' does not exist");
+    public async Task<ExportedCopy[]> FindAsync(string[] paths)
+    {
+        if (Array.Find(paths, path => !Path.Exists(path)) is { } missing)
+        {
+            var cause = $"'{missing}' does not exist";
+            throw FetchCommands.IsRemote(missing)
+                ? await RefuseArchiveAsync(missing, $"{cause} on this host, and Primacy reads no remote repository")
+                : new RecoveryException($"--from: {cause}");
+        }
+        return await SelectAsync(paths, $"'{string.Join("' with '", paths)}'");
+    }
 
-    async Task<ExportedCopy[]> SelectAsync(string path, string name)
+    /// <summary>Prints the commands that fetch the needed files, and returns the error.</summary>
+    async Task<RecoveryException> RefuseArchiveAsync(string archive, string cause)
+    {
+        var isForMerge = !call.GetValue(RecoverOptions.DryRun);
+        new ConsoleOutput(call.Error).Commands(
+            "Fetch the WAL with your backup tool, as the user who runs it:",
+            await FetchCommands.ListAsync(archive, isForMerge, primary.Settings, call.Time, call.Cancellation)
+        );
+        return new($"--from: {cause}. Run the commands above, and name the directory wal in its place.");
+    }
+
+    async Task<ExportedCopy[]> SelectAsync(string[] paths, string name)
     {
         _restored = null;
-        var all = await ListCopiesAsync(path, name);
+        var all = await ListCopiesAsync(paths, name);
         if (all is [])
             return [];
         var best = ExportedCopy.SelectBest(all);
@@ -109,7 +127,7 @@ internal sealed class CopyFinder(
         }
         catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
-            dialog.Warn($"{directory.Path} was not searched for destructive transactions: {fault.Message}");
+            dialog.Warn($"{directory.Name} was not searched for destructive transactions: {fault.Message}");
         }
     }
 
@@ -133,17 +151,22 @@ internal sealed class CopyFinder(
 
     static string Describe(ExportedCopy copy) =>
         copy.Wal is { } wal
-            ? $"--from {ConsoleOutput.ShellQuoted(wal)} --side {copy.Branch}"
+            ? $"--from {string.Join(" --from ", wal.Select(ConsoleOutput.ShellQuoted))} --side {copy.Branch}"
             : $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
 
     /// <summary>
     /// The first of equal copies is used. That is an export, unless only the WAL separates its transactions.
     /// </summary>
-    async Task<List<ExportedCopy>> ListCopiesAsync(string path, string name)
+    async Task<List<ExportedCopy>> ListCopiesAsync(string[] paths, string name)
     {
-        var copies = CopyCatalog.FindExports(path);
-        var recordings = File.Exists(path) ? [] : WalDirectory.FindAll(path);
-        List<string> unused = [];
+        var copies = paths.SelectMany(path => CopyCatalog.FindExports(path)).ToList();
+        var recordings = WalDirectory.FindAll(paths.Where(Directory.Exists));
+        var encrypted = Array.FindAll(recordings, one => one.Files.IsEncrypted);
+        recordings = [.. recordings.Except(encrypted)];
+        List<string> unused = [.. encrypted.Select(one => $"the files in {one.Name} are encrypted")];
+        // One directory may have a plain repository beside an encrypted one.
+        if (encrypted is [var first, ..] && (paths.Length > 1 || copies.Count + recordings.Length == 0))
+            throw await RefuseArchiveAsync(first.Name, unused[0]);
         List<string> proofs = [];
         foreach (var recording in recordings)
         {
@@ -152,7 +175,7 @@ internal sealed class CopyFinder(
                 if (copies is [] || decoded.HasCommits)
                     copies.Add(decoded);
             }
-            if (call.GetValue(RecoverOptions.DryRun) && call.GetValue(RecoverOptions.From) is not null)
+            if (call.GetValue(RecoverOptions.DryRun) && RecoverOptions.HasFrom(call))
                 await ListTargetsAsync(recording);
         }
         var isBeforeRestore = RestoreTargets is [_, ..] && !_hasUndecodedBranch;
@@ -161,8 +184,8 @@ internal sealed class CopyFinder(
             var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
             string[] reasons =
             [
-                .. ExportedCopy.ReadGaps(path),
-                .. ExportedCopy.ReadUnapplied(path),
+                .. paths.SelectMany(ExportedCopy.ReadGaps),
+                .. paths.SelectMany(ExportedCopy.ReadUnapplied),
                 .. unused,
                 .. proofs,
             ];
@@ -183,7 +206,7 @@ internal sealed class CopyFinder(
             var timelines = await dialog.WaitAsync(
                 "Decoding the saved WAL",
                 () =>
-                    (recording with { Progress = dialog.Progress.Reach }).ExportAsync(
+                    new WalDirectory(recording.Files) { Progress = dialog.Progress.Reach }.ExportAsync(
                         primary.Settings,
                         () => Path.Combine(scratch.Create(), "decoded"),
                         call.Time,
@@ -194,23 +217,23 @@ internal sealed class CopyFinder(
             {
                 if (decoded.Path is { } target && CopyCatalog.FindExports(target) is [var copy])
                 {
-                    copies.Add(copy.AsDecodedFrom(recording.Path, decoded.Timeline));
+                    copies.Add(copy.AsDecodedFrom(recording.Files.Directories, decoded.Timeline));
                     if (decoded.IsLeftByRestore)
                         _restored = copies[^1];
                 }
                 else
                     reasons.Add(
-                        $"Timeline {decoded.Timeline} in {recording.Path} cannot be merged, "
+                        $"Timeline {decoded.Timeline} in {recording.Name} cannot be merged, "
                             + $"but may have lost rows. {string.Join(' ', decoded.Gaps)}"
                     );
             }
             _hasUndecodedBranch |= timelines.Count(one => one is { IsEmpty: false, Path: not null }) > copies.Count;
             if (timelines.TrueForAll(one => one.IsEmpty))
-                proofs.Add($"No lost rows are in {recording.Path}: {primary.Name} has all commits in these files.");
+                proofs.Add($"No lost rows are in {recording.Name}: {primary.Name} has all commits in these files.");
         }
         catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
-            reasons.Add($"The WAL in {recording.Path} cannot be decoded: {fault.Message}");
+            reasons.Add($"The WAL in {recording.Name} cannot be decoded: {fault.Message}");
         }
         return copies;
     }

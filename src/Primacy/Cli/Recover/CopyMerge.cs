@@ -64,6 +64,7 @@ internal sealed class CopyMerge(
         var merges = await PrepareAllAsync(scripts);
         var report = new CopyReport
         {
+            IsOpenEnded = copy is { Wal: not null, IsProvenComplete: false } && RecoverOptions.HasFrom(call),
             Side = copy.Side,
             Gaps = copy.IsProvenComplete ? [] : ExportedCopy.ReadGaps(copy.Directory),
             HasOnlyUnknownEnd = copy.Saved.Gaps is [{ Kind: GapKind.UnknownEnd }],

@@ -149,7 +149,7 @@ internal sealed class RecoverCommand(
 
     async Task<RecoveryReport> RecoverAsync(ScratchDirectory scratch)
     {
-        if (service is null || call.GetValue(RecoverOptions.From) is not null)
+        if (service is null || RecoverOptions.HasFrom(call))
             return await MergeAsync([], scratch);
         var selection = new LossSelection(call, service);
         if (call.GetValue(RecoverOptions.Loss) is { } key)
@@ -194,7 +194,7 @@ internal sealed class RecoverCommand(
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
-        if (from is not null && await finder.FindAsync(from) is [_, ..] found)
+        if (from is [_, ..] && await finder.FindAsync(from) is [_, ..] found)
             copies.AddRange(await merge.RunAsync(found, choice).ToListAsync());
         LossReport[] chosen =
             choice is not null && losses.Length > 1 ? [await FindLossAsync(choice, losses, finder, scratch)] : losses;

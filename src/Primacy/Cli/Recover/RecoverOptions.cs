@@ -40,7 +40,11 @@ internal static class RecoverOptions
         "Connect as this superuser. Without a host, the service names the primary."
     );
 
-    public static readonly Option<string?> From = Text("--from", "DIR", "Use this export or saved WAL.");
+    public static readonly Option<string[]> From = new("--from")
+    {
+        Description = "Use this export, or the WAL in and below this directory. Repeat it to join several.",
+        HelpName = "DIR",
+    };
 
     public static readonly Option<string?> Loss = Text(
         "--loss",
@@ -158,7 +162,7 @@ internal static class RecoverOptions
             result.AddError(
                 $"a CLUSTER of 'primacy status' is required, or {(needsRows ? "--from DIR" : "--primary CONNINFO")}"
             );
-        foreach (var option in All.Where(one => result.GetResult(one)?.Tokens is [{ Value: "" }]))
+        foreach (var option in All.Where(one => result.GetResult(one)?.Tokens.Any(given => given.Value is "") is true))
             result.AddError($"{option.Name} must not be empty");
         Require(KeepLast, Undo);
         Require(Side, From);
@@ -202,6 +206,8 @@ internal static class RecoverOptions
 
     public static TransactionChoice? ReadChoice(CommandCall call) =>
         call.GetValue(Skip) is { } text ? TransactionChoice.Parse(text) : null;
+
+    public static bool HasFrom(CommandCall call) => call.GetValue(From) is [_, ..];
 
     public static bool IsCsv(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "csv";
 

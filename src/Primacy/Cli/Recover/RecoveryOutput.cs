@@ -182,7 +182,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     /// <summary>With --from, the export on a member's host is the copy that was just merged.</summary>
     bool HasBetterCopy(LossReport loss) =>
         loss is { Merged: false, Step: LossReport.Rescue }
-        && (loss.ExportHost is null || call.GetValue(RecoverOptions.From) is null);
+        && (loss.ExportHost is null || !RecoverOptions.HasFrom(call));
 
     /// <summary>Keys are final only after the commit, since clients draw from the same sequences.</summary>
     void WriteKeys(MergeResult result)
@@ -220,6 +220,9 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"The run in the database {database} failed.";
         if (report is { Undo: false, DryRun: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
             yield return "The alert is resolved.";
+        if (report.Copies is [.., { IsOpenEnded: true }] && report.Databases.Max(one => one.LastCommit) is { } last)
+            yield return $"The last commit that was read is from {HumanReadable.Utc(last)}. "
+                + "If your application wrote later, add the missing WAL with a further --from.";
         if (report.HasOnlyDoubtsAboutCopy)
             yield return "Nothing is held back. The exit code is 3 only because later WAL may exist.";
     }

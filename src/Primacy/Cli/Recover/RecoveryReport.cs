@@ -101,6 +101,10 @@ internal sealed record CopyReport
     /// <summary>What the copy lacks, one sentence each.</summary>
     public IReadOnlyList<string> Gaps { get; init; } = [];
 
+    /// <summary>True for WAL that the user has named, whose end may be missing.</summary>
+    [JsonIgnore]
+    public bool IsOpenEnded { get; init; }
+
     /// <summary>True if its one gap is that the server may have committed after its end.</summary>
     [JsonIgnore]
     public bool HasOnlyUnknownEnd { get; init; }

@@ -22,7 +22,7 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
         if (call.GetValue(RecoverOptions.Cluster) is not { } cluster)
             return null;
         var service = new RecoveryService(call, cluster);
-        var needsNoCopy = call.GetValue(RecoverOptions.From) is not null || call.GetValue(RecoverOptions.Undo);
+        var needsNoCopy = RecoverOptions.HasFrom(call) || call.GetValue(RecoverOptions.Undo);
         try
         {
             // This checks the name of the cluster and the right to approve, before anything is asked.

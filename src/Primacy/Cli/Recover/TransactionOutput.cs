@@ -106,7 +106,7 @@ internal sealed class TransactionOutput(CommandCall call)
         if (found.Targets.Count > shown.Count)
             _screen.Line($"and {found.Targets.Count - shown.Count} more, which --show prints");
         _screen.Commands(
-            "To stop a restore just before one of them, set:",
+            "Restore a backup that ended before the mistake. To stop just before it, set:",
             [
                 "recovery_target_xid = 'ID'",
                 "recovery_target_inclusive = off",

@@ -21,8 +21,8 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
     /// <summary>The name of that server.</summary>
     public string Side => Saved.Instance.Name;
 
-    /// <summary>The directory of WAL from which this recovery has decoded it; null for a saved export.</summary>
-    public string? Wal { get; init; }
+    /// <summary>The directories of WAL from which this recovery has decoded it; null for a saved export.</summary>
+    public string[]? Wal { get; init; }
 
     /// <summary>The value of --side that selects it among the timelines of <see cref="Wal"/>.</summary>
     public string? Branch { get; init; }
@@ -61,7 +61,7 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
         CopyPolicy.SelectBest(copies, (one, other) => one.Covers(other));
 
     /// <summary>Only the commits of a decoded copy show whether it has more than an export that was merged.</summary>
-    public ExportedCopy AsDecodedFrom(string wal, TimelineId timeline) =>
+    public ExportedCopy AsDecodedFrom(string[] wal, TimelineId timeline) =>
         this with
         {
             Saved = Saved with { IsUnidentified = true },

@@ -135,6 +135,44 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Wal_InSeveralDirectories_IsJoined_AndTheFullestCopyOfEachFileCounts()
+    {
+        await _lab.Servers.SplitAsync(Kept);
+        var last = await RunAsync(
+            Lost,
+            Order,
+            Switch,
+            "INSERT INTO orders VALUES (2, 'second')",
+            "SELECT pg_walfile_name(pg_current_wal_lsn())"
+        );
+        await ArchiveAsync(Lost, "00000001", "gz");
+        await RunAsync(Lost, "INSERT INTO orders VALUES (3, 'third')");
+        await Servers.KillAsync(Lost, Cancellation);
+        Directory.CreateDirectory(_home["tail"]);
+        File.Copy(Path.Combine(WalOf(Lost), last), _home[$"tail/{last}.partial"]);
+
+        var run = await _terminal.RecoverAsync([.. Options(_home["archive"]), "--from", _home["tail"], "--yes"]);
+
+        Expect(run, 3, "The last commit that was read is from 20");
+        Assert.Equal("39 lost second third", await ReadShopAsync());
+        Expect(await RecoverAsync("s3://backups/pgbackrest/archive/shop"), 1, "no remote", "pgbackrest --stanza=shop");
+    }
+
+    [Fact]
+    public async Task Wal_OfTwoBranchesOfOneTimeline_IsNotJoined()
+    {
+        await _lab.Servers.CatchUpAsync(Lost, Kept);
+        await Servers.LoseStandbySignalAsync(Kept);
+        await RunAsync(Lost, Order);
+        await Servers.KillAsync(Lost, Cancellation);
+        await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", "INSERT INTO t SELECT generate_series(1, 900)");
+
+        await _terminal.RecoverAsync([.. Options(WalOf(Kept)), "--from", WalOf(Lost), "--yes"]);
+
+        Assert.Equal("39 kept lost", await ReadShopAsync());
+    }
+
+    [Fact]
     public async Task Archive_WhoseLastFileIsCutOff_ProvesNothing()
     {
         await _lab.Servers.SplitAsync(Kept);
