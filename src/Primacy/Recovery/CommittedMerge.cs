@@ -36,7 +36,7 @@ internal sealed partial record CommittedMerge(
 
     public static CommittedMerge Of(string server, string role, MergeOptions options, MergeResult result)
     {
-        var given = Parse(options.Decisions.Split('\n'), "")
+        var given = Parse(options.Decisions.Split('\n').Concat(options.KeptLines).Except(result.UnusedReviews), "")
             .Where(one => one.Verb is not "skip" || options.Skips is not { Replaces: true })
             .Concat(Parse(options.Answers, ""))
             .Concat(Parse([$"skip {string.Join(' ', options.Skips?.Transactions ?? [])}"], ""))
@@ -116,8 +116,9 @@ internal sealed partial record CommittedMerge(
             var anchor = Words.SkipWhile(word => word.ToLowerInvariant() is not "at").ElementAtOrDefault(1)?.Trim('\'');
             if (!NamesTransactions)
                 return anchor?.Equals(result.Fork, StringComparison.OrdinalIgnoreCase) ?? true;
-            return !DateTimeOffset.TryParse(
+            return !DateTimeOffset.TryParseExact(
                     anchor,
+                    "yyyyMMddHHmmss.FFFFFF",
                     CultureInfo.InvariantCulture,
                     DateTimeStyles.AssumeUniversal,
                     out var at

@@ -22,8 +22,11 @@ internal sealed partial record DecisionText(string Text)
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
 
-    /// <summary>Checks whether a line is a choice from a report.</summary>
-    public bool HasReviews() => Parse().Any(line => line.IsReview);
+    /// <summary>Checks for the comment with which a report begins its file.</summary>
+    public bool IsFromReport() => ReportComment().IsMatch(Text);
+
+    /// <summary>Checks for the choices from a report. Its reader may have left all cases open.</summary>
+    public bool HasReviews() => IsFromReport() || Parse().Any(line => line.IsReview);
 
     public DecisionText OnlyReviews() => Join(Parse().Where(line => line.IsHeading || line.IsReview));
 
@@ -97,7 +100,8 @@ internal sealed partial record DecisionText(string Text)
         other
             .Parse()
             .Where(line => line is { Words: ["skip" or "wait", ..], Database: not null })
-            .Aggregate(this, (all, line) => all.Add(line.Database!, line.Text));
+            .GroupBy(line => line.Database!, line => line.Text)
+            .Aggregate(this, (all, lines) => all.Add(lines.Key, string.Join('\n', lines)));
 
     /// <summary>Replaces the transactions of a copy that stay out by those of a dry run.</summary>
     public DecisionText WithSkipsOf(MergeResult result)
@@ -146,6 +150,9 @@ internal sealed partial record DecisionText(string Text)
 
     [GeneratedRegex(@"^ +\('(\w+)', '([^']+)'", RegexOptions.Multiline)]
     private static partial Regex ListedVerb();
+
+    [GeneratedRegex("^# Decisions for .*, from the report of ", RegexOptions.Multiline)]
+    private static partial Regex ReportComment();
 
     sealed record Line(string Text, string? Database, bool IsHeading)
     {

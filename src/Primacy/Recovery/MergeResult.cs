@@ -70,6 +70,10 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> ImpliedDecisions { get; init; } = [];
 
+    /// <summary>The choices from a report that this run refuses, or that an earlier one has followed.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> UnusedReviews { get; init; } = [];
+
     /// <summary>The proposals of this run, accepted or not.</summary>
     public IReadOnlyList<Proposal> Proposals { get; init; } = [];
 

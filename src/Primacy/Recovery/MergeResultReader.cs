@@ -86,6 +86,10 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 "SELECT line, reason FROM merge_inferences ORDER BY 1",
                 row => new MergeInference(row[0], row[1])
             ),
+            UnusedReviews = await session.ListAsync(
+                "SELECT line FROM merge_reviews WHERE problem IS NOT NULL OR is_settled",
+                row => row[0]
+            ),
             ReviewLines = await session.ListAsync("SELECT line FROM merge_new_reviews", row => row[0]),
             NotApplied = await session.ListAsync("SELECT change FROM merge_unapplied", row => row[0]),
             Rows = rowsPerTable == 0 ? [] : await ReadRowsAsync(rowsPerTable),

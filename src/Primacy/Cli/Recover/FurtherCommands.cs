@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Primacy.Cli.Recover.Html;
 
 namespace Primacy.Cli.Recover;
 
@@ -15,16 +16,23 @@ internal static class FurtherCommands
         $"{ForCopy(call, "--dry-run --output html")} > "
         + ConsoleOutput.ShellQuoted($"{call.GetValue(RecoverOptions.Cluster) ?? "report"}.html");
 
-    public static string ForCopy(CommandCall call, string arguments) =>
+    public static ReportCommands ForReport(CommandCall call) =>
+        new(
+            ForCopy(call, null),
+            Format(call, "--dry-run --output csv", [RecoverOptions.From, RecoverOptions.Side, RecoverOptions.Loss])
+        );
+
+    static string ForCopy(CommandCall call, string? arguments) =>
         Format(call, arguments, [RecoverOptions.From, RecoverOptions.Side]);
 
     /// <summary>Repeats the options that select the servers, except for a connection string with a password.</summary>
-    static string Format(CommandCall call, string arguments, Option[] ofCopy)
+    static string Format(CommandCall call, string? arguments, Option[] ofCopy)
     {
         List<string> words = ["primacy recover"];
         if (call.GetValue(RecoverOptions.Cluster) is { } cluster)
             words.Add(ConsoleOutput.ShellQuoted(cluster));
-        words.Add(arguments);
+        if (arguments is not null)
+            words.Add(arguments);
         Option[] options =
         [
             RecoverOptions.Primary,

@@ -144,6 +144,8 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     async Task CheckAsync(string file, MergeRunner? runner)
     {
         const string Unchanged = "The kept answers are unchanged.";
+        if (Current.IsFromReport())
+            throw new RecoveryException($"{file} has choices for one loss, so apply it without --answers. {Unchanged}");
         if (Current.FindUnknownVerb() is var (number, verb))
             throw new RecoveryException($"{file}, line {number}: {verb} is not a decision. {Unchanged}");
         if (runner is null)

@@ -27,6 +27,21 @@ internal sealed class LossSelection(CommandCall call, RecoveryService service)
         return last;
     }
 
+    /// <summary>Names the other losses within a day of the listed ones, which a reader may expect there.</summary>
+    public async Task<List<string>> DescribeNeighboursAsync(RecoveryReport report)
+    {
+        var all = await service.ListAllLossesAsync();
+        var listed = all.Where(loss => report.Copies.Any(copy => copy.Loss == loss.Key)).ToArray();
+        return
+        [
+            .. from other in ListBranches(all)
+            where listed.All(loss => (loss.From, loss.Fork) != (other.From, other.Fork))
+            where listed.Any(loss => (loss.Since - other.Since).Duration() < TimeSpan.FromDays(1))
+            select $"This report lacks the loss at {HumanReadable.Utc(other.Since)}. "
+                + $"Your administrator gets its report with --loss {other.Key}",
+        ];
+    }
+
     /// <summary>Gives the result of a dry run the meaning that it has for a closed loss.</summary>
     public static CopyReport Settle(CopyReport copy, LossReport loss)
     {

@@ -23,7 +23,7 @@ internal sealed class RecoverCommand(
             Do the same without a terminal.
         primacy recover orders --dry-run --output html > orders.html
             Write a report of all lost rows, in which the application's team decides what waits.
-        primacy recover orders --decisions orders-decisions.txt
+        primacy recover orders --decisions decisions-orders.txt
             Apply the choices that they have saved there.
         primacy recover orders --dry-run --output csv > lost.csv
             Write each lost row with its fate to a file for a spreadsheet, also after the merge.
@@ -120,13 +120,30 @@ internal sealed class RecoverCommand(
         if (RecoverOptions.IsCsv(call))
             RecoveryCsv.Write(call.Output, report.Databases);
         if (RecoverOptions.IsHtml(call))
-            RecoveryHtml.Write(call.Output, report, call.GetValue(RecoverOptions.Cluster), call.Time.GetUtcNow());
+            RecoveryHtml.Write(
+                call.Output,
+                report with
+                {
+                    Omissions = await ListOmissionsAsync(report),
+                },
+                call.GetValue(RecoverOptions.Cluster),
+                FurtherCommands.ForReport(call),
+                call.Time.GetUtcNow()
+            );
         _output.WriteOutcome(report);
         foreach (
             var step in service is null || report.Undo ? [] : await service.ListRemainingAsync(report.Copies is [])
         )
             call.Error.WriteLine(ConsoleOutput.Sanitize(step));
         return report.ExitCode;
+    }
+
+    async Task<List<string>> ListOmissionsAsync(RecoveryReport report)
+    {
+        var omissions = service is null ? [] : await new LossSelection(call, service).DescribeNeighboursAsync(report);
+        if (call.GetValue(RecoverOptions.Database) is { } database)
+            omissions.Add($"This report covers only the database {database}.");
+        return omissions;
     }
 
     async Task<int> EditAnswersAsync()
@@ -167,13 +184,18 @@ internal sealed class RecoverCommand(
         return (report ?? await ReportAsync(null, [])) with { OpenLosses = losses };
     }
 
-    /// <summary>Returns null if that fails, because scripts rely on the exit code for "nothing to merge".</summary>
+    /// <summary>Scripts rely on the exit code for "nothing to merge", so it stays even if this fails.</summary>
     async Task<RecoveryReport?> ListMergedAsync(LossSelection selection, ScratchDirectory scratch)
     {
         try
         {
             var report = await selection.FindLastMergedAsync() is { } last ? await MergeAsync([last], scratch) : null;
-            return report?.ExitCode is ExitCodes.Failed && !RecoverOptions.IsHtml(call) ? null : report;
+            return report is null || RecoverOptions.IsHtml(call)
+                ? report
+                : report with
+                {
+                    Copies = [.. report.Copies.Select(copy => copy with { IsSettled = true })],
+                };
         }
         catch (RecoveryException fault) when (!RecoverOptions.IsHtml(call))
         {

@@ -33,6 +33,10 @@ internal sealed record RecoveryReport(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<RestoreTarget>? RestoreTargets { get; init; }
 
+    /// <summary>The databases and losses that the HTML report does not cover, one sentence each.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> Omissions { get; init; } = [];
+
     /// <summary>True if the operator has repeated the changes that no merge applies.</summary>
     [JsonIgnore]
     public bool AreDefinitionsApplied { get; init; }

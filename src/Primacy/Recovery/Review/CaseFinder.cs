@@ -66,12 +66,16 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             },
             first.Step,
             [first with { Before = before, Lost = lost }, .. rest],
-            [.. ListRules(first.Step, names, values), LeaveOut]
+            [.. ListRules(first.Step, names, values), .. OfferLeavingOut(ids)]
         )
         {
             Disputed = disputed,
         };
     }
+
+    /// <summary>A busy row or a question can hold the work of many customers, which no reader has seen.</summary>
+    ChoiceDraft[] OfferLeavingOut(long[] ids) =>
+        ids is [_] || work.ListRows(ids).Count() <= FurtherRowsMax ? [LeaveOut] : [];
 
     static IEnumerable<ChoiceDraft> ListRules(string step, string names, DisputedValue[] values)
     {
@@ -106,7 +110,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             },
             question.Subject,
             ShowFurther(work.ListRows(ids).OrderBy(row => row.Table != table)),
-            [.. answers, LeaveOut]
+            [.. answers, .. OfferLeavingOut(ids)]
         );
     }
 

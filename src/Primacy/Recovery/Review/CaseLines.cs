@@ -5,7 +5,8 @@ using System.Text.Json.Nodes;
 namespace Primacy.Recovery.Review;
 
 /// <summary>Writes a choice as the line that Reviews.sql reads.</summary>
-internal sealed class CaseLines(ILookup<string, CaseColumn> columns)
+/// <param name="salt">Keeps a reader of the report from trying out the values of a short secret.</param>
+internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt)
 {
     /// <summary>Returns the primary's values that must stay as they are for a choice to count.</summary>
     public JsonArray ListSeen(CaseDraft draft, ChoiceDraft choice)
@@ -46,7 +47,7 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns)
             foreach (var key in row.OfType<JsonObject>())
             {
                 if (key[column.Name] is JsonValue secret)
-                    key[column.Name] = new JsonObject { ["#secret"] = Hash((string)secret!) };
+                    key[column.Name] = new JsonObject { ["#secret"] = Hash(salt + (string?)secret) };
             }
         }
     }

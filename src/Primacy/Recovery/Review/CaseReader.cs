@@ -20,7 +20,8 @@ internal sealed class CaseReader(MergeSession session)
             row => new CaseColumn(row[1], row[2] is "t", row[3] is "t", row[4] is "t", row[5] is "t")
         );
         var rows = new CaseRows(columns, await ReadPresentAsync(drafts.SelectMany(one => one.Rows)));
-        var lines = new CaseLines(columns);
+        var systems = await session.ListAsync("SELECT system FROM merge_source", row => row[0]);
+        var lines = new CaseLines(columns, systems[0]);
         var seen = drafts.SelectMany(draft => draft.Choices.Select(choice => lines.ListSeen(draft, choice)));
         var texts = SqlText.ArrayOf(seen.Select(one => one.ToJsonString()).Distinct(), "text");
         var fingerprints = await GroupAsync($"SELECT s, fingerprint(s::jsonb) FROM unnest({texts}) s", row => row[1]);

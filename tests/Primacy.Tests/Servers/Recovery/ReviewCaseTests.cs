@@ -129,6 +129,10 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     {
         await ReportAsync("unmerged");
         Assert.Contains(Find("red lamp").Notes, note => note.Contains("Chance alone", StringComparison.Ordinal));
+        Expect(await DecideAsync("# Decisions for shop, from the report of today: 0 of 3."), 3);
+        Expect(await RecoverAsync("--answers", "--decisions", _home["choices"]), 1, "without --answers");
+        Assert.Equal("(5)", await ListAsync("SELECT count(*) FROM orders"));
+        Expect(await RecoverAsync("--undo"), 0);
         await RunAsync("DELETE FROM orders WHERE title = 'green desk'");
 
         Expect(await DecideAsync(Choose("green desk", "distinct")), 3, Changed);

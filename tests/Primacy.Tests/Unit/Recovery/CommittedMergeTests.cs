@@ -6,9 +6,12 @@ namespace Primacy.Tests.Recovery;
 
 public sealed class CommittedMergeTests
 {
+    const string Refused = "review skip 745 at 20260301030002.500000 '{}'";
+
     static readonly MergeResult Result = new("shop")
     {
         Fork = "0/A0",
+        UnusedReviews = [Refused],
         FirstCommit = new(2026, 3, 1, 3, 0, 0, TimeSpan.Zero),
         LastCommit = new(2026, 3, 1, 3, 1, 0, TimeSpan.Zero),
     };
@@ -20,17 +23,18 @@ public sealed class CommittedMergeTests
         {
             Decisions = """
                 # ann@example.com
-                SAME 740 741 AT 2026-03-01T03:00:01.5Z '{"email": "ann@example.com # 1"}'
-                same 742 at 2026-03-01T03:00:02Z 4711
-                review loser 743 at 2026-03-01T03:00:02Z '{"seen": [["users", {"name": "O''Neil"}]]}'
-                review answer 744 at 2026-03-01T03:00:02Z '{"line": "plain notes.ref", "seen": ["secret"]}'
-                same 600 at 2026-02-01T03:00:02Z 4712
+                SAME 740 741 AT 20260301030001.500000 '{"email": "ann@example.com # 1"}'
+                same 742 at 20260301030002.500000 4711
+                review loser 743 at 20260301030002.500000 '{"seen": [["users", {"name": "O''Neil"}]]}'
+                review answer 744 at 20260301030002.500000 '{"line": "plain notes.ref", "seen": ["secret"]}'
+                same 600 at 20260201030002.500000 4712
                 loser orders.status at 0/a0 # was 'paid'
                 kept orders.status at 0/10
                 reference notes.owner users.id when kind = 'secret' after secret
                 """,
+            KeptLines = [Refused, "plain items.quantity"],
             Answers = ["add 'the stock.amount'"],
-            Proposals = ["wait 750 at 2026-03-01T03:00:03Z 'bob@example.com'"],
+            Proposals = ["wait 750 at 20260301030003.500000 'bob@example.com'"],
             Skips = new([760], Replaces: false),
         };
 
@@ -43,6 +47,7 @@ public sealed class CommittedMergeTests
                 "plain notes.ref (from the report)",
                 "loser orders.status",
                 "reference notes.owner users.id for some rows",
+                "plain items.quantity",
                 "add 'the stock.amount'",
             ],
             CommittedMerge.Of("db2", "postgres", options, Result).Decisions
@@ -52,7 +57,7 @@ public sealed class CommittedMergeTests
     [Fact]
     public void Decisions_TensOfThousands_AreCountedAndStaySmall()
     {
-        var lines = Enumerable.Range(1, 20_000).Select(id => $"same {id} at 2026-03-01T03:00:02Z 'key'\nadd t.c{id}");
+        var lines = Enumerable.Range(1, 20_000).Select(id => $"same {id} at 20260301030002.500000 'key'\nadd t.c{id}");
 
         var merge = CommittedMerge.Of("db2", "postgres", new() { Decisions = string.Join('\n', lines) }, Result);
 

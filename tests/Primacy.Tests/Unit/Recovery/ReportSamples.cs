@@ -28,7 +28,13 @@ static class ReportSamples
     public static string Render(params CopyReport[] copies)
     {
         using var output = new StringWriter();
-        RecoveryHtml.Write(output, new("db2", DryRun: true, Undo: false, copies), "shop", Start.AddDays(1));
+        RecoveryHtml.Write(
+            output,
+            new("db2", DryRun: true, Undo: false, copies),
+            "shop",
+            new("primacy recover shop", "primacy recover shop --dry-run --output csv"),
+            Start.AddDays(1)
+        );
         return $"{output}";
     }
 

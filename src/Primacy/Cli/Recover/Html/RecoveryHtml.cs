@@ -19,15 +19,20 @@ internal static partial class RecoveryHtml
     static readonly string[] Scripts = ["data", "elements", "search", "chart", "decisions", "details", "main"];
 
     /// <param name="cluster">Its name; null if the command has named only a directory.</param>
-    public static void Write(TextWriter output, RecoveryReport report, string? cluster, DateTimeOffset now)
+    public static void Write(
+        TextWriter output,
+        RecoveryReport report,
+        string? cluster,
+        ReportCommands commands,
+        DateTimeOffset now
+    )
     {
         var summary = new ReportSummary(report);
         var content = ReportContent.Select(summary.Databases);
         var name = cluster ?? string.Join(", ", summary.Databases.Select(one => one.Database).Distinct());
-        var command = $"primacy recover {(cluster is null ? "--from DIR" : ConsoleOutput.ShellQuoted(cluster))}";
-        var data = new ReportData(name, command, HumanReadable.Utc(now), summary.DrawChart(), content.Databases);
+        var data = new ReportData(name, commands.Merge, HumanReadable.Utc(now), summary.DrawChart(), content.Databases);
         var (style, script) = (EscapeCss(Read(Styles)), Read(Scripts.Select(part => $"report/{part}.js")));
-        var warnings = summary.ListWarnings().Concat(content.ListOmissions($"{command} --dry-run --output csv"));
+        var warnings = summary.ListWarnings().Concat(content.ListOmissions(commands.Csv));
         Dictionary<string, string> parts = new()
         {
             ["policy"] =
@@ -62,3 +67,6 @@ internal static partial class RecoveryHtml
     [GeneratedRegex(@"\{\{(\w+)\}\}")]
     private static partial Regex Placeholder();
 }
+
+/// <summary>The commands that a report names. They select the same servers and the same copy.</summary>
+internal sealed record ReportCommands(string Merge, string Csv);

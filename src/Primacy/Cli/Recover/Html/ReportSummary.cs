@@ -39,6 +39,8 @@ internal sealed class ReportSummary(RecoveryReport report)
             yield return $"Primacy cannot bring this change back: {change}";
         foreach (var result in Databases.Where(one => one.Omitted is not null))
             yield return $"Omitted in {result.Database} by a decision: {result.Omitted}";
+        foreach (var omission in report.Omissions)
+            yield return omission;
         foreach (var loss in report.OpenLosses ?? [])
             yield return loss.State.Headline;
     }

@@ -100,7 +100,7 @@ function drawRow(row, fate) {
 /** @param {Row} row @param {string} column @param {string} fate */
 function drawNewKey(row, column, fate) {
     const key = row.keys.find(one => one.column === column && one.old !== one.new);
-    const words = { applied: "is now", repeated: "entered again as" }[fate] ?? "will change, probably to";
+    const words = fate === "ready" ? "will change, probably to" : "is now";
     return key && [" ", element("span.badge.info", `${words} `, marked(key.new))];
 }
 

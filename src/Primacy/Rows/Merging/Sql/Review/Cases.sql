@@ -64,8 +64,8 @@ SELECT DISTINCT ON (r) c.* FROM (
         WHERE (t).root IN (SELECT root FROM merge_case_work WHERE code = 'key-taken') OFFSET 0) AS indexes,
        find_clashes(t, i) AS c;
 
--- Returns the first 50 changes of each transaction, and all that are a "cause" of its waiting. "key" is that of this
--- server's row. A step lacks some values of the base of its row.
+-- Returns the first 50 changes of each transaction, all of a pair, and all that are a "cause" of its waiting.
+-- "key" is that of this server's row. A step lacks some values of the base of its row.
 CREATE FUNCTION list_waiting_rows(t merge_tables) RETURNS TABLE (
     id int8, r int, net int, step text, is_cause bool, before jsonb, lost jsonb, key jsonb) LANGUAGE plpgsql
 SET enable_nestloop = off AS $$
@@ -77,7 +77,8 @@ BEGIN
                        "#row" IN (SELECT r FROM merge_case_conflicts UNION SELECT r FROM merge_repeats
                                   UNION SELECT r FROM merge_clashes) AS "#is_cause"
                   FROM %1$I WHERE "#change" NOT IN ('o', 'b') AND "#transaction" IN (SELECT id FROM merge_case_work)
-                ) AS b WHERE "#n" <= 50 OR "#is_cause")
+                ) AS b WHERE "#n" <= 50 OR "#is_cause"
+                          OR "#transaction" IN (SELECT id FROM merge_case_work WHERE code = 'unconfirmed'))
         SELECT b."#transaction", b."#row", coalesce(b."#net", b."#row"), n.name, b."#is_cause",
                CASE WHEN b."#change" <> 'i'
                     THEN %3$s || jsonb_strip_nulls(%4$s) || pick(%4$s, names_at(($1).columns, b."#columns")) END,

@@ -97,8 +97,10 @@ DECLARE
 BEGIN
     FOR secret IN SELECT ask_owner(c.root, format($query$
         SELECT ARRAY[hash, v] FROM (SELECT %1$s FROM %2$s AS a UNION SELECT %1$s FROM %3$I AS a) AS s (v),
-               encode(sha256(convert_to(v, 'UTF8')), 'hex') AS hash WHERE hash IN (SELECT unnest(%4$L::text[]))
-        $query$, comparable(c, format('a.%I', c.name)), whole(c.root), c.staged, hashes)) WHERE hashes <> '{}'
+               encode(sha256(convert_to(%5$L || v, 'UTF8')), 'hex') AS hash
+         WHERE hash IN (SELECT unnest(%4$L::text[]))
+        $query$, comparable(c, format('a.%I', c.name)), whole(c.root), c.staged, hashes,
+        (SELECT concat(system) FROM merge_source))) WHERE hashes <> '{}'
     LOOP
         UPDATE merge_reviews
            SET facts = replace(facts::text, format('{"#secret": "%s"}', secret[1]), to_json(secret[2])::text)::jsonb
@@ -129,8 +131,15 @@ BEGIN
     stale := ARRAY(SELECT find_stale_reviews());
     UPDATE merge_reviews SET problem = 'a row has changed since the report was made' WHERE place = ANY (stale);
     UPDATE merge_reviews AS v SET problem = 'the same case has another choice' FROM merge_reviews AS other
-     WHERE v.facts -> 'case' = other.facts -> 'case' AND v.choice <> other.choice AND other.is_given >= v.is_given
+     WHERE v.facts -> 'case' = other.facts -> 'case' AND other.is_given >= v.is_given
+       AND (v.choice, v.facts -> 'line') IS DISTINCT FROM (other.choice, other.facts -> 'line')
        AND num_nulls(v.problem, other.problem) = 2 AND NOT v.is_settled;
+    -- The line of an answer has been read already, so it cannot be left out.
+    FOR refused IN SELECT * FROM merge_reviews
+                    WHERE choice = 'answer' AND is_given AND problem <> 'the report is about another loss' LOOP
+        RAISE '%: this answer cannot be applied, because %', refused.place, refused.problem
+              USING ERRCODE = 'config_file_error', HINT = 'Remove that line, or decide in a new report.';
+    END LOOP;
     FOR refused IN SELECT problem, count(*), excerpt(string_agg(array_to_string(ids, ', '), ', '), 1) AS ids
                      FROM merge_reviews WHERE is_given AND problem IS NOT NULL GROUP BY 1 LOOP
         RAISE WARNING '%: % not applied, because % (transaction %)', (SELECT file FROM merge_options),
