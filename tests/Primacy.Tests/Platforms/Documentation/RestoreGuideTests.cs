@@ -81,7 +81,7 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
             create_slot = auto
             """
         );
-        await RunAsync("mkdir barman; barman receive-wal orders </dev/null >receiver.log 2>&1 &");
+        await RunAsync("mkdir barman; exec </dev/null >receiver.log 2>&1; barman receive-wal orders &");
         await WaitForAsync("EXISTS (SELECT FROM pg_stat_replication WHERE state = 'streaming')");
         await RunAsync("barman switch-wal --force --archive --archive-timeout 120 orders");
         var expected = await WorkAsync("barman backup --wait orders");
