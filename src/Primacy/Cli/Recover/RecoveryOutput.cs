@@ -234,6 +234,8 @@ internal sealed class RecoveryOutput(CommandCall call)
                 "To get the others back, name the transactions that stay out with --skip ID,... "
                     + "or repeat this in a terminal without --yes."
             );
+        else if (RecoverOptions.IsHtml(call) && report.Held > 0)
+            _screen.Paragraph("Decide these in the report, and pass the file that it saves with --decisions FILE.");
         else if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
             _screen.Paragraph("To answer the open questions, repeat this in a terminal without --yes.");
         else if (report.Held > 0)

@@ -84,7 +84,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var facts = new JsonObject { ["step"] = step, ["columns"] = columns };
         if (values.All(one => one.MayTake))
             yield return new("loser", "Take the lost value", $"The row gets the lost {names}, {Rest}", facts);
-        yield return new("kept", "Keep the primary's value", $"The row keeps its present {names}, {Rest}", facts);
+        yield return new("kept", "Keep the present value", $"The row keeps its present {names}, {Rest}", facts);
         var totals = string.Join(", ", values.Select(one => $"{one.Column} becomes {one.Total}"));
         if (values.All(one => one.Total is not ""))
             yield return new("add", "Add both changes", $"With all lost changes, {totals}, {Rest}", facts);

@@ -28,8 +28,8 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
                 .OrderBy(row => (!row.IsCause, row.Table != question.Table)),
         ];
         var text = pair is null
-            ? "At an earlier recovery, the primary had newer rows with the content of this lost work."
-            : "The primary has newer rows with the content of this lost work.";
+            ? "At an earlier recovery, the database had newer rows with the content of this lost work."
+            : "The database has newer rows with the content of this lost work.";
         var table = question.Table ?? rows.FirstOrDefault()?.Table ?? "";
         return new(
             new(ReviewCase.Pair, table, $"{text} Was it entered again?", item.Transactions)
@@ -73,7 +73,12 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
             );
         if (question.Chance is { } chance)
             yield return $"{question.Table} has {HumanReadable.Count(question.Items.Count, "such pair")}. "
-                + PairQuestion.DescribeChance(question.Items.Count, chance);
+                + PairQuestion.DescribeChance(question.Items.Count, chance)
+                + (
+                    chance >= 1 && pair?.Twins.All.Count > 1
+                        ? " That compares only this table. Equal rows in the others make chance less likely."
+                        : ""
+                );
         if (pair is null)
         {
             yield return "The newer rows have changed since, or their content has become common.";
