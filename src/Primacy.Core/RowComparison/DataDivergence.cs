@@ -77,8 +77,13 @@ internal sealed record DataDivergence
 /// <param name="Text">What was done, such as "truncated table public.orders".</param>
 internal sealed record UnappliedChange(InstanceId Instance, string? Database, string Text)
 {
+    /// <summary>Null for messages and for options of roles and databases, whose writers are not followed.</summary>
+    public uint? Transaction { get; init; }
+
+    public string Description => Transaction is { } id ? $"{Text} (transaction {id})" : Text;
+
     public override string ToString() =>
-        Database is null ? $"{Instance}: {Text}" : $"{Instance}, database {Database}: {Text}";
+        Database is null ? $"{Instance}: {Description}" : $"{Instance}, database {Database}: {Description}";
 }
 
 /// <summary>One side of a split.</summary>

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Primacy.RowComparison;
 
 namespace Primacy.RowDecoding;
@@ -24,13 +25,29 @@ internal sealed record CatalogChange(
     public uint Schema => Row?.GetNumber(Catalog.SchemaColumn) ?? 0;
 
     public uint Parent => Row?.GetNumber(Catalog.ParentColumn) ?? 0;
+
+    /// <summary>The number of the last transaction that changed the row.</summary>
+    public int Transaction { get; init; }
+
+    /// <summary>The share of each transaction, if there were several and their versions are known.</summary>
+    public EquatableArray<CatalogChange> Steps { get; init; }
+}
+
+/// <summary>A change in words, such as "created column paid of public.orders".</summary>
+/// <param name="Transaction">The number of the transaction that made it.</param>
+internal sealed record DescribedChange(string Text, int Transaction)
+{
+    public bool IsShared { get; init; }
+
+    /// <summary>True if TimescaleDB manages the object. Repeating its change by hand can destroy rows.</summary>
+    public bool IsManaged { get; init; }
 }
 
 /// <summary>
 /// Describes the changed rows of a database's catalogs in words. It leaves out temporary objects, maintenance, and what
 /// comes and goes with another object, such as the columns of a new table and the functions of an extension.
 /// </summary>
-internal sealed class CatalogChanges
+internal sealed partial class CatalogChanges
 {
     readonly IReadOnlyList<CatalogChange> _changes;
     readonly Dictionary<uint, string> _names;
@@ -67,18 +84,44 @@ internal sealed class CatalogChanges
         }
     }
 
-    /// <summary>Returns texts such as "created column paid of public.orders".</summary>
-    public IEnumerable<(bool IsShared, string Text)> Describe() =>
-        _changes
-            .Where(change => change.Table.Name is not StoredCatalog.Dependencies && !IsImplied(change))
-            .SelectMany(Describe, (change, text) => (change.Table.IsShared, Text: text))
-            .Distinct();
+    /// <summary>Describes the net changes, once for each transaction that has a share in them.</summary>
+    public IEnumerable<DescribedChange> Describe() =>
+        from change in _changes
+        where change.Table.Name is not StoredCatalog.Dependencies && !IsImplied(change)
+        from text in Describe(change)
+        from step in FindSteps(change, text)
+        select new DescribedChange(text, step.Transaction)
+        {
+            IsShared = change.Table.IsShared,
+            IsManaged = IsManaged(change),
+        };
+
+    /// <summary>Checks for the qualified name of an object that TimescaleDB manages, such as a chunk.</summary>
+    public static bool IsManaged(string name) => ManagedName().IsMatch(name);
+
+    /// <summary>Checks whether a transaction has defined only such objects, as an insert into a new chunk.</summary>
+    public bool AreManaged(IReadOnlyList<CatalogChange> changes) =>
+        changes.Any(IsManaged)
+        && changes.All(one => IsManaged(one) || !IsLasting(one) || _internal.Contains(one.Oid) || !Describe(one).Any());
 
     /// <summary>Checks for a change that outlasts its session. Dependencies only accompany other changes.</summary>
     public bool IsLasting(CatalogChange change) =>
         change.Table.Name is not StoredCatalog.Dependencies
         && !IsTemporaryOrToast(change.Oid)
         && !IsTemporaryOrToast((change.Row ?? change.New)?.GetNumber(change.Catalog.ParentColumn) ?? 0);
+
+    [GeneratedRegex(@"^_timescaledb_[a-z]+\.|\._hyper_[0-9]+_[0-9]+_chunk")]
+    private static partial Regex ManagedName();
+
+    bool IsManaged(CatalogChange change) =>
+        IsManaged(NameOf(change.Oid))
+        || IsManaged(NameOf((change.Row ?? change.New)?.GetNumber(change.Catalog.ParentColumn) ?? 0));
+
+    /// <summary>Returns the steps with the verb of a text. The name of the object may have changed since.</summary>
+    IEnumerable<CatalogChange> FindSteps(CatalogChange change, string text) =>
+        change
+            .Steps.Where(step => Describe(step).Any(own => own.Split(' ')[0] == text.Split(' ')[0]))
+            .DefaultIfEmpty(change);
 
     IEnumerable<string> Describe(CatalogChange change) =>
         change switch
@@ -114,7 +157,8 @@ internal sealed class CatalogChanges
         else if (row.Columns.Any(column => IsDefining(change, column) && row.Differs(old, column)))
             yield return $"altered {subject}";
 
-        if (change.Operation is RowOperation.Update && DescribeNewFile(row) is { } verb)
+        var keepsFile = change.Old?.Differs(row, "relfilenode") is false;
+        if (change.Operation is RowOperation.Update && !keepsFile && DescribeNewFile(row) is { } verb)
             yield return $"{verb} {subject}";
     }
 

@@ -93,6 +93,10 @@ internal sealed record MergeResult(string Database)
     /// <summary>Changes that are not rows, such as definitions and truncations.</summary>
     public IReadOnlyList<string> NotApplied { get; init; } = [];
 
+    /// <summary>The other such changes: those of skipped transactions, and of an extension's own objects.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> NotToRepeat { get; init; } = [];
+
     /// <summary>The tables that a decision omits; null if there are none.</summary>
     public string? Omitted { get; init; }
 

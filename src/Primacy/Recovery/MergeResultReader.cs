@@ -91,7 +91,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 row => row[0]
             ),
             ReviewLines = await session.ListAsync("SELECT line FROM merge_new_reviews", row => row[0]),
-            NotApplied = await session.ListAsync("SELECT change FROM merge_unapplied", row => row[0]),
+            NotApplied = await session.ListAsync("TABLE merge_unapplied_report", row => row[0]),
+            NotToRepeat = await session.ListAsync("TABLE merge_unwanted_changes", row => row[0]),
             Rows = rowsPerTable == 0 ? [] : await ReadRowsAsync(rowsPerTable),
         };
 

@@ -117,6 +117,17 @@ internal sealed record CopyReport
     public IReadOnlyList<string> NotApplied { get; init; } = [];
 
     public IReadOnlyList<MergeResult> Databases { get; init; } = [];
+
+    /// <summary>Adds the results of the databases, and removes the changes that they rule out.</summary>
+    public CopyReport WithResults(IReadOnlyList<MergeResult> results)
+    {
+        var unwanted =
+            from result in results
+            from change in result.NotToRepeat
+            from prefix in (string[])["", $"{Side}: ", $"{Side}, database {result.Database}: "]
+            select prefix + change;
+        return this with { Databases = results, NotApplied = [.. NotApplied.Except(unwanted)] };
+    }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]

@@ -9,8 +9,8 @@ internal static class LimitedExtensions
             "This cluster uses Citus. Primacy finds and fences a second primary of each group, but do not expect it "
             + "to get rows of distributed tables back.",
         ["timescaledb"] =
-            "This cluster uses TimescaleDB. Primacy finds and fences a second primary, but getting rows of "
-            + "hypertables back is not tested. After a merge, two of their rows may have the same serial ID.",
+            "This cluster uses TimescaleDB. Primacy gets rows of hypertables back, but no changes of compressed rows. "
+            + "After a merge, two rows of a hypertable may have the same serial ID.",
     };
 
     /// <summary>Returns a paragraph for each such extension in a value of shared_preload_libraries.</summary>

@@ -10,6 +10,9 @@ namespace Primacy.Rows.Exporting;
 /// </summary>
 internal static class UnappliedReader
 {
+    /// <summary>Limits the memory for a table that is truncated all the time. Its last writer is named then.</summary>
+    const int VersionsPerRowMax = 100;
+
     /// <summary>The content of large objects is left out.</summary>
     const string ColumnsSql = """
         SELECT attname::text, attlen::int4, CASE attalign WHEN 'd' THEN 8 WHEN 'i' THEN 4 WHEN 's' THEN 2 ELSE 1 END
@@ -35,8 +38,8 @@ internal static class UnappliedReader
         CancellationToken cancellation
     )
     {
-        var byTransaction = await ReadChangesAsync(side, cancellation);
-        var changes = byTransaction.SelectMany(one => one).Distinct().ToList();
+        var changes = await ReadChangesAsync(side, cancellation);
+        var byTransaction = changes.ToLookup(change => change.Transaction);
         if (changes is [])
             return new(Name(side, DescribeOtherChanges(side)), new(side), FindDefining(side, []));
         var oids = changes.SelectMany(one =>
@@ -66,16 +69,25 @@ internal static class UnappliedReader
         // A merge defines only its history, and rights that it takes back.
         if (defining.All(merges.Contains))
             catalog = new([.. byTransaction[UncountedChanges.NoTransaction]], names, []);
-        var unapplied = Name(
-            side,
-            catalog.Describe().Union(DescribeTruncations(followed)).Union(DescribeOtherChanges(side))
-        );
+        var lines = catalog.Describe().Union(DescribeTruncations(followed)).Union(DescribeOtherChanges(side)).ToList();
+        var unapplied = Name(side, lines.Where(line => !line.IsManaged));
         // The net changes do not show the purpose of a file that was replaced again, unless it was only a copy.
         var isMaintenance =
             unapplied.TrueForAll(change => change.Database is null)
             && !created.Any(file => file is { RemovedAt: not null, HasCopiedPages: false })
             && !byTransaction.Any(one => ChangesRolesAndDatabase(side, one));
-        return new(unapplied, merges, defining) { IsMaintenance = isMaintenance };
+        return new(unapplied, merges, defining)
+        {
+            IsMaintenance = isMaintenance,
+            Managed = Name(side, lines.Where(line => line.IsManaged)),
+            OnlyManaging =
+            [
+                .. from step in changes.SelectMany(change => change.Steps.DefaultIfEmpty(change))
+                group step by step.Transaction into own
+                where catalog.AreManaged([.. own])
+                select own.Key,
+            ],
+        };
     }
 
     static bool ChangesRolesAndDatabase(ExportedSide side, IGrouping<int, CatalogChange> transaction) =>
@@ -83,7 +95,7 @@ internal static class UnappliedReader
         && side.Log.Transactions[transaction.Key].Database == side.Database.Oid
         && transaction.Any(change => change.Table.IsShared);
 
-    static List<UnappliedChange> Name(ExportedSide side, IEnumerable<(bool IsShared, string Text)> lines) =>
+    static List<UnappliedChange> Name(ExportedSide side, IEnumerable<DescribedChange> lines) =>
         [
             .. lines
                 .OrderBy(line => line.Text, StringComparer.Ordinal)
@@ -91,26 +103,44 @@ internal static class UnappliedReader
                     side.Wal.Instance,
                     line.IsShared ? null : side.Database.Name,
                     HiddenCharacters.ReplaceWithSpaces(line.Text)
-                )),
+                )
+                {
+                    Transaction =
+                        line.Transaction == UncountedChanges.NoTransaction
+                            ? null
+                            : side.Log.Transactions[line.Transaction].Id,
+                }),
         ];
 
     /// <summary>The last file of a table does not show a truncation that a rewrite has followed.</summary>
-    static IEnumerable<(bool IsShared, string Text)> DescribeTruncations(BranchCatalog followed) =>
+    static IEnumerable<DescribedChange> DescribeTruncations(BranchCatalog followed) =>
         from table in followed.Tables.Values
-        where
-            table
-                is { IsNew: false, DroppedBy: null, Files: [.., { Generation: > 0, Origin: not FileOrigin.Truncated }] }
-        select (false, $"truncated table {table.Name}");
+        where table is { IsNew: false, DroppedBy: null }
+        from file in table.Files
+        where file.Origin is FileOrigin.Truncated
+        select new DescribedChange($"truncated table {table.Name}", file.Transaction)
+        {
+            IsManaged = CatalogChanges.IsManaged(table.Name),
+        };
 
     /// <summary>Returns the changes that no catalog shows. A concurrent refresh keeps the view's file.</summary>
-    static IEnumerable<(bool IsShared, string Text)> DescribeOtherChanges(ExportedSide side)
+    static IEnumerable<DescribedChange> DescribeOtherChanges(ExportedSide side)
     {
         if (side.Wal.Changes.Uncounted.HasMessages)
-            yield return (true, "sent messages to logical consumers with pg_logical_emit_message");
+            yield return new(
+                "sent messages to logical consumers with pg_logical_emit_message",
+                UncountedChanges.NoTransaction
+            )
+            {
+                IsShared = true,
+            };
         foreach (var view in side.Database.Relations.Where(one => one.IsView && side.Log.Files.ContainsKey(one.File)))
         {
             if (!side.Wal.Changes.Files[view.File].IsCreated)
-                yield return (false, $"refreshed materialized view {view.Schema}.{view.Name}");
+                yield return new(
+                    $"refreshed materialized view {view.Schema}.{view.Name}",
+                    side.Log.Files[view.File].Transactions[^1]
+                );
         }
     }
 
@@ -149,7 +179,7 @@ internal static class UnappliedReader
         return side.Log.WithEarlierDefiners(known.Concat(others));
     }
 
-    static async Task<ILookup<int, CatalogChange>> ReadChangesAsync(ExportedSide side, CancellationToken cancellation)
+    static async Task<List<CatalogChange>> ReadChangesAsync(ExportedSide side, CancellationToken cancellation)
     {
         var changed = side
             .Database.Relations.Where(table =>
@@ -160,19 +190,24 @@ internal static class UnappliedReader
         var columns = await ReadColumnsAsync(side, changed.Select(row => row.Table), cancellation);
         var found = new Dictionary<RowVersion, StoredCatalogRow?>();
         var largeObjects = new Dictionary<uint, StoredCatalogRow>();
-        var wanted = changed.Select(row => row.Old).Concat(changed.Select(row => row.New)).OfType<RowVersion>();
+        var wanted = changed
+            .SelectMany(row => row.Steps.Select(step => step.New).Append(row.Old).Append(row.New))
+            .OfType<RowVersion>()
+            .Distinct();
         await ForkValues.ReplayAsync(side, [.. wanted], Add, cancellation);
         foreach (var row in changed.Where(row => row.Transaction == UncountedChanges.NoTransaction))
         {
             if ((row.Old ?? row.New) is { } first && DatabaseOptions.IsOfClient(Read(row)))
                 side.Wal.Changes.Uncounted.CountOption(first.At);
         }
-        return changed
-            .Select(row => (row.Transaction, Change: Read(row)))
-            .Distinct()
-            .ToLookup(row => row.Transaction, row => row.Change);
+        return [.. changed.Select(Read).Distinct()];
 
-        CatalogChange Read(ChangedVersions row) => new(row.Table, row.Operation, Find(row.Old), Find(row.New));
+        CatalogChange Read(ChangedVersions row) =>
+            new(row.Table, row.Operation, Find(row.Old), Find(row.New))
+            {
+                Transaction = row.Transaction,
+                Steps = [.. row.Steps.Select(Read)],
+            };
 
         void Add(RowVersion version, StoredRow stored)
         {
@@ -204,16 +239,41 @@ internal static class UnappliedReader
         foreach (var (at, row) in history.Present)
         {
             var present = new RowVersion(table.File, at, row.Last);
-            yield return row.Origin == default
-                ? new(table, row.Transaction, RowOperation.Insert, null, present)
-                : new(
-                    table,
-                    row.Transaction,
-                    RowOperation.Update,
-                    new RowVersion(table.File, row.Origin, row.First),
-                    present
-                );
+            ChangedVersions net =
+                row.Origin == default
+                    ? new(table, row.Transaction, RowOperation.Insert, null, present)
+                    : new(
+                        table,
+                        row.Transaction,
+                        RowOperation.Update,
+                        new RowVersion(table.File, row.Origin, row.First),
+                        present
+                    );
+            var versions = history.Revisions?.OfPresent(at).Where(one => one.Writer != one.Successor).ToList();
+            yield return versions is { Count: > 0 and <= VersionsPerRowMax }
+                ? net with
+                {
+                    Steps = [.. ListSteps(net, versions)],
+                }
+                : net;
         }
+    }
+
+    /// <summary>The last writer of a table's row in pg_class need not be the one that has truncated it.</summary>
+    static IEnumerable<ChangedVersions> ListSteps(ChangedVersions net, List<ReplacedVersion> versions)
+    {
+        var rest = net;
+        foreach (var version in versions)
+        {
+            var written = new RowVersion(net.Table.File, version.At, version.Written);
+            yield return rest with
+            {
+                Transaction = version.Writer,
+                New = written,
+            };
+            rest = net with { Operation = RowOperation.Update, Old = written };
+        }
+        yield return rest;
     }
 
     /// <summary>Where the WAL has a changed row as it was at the fork, and as it is now.</summary>
@@ -223,7 +283,10 @@ internal static class UnappliedReader
         RowOperation Operation,
         RowVersion? Old,
         RowVersion? New
-    );
+    )
+    {
+        public IReadOnlyList<ChangedVersions> Steps { get; init; } = [];
+    }
 }
 
 /// <summary>What the changes of a database's catalogs mean for its merge.</summary>
@@ -232,4 +295,10 @@ internal sealed record CatalogEffects(List<UnappliedChange> Unapplied, LostMerge
 {
     /// <summary>True if there is nothing to repeat, as after REINDEX. No transaction has to wait then.</summary>
     public bool IsMaintenance { get; init; }
+
+    /// <summary>The changes of objects that TimescaleDB manages. Nobody may repeat them.</summary>
+    public List<UnappliedChange> Managed { get; init; } = [];
+
+    /// <summary>The numbers of the transactions that have defined only such objects.</summary>
+    public HashSet<int> OnlyManaging { get; init; } = [];
 }

@@ -126,7 +126,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         HoldIncomplete(database, merges);
         // Every script lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
-        var mayHold = _held.Count > 0 || Migrations.HasWaiting;
+        var mayHold = _held.Count > 0 || Migrations.HasWaiting || catalogs.Managed.Count > 0;
         // The other transactions may be bookkeeping, which would leave a counted option without any script.
         var listed = from.Wal.Changes.Uncounted.Commits;
         var listsShared =
@@ -152,6 +152,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                         TimePrinter.PrintTimestamp(one.Item.At),
                         (one.Item.ChangesFiles || defining.Contains(one.Index))
                             && !merges.Contains(one.Index)
+                            && !catalogs.OnlyManaging.Contains(one.Index)
                             && !catalogs.IsMaintenance,
                         one.Item.BeganBeforeFork
                     )
@@ -169,7 +170,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             "merge_incomplete (name, key_column, low, high)",
             _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))
         );
-        Copy("merge_unapplied (change)", unapplied.Select(change => Line(change.Text)));
+        Copy(
+            "merge_unapplied (change, transaction)",
+            unapplied.Concat(catalogs.Managed).Select(change => Line(change.Description, change.Transaction))
+        );
         Copy(
             "merge_held (g, reason)",
             _held
@@ -264,6 +268,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         Copy("merge_labels", catalog.Labels.Select(label => Line(label.Oid, label.Name)));
         Copy("merge_redefined", Migrations.ListColumns().Select(Line));
         Copy("merge_namesakes", Migrations.ListNamesakes().Select(Line));
+        Copy("merge_creations", Migrations.ListCreations().Select(Line));
         Copy("merge_waiting", Migrations.ListWaiting().Select(Line));
         Copy("merge_generations", Migrations.ListGenerations().Select(Line));
     }

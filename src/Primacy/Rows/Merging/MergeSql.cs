@@ -37,6 +37,8 @@ internal static class MergeSql
         "Definitions",
         "Rows",
         "Migrations",
+        "Replacements",
+        "Hypertables",
         "Reruns",
         "Counters",
         "Conflicts",

@@ -79,6 +79,12 @@ internal sealed class MigrationFacts(TransactionLog log)
         where table.Namesake is not null
         select new object?[] { Staged[table.Relation.Oid], table.Namesake };
 
+    /// <summary>Returns the rows of merge_creations.</summary>
+    public IEnumerable<object?[]> ListCreations() =>
+        from table in Tables
+        where table.IsNew
+        select new object?[] { Staged[table.Relation.Oid], IdOf(table.Files[0].Transaction) };
+
     /// <summary>Returns the rows of merge_redefined.</summary>
     public IEnumerable<object?[]> ListColumns() =>
         from table in Tables

@@ -1,7 +1,9 @@
+using System.Text.Json;
 using Primacy.Losses;
 using Primacy.Rows.Merging;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Recovery;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;
 
@@ -148,13 +150,45 @@ public sealed class UnappliedChangeTests
 
         const string Change = "truncated table information_schema.sql_parts";
         Assert.Contains(Change, output, StringComparison.Ordinal);
-        Assert.Equal(
-            $"loser, database postgres: {Change}\n",
+        Assert.Matches(
+            $@"\Aloser, database postgres: {Change} \(transaction \d+\)\n\z",
             await failover.Server.ShellAsync("cat rows/not-applied.txt")
         );
         var merge = await failover.Server.ShellAsync($"{failover.Server.Psql(2)} -f rows/postgres/merge.loser.sql");
         Assert.Contains(Change, merge, StringComparison.Ordinal);
         Assert.Contains("1 held back", merge, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Recover_SkipsATransaction_ListsOnlyTheChangesOfOthers()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
+        using var home = new TemporaryDirectory();
+        var terminal = new Terminal(
+            new() { ["XDG_STATE_HOME"] = home.Path, ["PGPASSWORD"] = lab.Servers.Lab.Password }
+        );
+        await lab.RunAsync(Lost, Database, "INSERT INTO t VALUES (1); CREATE TABLE notes (note text)");
+        await lab.Servers.SplitAsync(Kept);
+        var mistake = await lab.RunAsync(Lost, Database, "SELECT txid_current(); TRUNCATE t; DROP TABLE notes");
+        // It is the last writer of that table's row in pg_class.
+        var grant = await lab.RunAsync(Lost, Database, "SELECT txid_current(); GRANT SELECT ON t TO PUBLIC");
+        await lab.RunAsync(Lost, Database, "INSERT INTO t VALUES (2)");
+        await lab.ExportAsync();
+        string[] options = [.. lab.ListRecoverOptions(Database), "--yes", "--skip"];
+
+        var first = await terminal.RecoverAsync([.. options, mistake, "--output", "json"]);
+        var second = await terminal.RecoverAsync([.. options, grant]);
+
+        Terminal.Expect(first, 3);
+        var listed = JsonElement.Parse(first.Out).GetProperty("copies")[0].GetProperty("notApplied").EnumerateArray();
+        Assert.Equal(
+            $"node-1, database postgres: altered table public.t (transaction {grant})",
+            Assert.Single(listed).GetString()
+        );
+        Assert.DoesNotContain($"(transaction {mistake})", first.Out + first.Error, StringComparison.Ordinal);
+        Terminal.Expect(second, 0);
+        Assert.DoesNotContain("Repeat those", second.Out, StringComparison.Ordinal);
+        Assert.Equal("(1) (2)", await lab.ListAsync(Kept, Database, "TABLE t"));
     }
 
     static async Task AssertListedAsync(MergeLab lab, string[] expected)
@@ -165,7 +199,7 @@ public sealed class UnappliedChangeTests
         {
             var listed = File.ReadLines(lab.FindFile(".", "not-applied.txt", export))
                 .Where(line => line.StartsWith("node-1", StringComparison.Ordinal))
-                .Select(line => line.Split(": ", 2)[1]);
+                .Select(line => line.Split(": ", 2)[1].Split(" (transaction ")[0]);
             Assert.Equal(expected.Order(StringComparer.Ordinal), listed);
             var output = await lab.MergeAsync(Database, export: export);
             Assert.All(expected, change => Assert.Contains(change, output, StringComparison.Ordinal));

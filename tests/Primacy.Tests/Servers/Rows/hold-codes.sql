@@ -45,6 +45,27 @@ ALTER TABLE parcel DROP number
 -- lost applied
 INSERT INTO parcel VALUES ('after the mistake')
 
+-- A column and a table that were replaced by mistake.
+-- fork
+CREATE TABLE crate (label text PRIMARY KEY, content text); CREATE TABLE pallet (label text)
+-- lost skipped
+ALTER TABLE crate DROP content, ADD content text; DROP TABLE pallet; CREATE TABLE pallet (label text)
+-- lost applied
+INSERT INTO crate VALUES ('after the mistake', 'pears')
+-- lost swapped
+INSERT INTO pallet VALUES ('after the mistake')
+
+-- What a compression by TimescaleDB writes. Debian's package for HypertableTests lacks that feature.
+-- fork
+CREATE SCHEMA _timescaledb_internal; CREATE TABLE _timescaledb_internal._hyper_1_1_chunk AS SELECT 'old' AS note
+-- lost extension
+CREATE TABLE _timescaledb_internal.compress_hyper_2_2_chunk AS TABLE _timescaledb_internal._hyper_1_1_chunk;
+TRUNCATE _timescaledb_internal._hyper_1_1_chunk
+-- lost applied
+INSERT INTO _timescaledb_internal._hyper_1_1_chunk VALUES ('after the compression')
+-- lost no-table
+CREATE TABLE _timescaledb_internal._hyper_3_3_chunk AS SELECT 'without its hypertable' AS note
+
 -- A second sign-up, in a table that is too large to be read.
 -- fork
 CREATE TABLE client (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), email text UNIQUE, bio char(420) DEFAULT '')
@@ -243,6 +264,7 @@ INSERT INTO published VALUES ('lost')
 -- decisions
 add account.balance
 omit outside
+verbatim crate.content
 reference link.url ticket.id after /tickets/
 reference link.ticket_ref ticket.id
 reference draft_log.draft draft.id

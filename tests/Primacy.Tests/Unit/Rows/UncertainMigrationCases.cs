@@ -29,6 +29,12 @@ internal static class UncertainMigrationCases
     const string Sale = "UPDATE t SET stock = stock - 1";
     const string Index = "CREATE INDEX ON t (n)";
     const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
+    const string ReplacedColumn =
+        "INSERT INTO t VALUES (2, 2) | -ALTER TABLE t DROP n; ALTER TABLE t ADD n int8 | "
+        + "UPDATE t SET m = 5 | INSERT INTO t (id, n) VALUES (3, 30) | UPDATE t SET n = 10 WHERE id = 1";
+    const string ReplacedTable =
+        "-DROP TABLE t; CREATE TABLE t (id serial PRIMARY KEY, n int8) | INSERT INTO t (n) VALUES (20) | "
+        + "UPDATE t SET n = 30";
     const string Swap =
         "CREATE TABLE u (id int PRIMARY KEY, n int) | INSERT INTO u TABLE t | DROP TABLE t; ALTER TABLE u RENAME TO t";
 
@@ -63,6 +69,40 @@ internal static class UncertainMigrationCases
                 "(1,1,5) (2,2,) (3,7,3) (4,4,5)",
                 "5 carried, 1 held back"
             ),
+            ["replaced_column"] = new(Wide, ReplacedColumn, Nothing, "(1,1,5) (2,2,5)", "written to a new column"),
+            ["replaced_column_is_decided"] = new(
+                Wide,
+                ReplacedColumn,
+                Widen,
+                "(1,10,5) (2,2,5) (3,30,)",
+                "4 carried, 1 held back"
+            )
+            {
+                Decisions = "verbatim t.n",
+            },
+            ["replaced_column_is_renamed"] = new(
+                $"{Filled}; {Insert}; INSERT INTO t VALUES (4, 4)",
+                "-ALTER TABLE t DROP n, ADD m int; UPDATE t SET m = 0 | UPDATE t SET m = 10 WHERE id = 1 | "
+                    + "INSERT INTO t VALUES (3, NULL) | DELETE FROM t WHERE id = 4",
+                "ALTER TABLE t RENAME n TO m",
+                "(1,10) (2,2) (3,)",
+                "3 carried, 1 held back"
+            )
+            {
+                Decisions = "verbatim t.m",
+            },
+            ["replaced_table"] = new(Filled, ReplacedTable, Nothing, "(1,1)", "changed the new table"),
+            ["replaced_table_is_decided"] = new(
+                Filled,
+                $"INSERT INTO t (n) VALUES (2) | {ReplacedTable}",
+                Nothing,
+                "(1) (2) (30)",
+                "3 carried, 1 held back"
+            )
+            {
+                Decisions = "into t",
+                Query = "SELECT n FROM t WHERE id <= (SELECT last_value FROM t_id_seq)",
+            },
             ["skipped_drop_of_new_column"] = new(
                 Filled,
                 "ALTER TABLE t ADD m int | INSERT INTO t VALUES (2, 2, 5) | -ALTER TABLE t DROP m",

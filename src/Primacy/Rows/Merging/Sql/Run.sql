@@ -34,6 +34,7 @@ END $$;
 -- A skipped change of definitions is not waited for, so this follows the choices.
 CREATE PROCEDURE wait_for_definitions() LANGUAGE plpgsql AS $$
 BEGIN
+    CALL hold_extension_work();
     CALL find_migration_parts();
     CALL hold_definitions();
     CALL hold_waiting();
@@ -50,6 +51,7 @@ BEGIN
     CALL hold_troubles();
     CALL fold_migration_steps();
     PERFORM check_columns(t) FROM merge_tables AS t;
+    CALL hold_replacements();
     CALL hold_skipped_conversions();
     CALL find_rewritten_columns();
     CALL hold_own_conversions();
@@ -167,7 +169,10 @@ CREATE PROCEDURE align_export() LANGUAGE plpgsql AS $$
 BEGIN
     CALL tie_groups();
     CALL omit_lost_history();
+    CALL map_hypertables();
+    CALL map_replaced_tables();
     CALL map_tables();
+    CALL map_replaced_columns();
     CALL map_columns();
     CALL map_labels();
     CALL read_earlier_runs();

@@ -58,10 +58,14 @@ $$;
 CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     selected text := list('%s AS "#%s"', i.expressions);
+    -- A hypertable has its rows in its chunks, and compressed ones have no ctid.
+    present text := CASE WHEN t.staged IN (SELECT staged FROM merge_hypertables)
+                         THEN format('(SELECT %s FROM %s WHERE %s)', selected, t.rel, i.condition)
+                         ELSE kept(t.rel, selected, i.condition) END;
     rows int[] := ARRAY(SELECT ask_owner(t.rel, format(
         'SELECT r FROM (SELECT "#row" AS r, %s FROM %s AS b WHERE %s AND (%s)) AS b '
         'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, net_rows(t, '{i,u}'), touches(t, i.columns),
-        i.condition, kept(t.rel, selected, i.condition), matches(i.operators, i.collations, i.has_equal_nulls)))::int);
+        i.condition, present, matches(i.operators, i.collations, i.has_equal_nulls)))::int);
 BEGIN
     IF rows <> '{}' THEN
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),

@@ -40,6 +40,15 @@ SELECT line, number, id, substring(line FROM '^(same|redone) ') AS verb, substri
        WITH ORDINALITY AS n (line, number)
   LEFT JOIN merge_transactions ON skip_mark(id, committed) = substring(line FROM 'skipped=.*');
 
+-- The skips as far as they are known before the decisions are read, which needs the aligned export.
+CREATE TEMP VIEW merge_stated_skips (id) AS
+SELECT unnest(skipped) FROM merge_choice UNION SELECT unnest(skipped) FROM merge_options
+UNION SELECT id FROM (
+          SELECT id FROM merge_comment_lines WHERE verb IS NULL
+          UNION SELECT unnest(array_agg(id)) FROM merge_given_lines JOIN merge_transactions ON id::text = name
+                 WHERE verb = 'skip' GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix)) AS earlier
+       WHERE (SELECT replaces FROM merge_choice) IS NOT TRUE;
+
 -- Returns the reason in this server's history file, if a recovery target has ended the common history. PostgreSQL does
 -- not translate these reasons.
 CREATE FUNCTION find_restore() RETURNS text LANGUAGE plpgsql AS $$

@@ -37,8 +37,11 @@ CREATE TEMP TABLE merge_ties (own int, g int);
 CREATE TEMP TABLE merge_log (is_complete bool);
 -- The values that this server's row has in place of those of a repeated change, as texts by their columns (Bases.sql).
 CREATE TEMP TABLE merge_twins (r int, newer jsonb);
--- Changes of definitions, roles and large objects, and truncations. A person has to repeat them.
-CREATE TEMP TABLE merge_unapplied (change text);
+-- Changes of definitions, roles and large objects, and truncations. A person has to repeat them, unless TimescaleDB
+-- manages their object. Scripts up to release 0.6 name no transaction.
+CREATE TEMP TABLE merge_unapplied (
+    change text, transaction int8,
+    is_managed bool GENERATED ALWAYS AS (change ~ ' _timescaledb_[a-z]+[.]|[.]_hyper_\d+_\d+_chunk') STORED);
 -- The columns that the loser has added, renamed or dropped (Migrations.sql). "number" is their attnum, or for an added
 -- one the highest attnum at the fork. "missing" is the value that it got in existing rows.
 CREATE TEMP TABLE merge_redefined (
@@ -52,6 +55,8 @@ CREATE TEMP TABLE merge_layouts (staged text, at_fork oid, place int, number int
 CREATE TEMP TABLE merge_labels (at_fork oid, label text);
 -- Its new tables whose name another table had at the fork.
 CREATE TEMP TABLE merge_namesakes (staged text, at_fork oid);
+-- The creator of each of its new tables. Empty up to release 0.6.
+CREATE TEMP TABLE merge_creations (staged text, created_by int8);
 -- The transactions whose rows only fit the definitions that another one has changed. By "kind", that has changed a
 -- type, dropped a column, or removed rows that the export therefore lacks.
 CREATE TEMP TABLE merge_waiting (transaction int8, cause int8, kind text);

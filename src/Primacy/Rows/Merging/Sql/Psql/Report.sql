@@ -2,7 +2,7 @@
 SELECT carried, held, earlier, omitted, nullif(merge_summary.skipped, 0) AS left_out,
        held > 0 AS has_held, EXISTS (SELECT FROM merge_table_report) AS has_rows,
        EXISTS (SELECT FROM merge_rule_report) AS has_rules, keys, keys > 0 AND NOT dry_run AS has_keys,
-       contested, contested > 0 AS has_overlaps, EXISTS (SELECT FROM merge_unapplied) AS has_unapplied,
+       contested, contested > 0 AS has_overlaps, EXISTS (TABLE merge_unapplied_report) AS has_unapplied,
        EXISTS (SELECT FROM merge_inferences) AS has_inferences, EXISTS (TABLE merge_caveat_report) AS has_caveats,
        EXISTS (SELECT FROM merge_questions) AS has_questions, keys > 0 AS renumbers,
        (SELECT ceil(date_part('epoch', expected)) FROM merge_wait WHERE dry_run AND expected > '1s') AS wait
@@ -30,7 +30,7 @@ SELECT cardinality(transactions) AS "to check", caveat, array_to_string(transact
            || CASE WHEN cardinality(transactions) > 3 THEN ', ...' ELSE '' END AS transactions FROM merge_caveat_report;
 \endif
 \if :has_unapplied
-SELECT change AS "not applied, repeat by hand" FROM merge_unapplied;
+SELECT change AS "not applied, repeat by hand" FROM merge_unapplied_report;
 \endif
 \if :{?left_out}
 \echo Transactions that stay out by an earlier choice: :left_out

@@ -88,6 +88,16 @@ END $$;
 
 CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
 
+-- The changes that nobody may repeat. An older script shows that only if all changes of definitions are skipped.
+CREATE TEMP VIEW merge_unwanted_changes AS
+SELECT change FROM merge_unapplied
+ WHERE is_managed OR transaction IN (TABLE merge_left_out)
+    OR transaction IS NULL AND change ~ '^\w+ (or rewrote )?(table|column|default|constraint|index|sequence|view) '
+       AND (SELECT bool_and(id IN (TABLE merge_left_out)) FROM merge_transactions WHERE changes_definitions);
+
+CREATE TEMP VIEW merge_unapplied_report AS
+SELECT change FROM merge_unapplied WHERE change NOT IN (TABLE merge_unwanted_changes);
+
 -- Later rows have no value for a dropped column, and have values of the new type in a converted one.
 CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
     INSERT INTO merge_held
@@ -188,7 +198,9 @@ BEGIN
     FOR m IN
         SELECT t, c, changed_by, committed,
                format('"#transaction" IN (SELECT unnest(%L::int8[]))',
-                      ARRAY(SELECT transaction FROM merge_waiting WHERE cause = changed_by)) AS is_later
+                      ARRAY(SELECT transaction FROM merge_waiting WHERE cause = changed_by)) AS is_later,
+               (SELECT ' AND NOT ' || is_after(added_by) FROM merge_replaced_columns AS r
+                 WHERE (r.staged, r.place) = (c.staged, c.number)) AS until_replaced
           FROM merge_redefined JOIN merge_columns AS c USING (staged, name) JOIN merge_writable ON (t).staged = c.staged
           JOIN merge_transactions ON id = changed_by
          WHERE change = 'dropped' AND changed_by IN (TABLE merge_left_out) AND c.number > 0 AND NOT is_generated
@@ -198,6 +210,7 @@ BEGIN
                             (m.t).staged, m.is_later, m.committed),
                      format('may have written a value of %s.%I that was erased after transaction %s; enter its rows '
                             'by hand', (m.t).name, (m.c).name, m.changed_by), 'definitions', (m.t).root);
+        m.is_later := concat(m.is_later, m.until_replaced);
         EXECUTE format('UPDATE %1$I SET "#columns" = array_remove("#columns", %2$s) WHERE %3$s; '
                        'DELETE FROM %1$I WHERE "#columns" = ''{}''', (m.t).staged, (m.c).number, m.is_later);
         IF (m.c).has_default THEN

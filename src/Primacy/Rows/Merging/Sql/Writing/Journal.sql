@@ -198,7 +198,8 @@ BEGIN
         EXECUTE format('CREATE TYPE saved_row AS (%s)', list('%I text', t.saved));
         EXECUTE $query$
             INSERT INTO merge_saved_rows
-            SELECT $2, CASE WHEN root_of(rel) = root_of($2) THEN rel ELSE $2 END,
+            SELECT $2, CASE WHEN root_of(rel) = root_of($2)
+                                 OR rel IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = $2) THEN rel ELSE $2 END,
                    r, g, transaction, change, names_at($3, numbers),
                    ARRAY(SELECT jsonb_array_elements_text(facts)), to_jsonb(coalesce(fork, before)::saved_row),
                    to_jsonb(coalesce(loser, after)::saved_row), to_jsonb(before::saved_row), to_jsonb(after::saved_row)

@@ -1,0 +1,102 @@
+-- TimescaleDB. Each side numbers its new chunks itself, so their names mean nothing here. Their rows are written
+-- through the hypertable, which creates the chunks that it needs. The extension's catalog is left to the extension.
+
+-- The transactions that have "removed" or "compressed" chunks, or have "defined" something in that catalog.
+CREATE TEMP TABLE merge_extension_work (id int8, kind text);
+-- The staged tables that have the rows of new chunks.
+CREATE TEMP TABLE merge_hypertables (staged text, rel regclass);
+
+CREATE TEMP VIEW merge_chunks AS
+SELECT t, staged, hypertable::int, staged IN (SELECT staged FROM merge_layouts WHERE at_fork = 0) AS is_new
+  FROM merge_tables AS t, substring(name FROM '[. "]_hyper_(\d{1,9})_\d+_chunk"?$') AS hypertable
+ WHERE hypertable IS NOT NULL;
+
+-- The two sides may have given the number of a new hypertable to different tables.
+CREATE FUNCTION find_hypertable(number int) RETURNS regclass LANGUAGE plpgsql AS $$
+DECLARE
+    lost text := (SELECT staged FROM merge_tables WHERE name = '_timescaledb_catalog.hypertable');
+    named record;
+BEGIN
+    IF NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'timescaledb') THEN
+        RETURN NULL;
+    END IF;
+    EXECUTE concat('SELECT schema_name::text, table_name::text, false AS is_lost '
+                   'FROM _timescaledb_catalog.hypertable WHERE id = $1',
+                   ' UNION SELECT schema_name, table_name, true FROM ' || quote_ident(lost)
+                   || ' WHERE id = $1::text AND "#change" = ''i''', ' ORDER BY 3 DESC') INTO named USING number;
+    RETURN (SELECT rel FROM catalog_tables JOIN _timescaledb_catalog.hypertable
+                ON (schema, name) = (schema_name, table_name)
+             WHERE (schema, name) = (named.schema_name, named.table_name));
+END $$;
+
+CREATE PROCEDURE map_new_chunks() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+    chunk merge_tables;
+BEGIN
+    FOR m IN
+        SELECT min(staged) || '_chunks' AS staged, hypertable, find_hypertable(hypertable) AS rel,
+               (t).columns, (t).matched, array_agg(t) AS chunks
+          FROM merge_chunks WHERE is_new GROUP BY hypertable, (t).columns, (t).matched
+    LOOP
+        CALL stage(m.staged, coalesce(m.rel::text, format('"(hypertable %s)"', m.hypertable)), 0, m.columns, m.matched);
+        INSERT INTO merge_hypertables SELECT m.staged, m.rel WHERE m.rel IS NOT NULL;
+        FOREACH chunk IN ARRAY m.chunks LOOP
+            CALL move_changes(chunk, m.staged);
+        END LOOP;
+    END LOOP;
+END $$;
+
+-- Jobs, and the progress of continuous aggregates, are merged like an application's rows.
+CREATE PROCEDURE omit_extension_tables() LANGUAGE plpgsql AS $$
+DECLARE
+    m record;
+BEGIN
+    FOR m IN
+        SELECT staged, CASE WHEN name ~ 'compress_hyper|compression_chunk' THEN 'compressed'
+                            WHEN name !~ '[.](chunk|dimension_slice|metadata|telemetry)' THEN 'defined' END AS kind
+          FROM merge_tables
+         WHERE name ~ '^_timescaledb_catalog[.](?!bgw_job|continuous_aggs_\w*(invalidation|watermark))'
+            OR name ~ '^"?_timescaledb_internal"?[.].*compress_hyper_\d+_\d+_chunk'
+    LOOP
+        EXECUTE format('INSERT INTO merge_extension_work SELECT DISTINCT "#transaction", $1 FROM %I', m.staged)
+          USING m.kind;
+        DELETE FROM merge_tables WHERE staged = m.staged;
+        DELETE FROM merge_columns WHERE staged = m.staged;
+    END LOOP;
+    DELETE FROM merge_sequences WHERE name ~ '^"?_timescaledb_catalog"?[.](?!"?bgw_job)';
+END $$;
+
+-- A compression truncates its chunk, but the rows live on. So no row waits for the removal of a chunk.
+CREATE PROCEDURE map_hypertables() LANGUAGE sql AS $$
+    WITH removals AS (
+        DELETE FROM merge_generations WHERE staged IN (SELECT staged FROM merge_chunks) RETURNING ended_by)
+    INSERT INTO merge_extension_work
+    SELECT ended_by, 'removed' FROM removals
+    UNION SELECT transaction, 'removed' FROM merge_unapplied WHERE is_managed AND change ~ '^(dropped table|truncated)';
+    CALL map_new_chunks();
+    CALL omit_extension_tables();
+$$;
+
+CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
+    INSERT INTO merge_held
+    SELECT g, CASE kind
+                  WHEN 'compressed' THEN 'compressed chunks of TimescaleDB or changed compressed rows, which cannot be '
+                                         'merged; leave it out with ' || spell_option('skip', id::text)
+                  WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; leave it '
+                                      'out with ' || spell_option('skip', id::text)
+                  ELSE 'changed definitions of TimescaleDB, as create_hypertable does; repeat that call, then use '
+                       || spell_option('definitions_applied', '1') END, 'extension'
+      FROM merge_options, merge_extension_work JOIN merge_transactions USING (id)
+     WHERE kind <> 'defined' OR kind = 'defined' AND NOT definitions_applied
+     ORDER BY kind = 'defined', kind ON CONFLICT DO NOTHING;
+    -- A chunk does not show what was done to the columns of its hypertable before it was created.
+    SELECT hold(format('SELECT "#group" FROM %I WHERE %s', staged, is_after(transaction)),
+                format('wrote to a new chunk of %s after transaction %s had changed its columns; %s', rel, transaction,
+                       CASE WHEN transaction IN (TABLE merge_left_out) THEN 'enter its rows by hand'
+                            ELSE 'repeat that, then use ' || spell_option('definitions_applied', '1') END),
+                'definitions', rel)
+      FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
+        ON change ~ '^(altered|dropped|renamed) column ' AND strpos(change, format(' of %s.%s ', schema, name)) > 0
+     WHERE transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied;
+$$;
