@@ -20,7 +20,9 @@ internal sealed partial class LabCluster
         Check(options);
         var account = ServerAccount.Choose();
         var registry = await LabRegistry.OpenAsync(path: null, TimeProvider.System);
-        var binaries = await PostgresSource.GetAsync(options.PostgresMajor, account, progress, cancellationToken);
+        var binaries =
+            options.Binaries
+            ?? await PostgresSource.GetAsync(options.PostgresMajor, account, progress, cancellationToken);
         // Installing Debian's package creates the user postgres, which later commands choose.
         account = ServerAccount.Choose();
         for (var attempt = 1; ; attempt++)

@@ -11,6 +11,9 @@ internal sealed record LabOptions
     /// <summary>The major version of PostgreSQL; null for the newest on this machine.</summary>
     public int? PostgresMajor { get; init; }
 
+    /// <summary>The programs of a particular installation; null to select one by its version.</summary>
+    public Binaries.PostgresBinaries? Binaries { get; init; }
+
     /// <summary>The size of WAL segments in MiB, at most 32; null for that of initdb.</summary>
     public int? WalSegmentMebibytes { get; init; }
 

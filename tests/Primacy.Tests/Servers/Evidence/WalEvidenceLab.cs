@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Npgsql;
 using Primacy.Evidence;
 using Primacy.Lab;
+using Primacy.Lab.Binaries;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Tests.Monitoring;
@@ -22,7 +23,8 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
     public static async Task<WalEvidenceLab> StartAsync(
         int? major = null,
         int instances = 2,
-        int? segmentMebibytes = null
+        int? segmentMebibytes = null,
+        PostgresBinaries? binaries = null
     )
     {
         var options = new LabOptions
@@ -30,6 +32,7 @@ internal sealed partial class WalEvidenceLab(LabCluster lab, WalEvidenceReader e
             Name = $"wal-{Guid.NewGuid().ToString("N")[..12]}",
             Instances = instances,
             PostgresMajor = major,
+            Binaries = binaries,
             WalSegmentMebibytes = segmentMebibytes,
         };
         var lab = await LabCluster.StartAsync(options, null, Cancellation);
