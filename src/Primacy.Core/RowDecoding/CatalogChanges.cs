@@ -132,7 +132,8 @@ internal sealed partial class CatalogChanges
             ),
             { Table.Name: StoredCatalog.Settings, Row: not null } => DatabaseOptions.DescribeSettings(change, NameOf),
             _ when _rebuilt.IsUnchanged(change.Oid) => [],
-            _ when _rebuilt.Contains(change.Oid) => [$"replaced index {NameOf(change.Oid)}"],
+            // The new index may be the result of a later REINDEX, so the drop names the transaction.
+            _ when _rebuilt.Contains(change.Oid) => change.IsDrop ? [$"replaced index {NameOf(change.Oid)}"] : [],
             _ => DescribeObject(change),
         };
 
