@@ -38,9 +38,17 @@ internal sealed class ArchivedFile(string path)
     public bool IsEncrypted()
     {
         const byte WalMagic = 0xD1;
-        using var file = File.OpenRead(path);
         Span<byte> start = stackalloc byte[8];
-        file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
+        try
+        {
+            using var file = File.OpenRead(path);
+            file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
+        }
+        // Its decoding reports the cause.
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
         return start.SequenceEqual("Salted__"u8)
             || start.SequenceEqual("age-encr"u8)
             || start is [0x84 or 0x85 or 0xC1, not WalMagic, ..];

@@ -51,6 +51,9 @@ internal static partial class FetchCommands
             lines.Add(FormatLoop(timeline, start, end.Value, info.SegmentBytes));
             start = end.Value;
         }
+        // A switchover after the mistake has begun a timeline that is not in the restored primary's history.
+        for (var left = (switches.LastOrDefault()?.Parent ?? current).Value + 1; left < current.Value; left++)
+            lines.Add(FormatLeftTimeline(new(left), info.SegmentBytes));
         return lines;
     }
 
@@ -74,11 +77,20 @@ internal static partial class FetchCommands
     }
 
     /// <summary>Files before the known end may have expired. After it, the first missing file ends the loop.</summary>
-    static string FormatLoop(TimelineId timeline, ulong start, ulong end, ulong segmentBytes)
+    static string FormatLoop(TimelineId timeline, ulong start, ulong end, ulong segmentBytes) =>
+        $"n={Math.Max(1, start / segmentBytes)}; while get {FormatName(timeline, segmentBytes)} "
+        + $"|| [ $n -lt {end / segmentBytes} ]; do n=$((n + 1)); done";
+
+    /// <summary>The last line of its history has the position at which it begins.</summary>
+    static string FormatLeftTimeline(TimelineId timeline, ulong segmentBytes) =>
+        $"get {HistoryFile.NameOf(timeline)} && at=$(tail -n 1 wal/{HistoryFile.NameOf(timeline)} | cut -f 2) "
+        + $"&& n=$(((0x${{at%/*}} << 32 | 0x${{at#*/}}) / {segmentBytes})) "
+        + $"&& while get {FormatName(timeline, segmentBytes)}; do n=$((n + 1)); done";
+
+    static string FormatName(TimelineId timeline, ulong segmentBytes)
     {
         var perGroup = (1UL << 32) / segmentBytes;
-        var name = $"$(printf {timeline.Value:X8}%08X%08X $((n / {perGroup})) $((n % {perGroup})))";
-        return $"n={Math.Max(1, start / segmentBytes)}; while get {name} || [ $n -lt {end / segmentBytes} ]; do n=$((n + 1)); done";
+        return $"$(printf {timeline.Value:X8}%08X%08X $((n / {perGroup})) $((n % {perGroup})))";
     }
 
     [GeneratedRegex(@"^[\w@.+-]+:|/pgbackrest/|/barman/")]

@@ -51,10 +51,13 @@ internal sealed partial class WalFiles(string[] directories)
         foreach (var directory in directories)
         {
             var files = new WalFiles([directory]);
-            if (joined.FindIndex(files.Fits) is >= 0 and var index)
-                joined[index] = new([.. joined[index].Directories, directory]);
-            else
-                joined.Add(files);
+            // A directory can close the gap between two others.
+            while (joined.Find(files.Fits) is { } other)
+            {
+                joined.Remove(other);
+                files = new([.. other.Directories, .. files.Directories]);
+            }
+            joined.Add(files);
         }
         return joined;
     }
@@ -128,14 +131,22 @@ internal sealed partial class WalFiles(string[] directories)
             return false;
         foreach (var file in Segments.Where(one => one.Timeline == timeline).Reverse())
         {
-            if (
-                FindValid(other.ByName[file.Name])?.ReadRecords() is [_, ..] first
-                && ValidSegment.Read(file)?.ReadRecords() is [_, ..] second
-            )
+            if (other.ReadFullest(file.Name) is [_, ..] first && ReadFullest(file.Name) is [_, ..] second)
                 return first.AsSpan().CommonPrefixLength(second) == Math.Min(first.Length, second.Length);
         }
-        return true;
+        // Across a gap, nothing shows that they are one branch, and the later one would hide the earlier one.
+        return FindLast(timeline) is not { } last
+            || other.FindLast(timeline) is not { } theirLast
+            || (last.Start < theirLast.Start ? other.Continues(last) : Continues(theirLast));
     }
+
+    bool Continues(ValidSegment last) =>
+        ByName.Contains(
+            WalSegmentWriter.GetFileName(last.File.Timeline, new(last.Start.Value + last.Bytes), last.Bytes)
+        );
+
+    byte[]? ReadFullest(string name) =>
+        FindValid(ByName[name].Where(file => file.Path == SelectFullest(file.Path)))?.ReadRecords();
 
     static ValidSegment? FindValid(IEnumerable<NamedSegment> files) =>
         files.Select(ValidSegment.Read).FirstOrDefault(segment => segment is not null);

@@ -164,9 +164,13 @@ internal sealed class CopyFinder(
         var encrypted = Array.FindAll(recordings, one => one.Files.IsEncrypted);
         recordings = [.. recordings.Except(encrypted)];
         List<string> unused = [.. encrypted.Select(one => $"the files in {one.Name} are encrypted")];
-        // One directory may have a plain repository beside an encrypted one.
-        if (encrypted is [var first, ..] && (paths.Length > 1 || copies.Count + recordings.Length == 0))
-            throw await RefuseArchiveAsync(first.Name, unused[0]);
+        if (encrypted is [var first, ..])
+        {
+            var refusal = await RefuseArchiveAsync(first.Name, unused[0]);
+            // One directory may have a plain repository beside an encrypted one.
+            if (paths.Length > 1 || copies.Count + recordings.Length == 0)
+                throw refusal;
+        }
         List<string> proofs = [];
         foreach (var recording in recordings)
         {
