@@ -88,7 +88,10 @@ internal sealed class CopyMerge(
             foreach (var merge in merges)
                 await merge.KeepAnswersAsync();
         }
-        return report.WithResults(merges.ConvertAll(one => one.Result)) with { Declined = isDeclined };
+        return report.WithResults(merges.ConvertAll(one => one.Result), _skips?.Transactions ?? []) with
+        {
+            Declined = isDeclined,
+        };
     }
 
     /// <summary>Returns false if the operator has declined a result that has changed since the dry run.</summary>
@@ -196,7 +199,7 @@ internal sealed class CopyMerge(
             if (!dialog.AcceptsProposals)
                 _summary.WriteOffer(result);
         }
-        _output.WriteMissing(report.WithResults(results));
+        _output.WriteMissing(report.WithResults(results, _skips?.Transactions ?? []));
         if (results.Exists(one => one.Tables.Any(table => table.Inserted > 0)))
             _output.WriteBlindSpot(results);
         results.ForEach(_output.WriteExpectedWait);

@@ -167,6 +167,7 @@ internal sealed class DatabaseMerge(
                 Questions = [.. shown.Questions.Where(one => one.IsAboutPairs), .. real.Questions],
                 PartlyCompared = shown.PartlyCompared,
                 Proposals = shown.Proposals,
+                NotToRepeat = shown.NotToRepeat,
             };
             if (real.Error is not null)
                 return;

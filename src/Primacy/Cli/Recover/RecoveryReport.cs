@@ -119,14 +119,18 @@ internal sealed record CopyReport
     public IReadOnlyList<MergeResult> Databases { get; init; } = [];
 
     /// <summary>Adds the results of the databases, and removes the changes that they rule out.</summary>
-    public CopyReport WithResults(IReadOnlyList<MergeResult> results)
+    /// <param name="skipped">The chosen transactions, which a database that has failed does not report.</param>
+    public CopyReport WithResults(IReadOnlyList<MergeResult> results, IReadOnlyList<long> skipped)
     {
         var unwanted =
             from result in results
             from change in result.NotToRepeat
             from prefix in (string[])["", $"{Side}: ", $"{Side}, database {result.Database}: "]
             select prefix + change;
-        return this with { Databases = results, NotApplied = [.. NotApplied.Except(unwanted)] };
+        var wanted = NotApplied
+            .Except(unwanted)
+            .Where(change => !skipped.Any(id => change.EndsWith($"(transaction {id})", StringComparison.Ordinal)));
+        return this with { Databases = results, NotApplied = [.. wanted] };
     }
 }
 

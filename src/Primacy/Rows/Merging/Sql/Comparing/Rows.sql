@@ -93,6 +93,10 @@ DECLARE
     lasting name[] := ARRAY(SELECT unnest(keys) EXCEPT SELECT unnest(partition_keys(t.ancestors)));
     is_missing CONSTANT text := 'b."#row" IN (SELECT r FROM merge_disputed WHERE is_missing)';
 BEGIN
+    -- The rows of a hypertable are in its chunks, so a missing one may still exist.
+    PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE %s', t.staged, is_missing),
+                 'changed a row that an earlier merge wrote to a new chunk; undo that merge, and merge again',
+                 'extension', t.root) FROM merge_hypertables WHERE staged = t.staged;
     PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = %L AND %s', t.staged, change, is_missing),
                  format('%s a row of %s that this server has %s', verb, t.name,
                         CASE WHEN keys IS NULL THEN 'changed or deleted; the table has no key' ELSE 'deleted' END),

@@ -82,9 +82,11 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
     INSERT INTO merge_held
     SELECT g, CASE kind
                   WHEN 'compressed' THEN 'compressed chunks of TimescaleDB or changed compressed rows, which cannot be '
-                                         'merged; leave it out with ' || spell_option('skip', id::text)
-                  WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; leave it '
-                                      'out with ' || spell_option('skip', id::text)
+                                         'merged; enter any other work of it by hand, then leave it out with '
+                                         || spell_option('skip', id::text)
+                  WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; enter any '
+                                      'other work of it by hand, then leave it out with '
+                                      || spell_option('skip', id::text)
                   ELSE 'changed definitions of TimescaleDB, as create_hypertable does; repeat that call, then use '
                        || spell_option('definitions_applied', '1') END, 'extension'
       FROM merge_options, merge_extension_work JOIN merge_transactions USING (id)
