@@ -39,7 +39,7 @@ internal static partial class FetchCommands
         await using var session = await MergeSession.OpenAsync(primary, time, cancellation);
         var settings = (await session.ListAsync(SettingsSql, row => row))[0];
         // Decoding begins at a checkpoint, and max_wal_size limits the distance of checkpoints.
-        var wanted = isForMerge && switches.LastOrDefault() is { } fork ? fork.At : info.FlushedLsn;
+        var wanted = isForMerge && switches is [.., var fork] ? fork.At : info.FlushedLsn;
         var start = wanted.Value - Math.Min(wanted.Value, ulong.Parse(settings[1], CultureInfo.InvariantCulture));
         List<string> lines = ["mkdir -p -m 700 wal", $"get() {{ {FormatTool(archive, settings[0])}; }}"];
         foreach (var (timeline, end) in switches.Select(one => (one.Parent, one.At)).Append((current, info.FlushedLsn)))
@@ -52,7 +52,7 @@ internal static partial class FetchCommands
             start = end.Value;
         }
         // A switchover after the mistake has begun a timeline that is not in the restored primary's history.
-        for (var left = (switches.LastOrDefault()?.Parent ?? current).Value + 1; left < current.Value; left++)
+        for (var left = (switches is [.., var last] ? last.Parent : current).Value + 1; left < current.Value; left++)
             lines.Add(FormatLeftTimeline(new(left), info.SegmentBytes));
         return lines;
     }

@@ -216,7 +216,8 @@ BEGIN
            UNION ALL SELECT NULL, NULL) AS c (name, type);
     UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent)
      WHERE verb NOT IN (TABLE merge_transaction_verbs);
-    PERFORM resolve_line(l) FROM merge_lines AS l WHERE verb <> 'consumer' AND verb NOT IN (TABLE merge_transaction_verbs);
+    PERFORM resolve_line(l) FROM merge_lines AS l
+      WHERE verb <> 'consumer' AND verb NOT IN (TABLE merge_transaction_verbs);
     -- An answer about a whole column takes precedence over its proposal.
     DELETE FROM merge_decisions WHERE verb IN ('sum', 'later') AND (root, col) IN (
         SELECT root, col FROM merge_decisions
