@@ -44,6 +44,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
         ["unmerged"] = Shop,
         ["counters"] = Counters,
         ["busy"] = Counters,
+        ["undone"] = Counters,
         ["locked"] = Counters,
         ["mixed"] = ($"{Stock}; {Shop.Item1}", $"{Sale} | {Take(4)}", $"{Sale} | {Take(10)}"),
         ["sums"] = Combine("stocktaking", "sales"),
@@ -167,6 +168,19 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
         Expect(await RecoverAsync("--undo"), 0);
         Expect(await RecoverAsync(), 3, "8 transactions are held back");
         Assert.Equal("(71,89) (72,90) (73,90) (74,90)", await ListAsync(Stocks));
+    }
+
+    [Fact]
+    public async Task Choice_ThatAPartialUndoTakesBack_IsOpenAgain()
+    {
+        await ReportAsync("undone");
+        Expect(await DecideAsync(Choose("71", "loser"), Choose("72", "loser")), 3);
+        await RunAsync("UPDATE stock SET n = 5 WHERE id = 71");
+        Expect(await RecoverAsync("--undo"), 3);
+
+        Expect(await RecoverAsync(), 3);
+
+        Assert.Equal("(71,5) (72,90) (73,90) (74,90)", await ListAsync(Stocks));
     }
 
     [Fact]

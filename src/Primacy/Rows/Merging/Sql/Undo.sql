@@ -250,6 +250,12 @@ BEGIN
     END IF;
     CALL drop_journal(undone.journal);
     IF summary.held > 0 THEN
+        -- A choice from a report is open again if all that it has applied is taken back.
+        DELETE FROM merge_journal WHERE entry = 'proposal' AND name IN (
+            SELECT p.name FROM merge_journal AS p,
+                   unnest(string_to_array(substring(p.name FROM '^review \w+ ([0-9 ]+) at '), ' ')) AS u (id)
+              JOIN merge_journal AS t ON t.entry = 'transaction' AND t.transaction::text = u.id
+             WHERE p.entry = 'proposal' GROUP BY p.name HAVING NOT bool_or(t.g IN (SELECT g FROM merge_held)));
         CALL create_journal(undone.relname, $query$
             SELECT * FROM merge_journal WHERE g IS NULL OR g IN (SELECT g FROM merge_held)
                 OR entry = 'row' AND r IN (SELECT r FROM merge_saved_shares JOIN merge_held USING (g))
