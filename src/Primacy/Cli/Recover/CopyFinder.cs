@@ -25,6 +25,9 @@ internal sealed class CopyFinder(
     /// <inheritdoc cref="RecoveryReport.RestoreTargets"/>
     public List<RestoreTarget>? RestoreTargets { get; private set; }
 
+    /// <inheritdoc cref="RecoveryReport.HasUnusedWal"/>
+    public bool HasUnusedWal { get; private set; }
+
     public async Task<ExportedCopy[]> FetchAsync(RecoveryService service, LossReport loss)
     {
         var directory = await dialog.WaitAsync(
@@ -196,6 +199,7 @@ internal sealed class CopyFinder(
             throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}");
         }
         unused.ForEach(dialog.Warn);
+        HasUnusedWal |= unused.Count > 0;
         return recordings is [] || copies is [_] ? copies : [.. copies.OrderBy(copy => copy.IsSecondChoice())];
     }
 

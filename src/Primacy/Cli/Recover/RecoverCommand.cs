@@ -229,7 +229,11 @@ internal sealed class RecoverCommand(
         }
         if (RecoverOptions.IsDraft(call))
             new QuestionOutput(call).WriteDraft(answers.Current, copies.SelectMany(copy => copy.Databases));
-        return await ReportAsync(primary, copies) with { RestoreTargets = finder.RestoreTargets };
+        return await ReportAsync(primary, copies) with
+        {
+            RestoreTargets = finder.RestoreTargets,
+            HasUnusedWal = finder.HasUnusedWal,
+        };
     }
 
     /// <summary>Branches use the same IDs, and a choice for one loss must not release another one's restore.</summary>

@@ -223,6 +223,8 @@ internal sealed class RecoveryOutput(CommandCall call)
         if (report.Copies is [.., { IsOpenEnded: true }] && report.Databases.Max(one => one.LastCommit) is { } last)
             yield return $"The last commit that was read is from {HumanReadable.Utc(last)}. "
                 + "If your application wrote later, add the missing WAL with a further --from.";
+        if (report.HasUnusedWal)
+            yield return "Some of the WAL was not used, and its transactions may be missing: see the warnings above.";
         if (report.HasOnlyDoubtsAboutCopy)
             yield return "Nothing is held back. The exit code is 3 only because later WAL may exist.";
     }

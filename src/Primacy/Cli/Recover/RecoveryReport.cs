@@ -37,6 +37,10 @@ internal sealed record RecoveryReport(
     [JsonIgnore]
     public IReadOnlyList<string> Omissions { get; init; } = [];
 
+    /// <summary>True if some of the WAL could not be used, such as the files behind a gap.</summary>
+    [JsonIgnore]
+    public bool HasUnusedWal { get; init; }
+
     /// <summary>True if the operator has repeated the changes that no merge applies.</summary>
     [JsonIgnore]
     public bool AreDefinitionsApplied { get; init; }
@@ -67,6 +71,7 @@ internal sealed record RecoveryReport(
         ExitCode is ExitCodes.Incomplete
         && Held == 0
         && OpenLosses is null
+        && !HasUnusedWal
         && !HasUnappliedChanges
         && Copies.All(copy => copy.HasOnlyUnknownEnd);
 

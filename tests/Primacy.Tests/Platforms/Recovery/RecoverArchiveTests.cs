@@ -159,6 +159,25 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Wal_WithAGapBetweenTwoDirectories_DoesNotEndAsASuccess()
+    {
+        const string Segment = "SELECT pg_walfile_name(pg_current_wal_lsn())";
+        await _lab.Servers.SplitAsync(Kept);
+        var gap = await RunAsync(Lost, Order, Switch, "INSERT INTO orders VALUES (2, 'second')", Segment);
+        var last = await RunAsync(Lost, Switch, "INSERT INTO orders VALUES (3, 'third')", Segment);
+        await Servers.KillAsync(Lost, Cancellation);
+        File.Delete(Path.Combine(WalOf(Lost), gap));
+        Directory.CreateDirectory(_home["tail"]);
+        File.Move(Path.Combine(WalOf(Lost), last), _home[$"tail/{last}"]);
+
+        var run = await _terminal.RecoverAsync([.. Options(WalOf(Lost)), "--from", _home["tail"], "--yes"]);
+
+        Expect(run, 3, "Some of the WAL was not used", gap);
+        Assert.DoesNotContain("Nothing is held back", run.Out, StringComparison.Ordinal);
+        Assert.Equal("39 lost", await ReadShopAsync());
+    }
+
+    [Fact]
     public async Task Wal_OfTwoBranchesOfOneTimeline_IsNotJoined()
     {
         await _lab.Servers.CatchUpAsync(Lost, Kept);
