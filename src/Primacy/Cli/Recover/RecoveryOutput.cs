@@ -152,7 +152,7 @@ internal sealed class RecoveryOutput(CommandCall call)
         }
         foreach (var result in report.Databases.Where(one => one.Committed))
             WriteKeys(result);
-        WriteSentence(string.Join(' ', Summarize(report)));
+        WriteSentence(string.Join(' ', Summarize(report).Concat(DescribeEndOfWal(report))));
         WriteOpenLosses(report.OpenLosses ?? []);
         if (!report.Undo)
             WriteNextSteps(report);
@@ -220,6 +220,10 @@ internal sealed class RecoveryOutput(CommandCall call)
             yield return $"The run in the database {database} failed.";
         if (report is { Undo: false, DryRun: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
             yield return "The alert is resolved.";
+    }
+
+    static IEnumerable<string> DescribeEndOfWal(RecoveryReport report)
+    {
         if (report.Copies is [.., { IsOpenEnded: true }] && report.Databases.Max(one => one.LastCommit) is { } last)
             yield return $"The last commit that was read is from {HumanReadable.Utc(last)}. "
                 + "If your application wrote later, add the missing WAL with a further --from.";
