@@ -1,5 +1,5 @@
 -- Skips 100,000 numbers of each sequence, or fewer where its columns leave less room. Run it with psql in each database
--- of a new primary, as the role for repairs. The rollback keeps the gap. See docs/sequences.md.
+-- of a new primary, as the role for repairs. The rollback keeps the gap. See docs/guides/sequences.md.
 BEGIN;
 SET LOCAL search_path = pg_catalog;
 SET LOCAL lock_timeout = '5s';

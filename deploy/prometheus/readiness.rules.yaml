@@ -10,7 +10,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.cluster }} is not ready for a failover.'
-          runbook_url: http://primacy:9432/docs/failover#obstacles
+          runbook_url: http://primacy:9432/docs/guides/failover#obstacles
 
       - alert: ArchivingFault
         expr: max by (job, cluster, server, obstacle) (primacy_failover_obstacle{obstacle=~"archive-.+"})
@@ -19,4 +19,4 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.cluster }}: {{ $labels.obstacle }} on {{ $labels.server }}.'
-          runbook_url: http://primacy:9432/docs/failover#archiving
+          runbook_url: http://primacy:9432/docs/guides/failover#archiving

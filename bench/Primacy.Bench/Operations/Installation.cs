@@ -24,7 +24,7 @@ internal sealed class Installation(Site site)
 
     string Login => $"'host={string.Join(',', site.Stack.Nodes)} user=postgres'";
 
-    /// <summary>Follows docs/start.md and docs/catch-up.md, and gives the answers of a merge in advance.</summary>
+    /// <summary>Follows docs/start.md and docs/guides/catch-up.md, and gives the answers of a merge in advance.</summary>
     public async Task InstallAsync()
     {
         await InstallPackageAsync(Site.Watcher);
@@ -76,7 +76,7 @@ internal sealed class Installation(Site site)
     public Task WritePasswordAsync() =>
         Systems.RunQuietlyAsync(Site.Watcher, $"umask 077; echo '*:*:*:postgres:{site.SuperuserPassword}' >~/.pgpass");
 
-    /// <summary>Follows "Upgrade" in docs/server.md, and the steps in docs/releases.md.</summary>
+    /// <summary>Follows "Upgrade" in docs/server.md, and the steps in docs/reference/releases.md.</summary>
     public async Task UpgradeServiceAsync()
     {
         _package = site.Options.Package;

@@ -55,7 +55,7 @@ internal sealed partial class OnCall(Site site)
         }
     }
 
-    /// <summary>Follows docs/split.md. Given the choice, the operator keeps the promoted server.</summary>
+    /// <summary>Follows docs/guides/split.md. Given the choice, the operator keeps the promoted server.</summary>
     async Task EndSplitAsync()
     {
         var alerts = string.Join('\n', Firing.Where(one => one.IsSplit).Select(one => one.Description));

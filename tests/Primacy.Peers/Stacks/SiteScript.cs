@@ -1,6 +1,6 @@
 namespace Primacy.Peers.Stacks;
 
-/// <summary>Causes one event between two sites. The operator does what <c>docs/sites.md</c> says.</summary>
+/// <summary>Causes one event between two sites. The operator does what <c>docs/guides/sites.md</c> says.</summary>
 internal sealed class SiteScript(StackRun run, PatroniSiteStack stack, EventResult result)
 {
     /// <summary>The site with the primary before the event. The primary is last.</summary>

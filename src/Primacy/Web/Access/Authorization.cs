@@ -13,7 +13,7 @@ internal sealed class Authorization(
 )
 {
     /// <summary>A path of this service; commands print it with the service's address.</summary>
-    const string HowTo = "See /docs/access.";
+    const string HowTo = "See /docs/guides/access.";
 
     /// <summary>One header each, since browsers read only one challenge per header.</summary>
     static readonly string[] s_challenges = ["Basic realm=\"Primacy\", charset=\"UTF-8\"", "Bearer realm=\"Primacy\""];

@@ -31,7 +31,7 @@ internal sealed class ReceiverRoutes(ReceiverTester tester, MuteService mutes)
     public async Task<IReadOnlyList<ReceiverTestReport>> TestAsync(string? name, Actor actor)
     {
         if (Names.Count == 0)
-            throw new RequestException(404, "No receiver is configured. See /docs/notifications.");
+            throw new RequestException(404, "No receiver is configured. See /docs/guides/notifications.");
         if (name is not null && !Names.Contains(name))
             throw new RequestException(404, $"There is no receiver '{name}'. Receivers: {string.Join(", ", Names)}.");
         try

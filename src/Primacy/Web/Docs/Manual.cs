@@ -41,25 +41,32 @@ internal static partial class Manual
     static readonly FrozenDictionary<string, string> s_moved = new Dictionary<string, string>
     {
         ["branches"] = "design/rows#the-wal-that-a-repair-saves",
-        ["configuration"] = "reference",
-        ["design/access"] = "access",
+        ["compatibility"] = "guides/upgrade",
+        ["configuration"] = "reference/settings",
+        ["design/access"] = "guides/access",
         ["design/connections"] = "design/detection#probing",
         ["design/delivery"] = "design/notifications",
         ["design/discovery"] = "design/kubernetes",
-        ["design/exporter"] = "reference-metrics#scrapes-of-postgresql",
+        ["design/exporter"] = "reference/metrics#scrapes-of-postgresql",
         ["design/forks"] = "design/detection#forks",
         ["design/libraries"] = "",
-        ["design/metrics"] = "reference-metrics#scrapes-of-postgresql",
+        ["design/metrics"] = "reference/metrics#scrapes-of-postgresql",
         ["design/packages"] = "server",
         ["design/plans"] = "design/repair",
         ["design/probing"] = "design/detection#probing",
         ["design/wal"] = "design/decoding#damage-and-holes",
-        ["design/web"] = "access",
+        ["design/web"] = "guides/access",
         ["fences"] = "design/fences#how-a-primary-is-stopped",
-        ["metrics"] = "reference-metrics",
-        ["migration"] = "exporter",
-        ["postgres-exporter"] = "reference-metrics#collectors",
-        ["receivers"] = "reference-receivers",
+        ["kubernetes-install"] = "guides/kubernetes#install",
+        ["metrics"] = "reference/metrics",
+        ["migration"] = "guides/exporter",
+        ["postgres-exporter"] = "reference/metrics#collectors",
+        ["receivers"] = "reference/receivers",
+        ["reference"] = "reference/settings",
+        ["reference-codes"] = "reference/codes",
+        ["reference-metrics"] = "reference/metrics",
+        ["reference-receivers"] = "reference/receivers",
+        ["releases"] = "reference/releases",
         ["verdicts"] = "paged",
     }.ToFrozenDictionary();
 
@@ -84,6 +91,7 @@ internal static partial class Manual
         var verdict = name.StartsWith("verdicts/", StringComparison.Ordinal) ? VerdictCodes.FromSlug(name[9..]) : null;
         return verdict is { } code ? SectionOf(code)
             : s_moved.TryGetValue(name, out var page) ? Root + page
+            : FindFile($"guides/{name}") is { } guide ? AddressOf(guide)
             : null;
     }
 

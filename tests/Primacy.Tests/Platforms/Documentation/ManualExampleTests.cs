@@ -49,7 +49,7 @@ public sealed class ManualExampleTests
     [Fact]
     public void WebConfiguration_IsValid()
     {
-        var example = Assert.Single(ManualText.Examples("access", "web"));
+        var example = Assert.Single(ManualText.Examples("guides/access", "web"));
         var problems = new Problems();
 
         new WebFileReader("web.yaml", "/", problems).Read(new StringReader(example));
@@ -68,7 +68,7 @@ public sealed class ManualExampleTests
         File.Copy(Path.Combine(AlertRulesFile.Directory, AlertRulesFile.Name), directory[AlertRulesFile.Name]);
         await File.WriteAllTextAsync(
             directory["prometheus.yaml"],
-            Assert.Single(ManualText.Examples("prometheus", "prometheus")),
+            Assert.Single(ManualText.Examples("guides/prometheus", "prometheus")),
             TestContext.Current.CancellationToken
         );
 

@@ -152,7 +152,7 @@ public sealed partial class MuteCommandTests : IAsyncLifetime
 
         Assert.Equal(
             $"""
-            primacy: Unknown token. See {_server.Url}docs/access.
+            primacy: Unknown token. See {_server.Url}docs/guides/access.
             primacy: to send a token, use --token-file FILE or set PRIMACY_TOKEN_FILE
 
             """,

@@ -30,7 +30,7 @@ public sealed class ConfigurationDocumentationTests
 
     static readonly string Page = ManualText.All;
 
-    /// <summary>Sections of docs/reference.md whose tables begin with keys.</summary>
+    /// <summary>Sections of docs/reference/settings.md whose tables begin with keys.</summary>
     static readonly string[] KeySections =
     [
         "Top level",
@@ -99,7 +99,7 @@ public sealed class ConfigurationDocumentationTests
 
         Repository.AssertNone(
             from section in KeySections
-            from line in ManualText.Section("reference", section).Split('\n')
+            from line in ManualText.Section("reference/settings", section).Split('\n')
             where line.StartsWith("| `", StringComparison.Ordinal)
             from key in line.Split('|')[1].Split('`').Where((_, index) => index % 2 == 1)
             where !known.Contains(key)

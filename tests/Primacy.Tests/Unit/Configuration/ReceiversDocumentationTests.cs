@@ -7,12 +7,12 @@ using Xunit;
 
 namespace Primacy.Tests.Configuration;
 
-/// <summary>docs/reference-receivers.md documents all keys of all receivers.</summary>
+/// <summary>docs/reference/receivers.md documents all keys of all receivers.</summary>
 public sealed class ReceiversDocumentationTests
 {
     const string KnownKeys = "Known keys: ";
 
-    static readonly string Page = ManualText.Pages["reference-receivers"];
+    static readonly string Page = ManualText.Pages["reference/receivers"];
 
     public static TheoryData<string> Kinds() => [.. ReceiverKinds.All.Select(kind => kind.Key)];
 
@@ -20,7 +20,7 @@ public sealed class ReceiversDocumentationTests
     [MemberData(nameof(Kinds))]
     public void ReceiverKeys_AreDocumentedInTheirSection(string kind)
     {
-        var section = ManualText.Section("reference-receivers", kind);
+        var section = ManualText.Section("reference/receivers", kind);
         var keys = KeysOf(
             $$"""
             receivers: [{ name: r, {{kind}}: { zz: 1 } }]
@@ -56,7 +56,7 @@ public sealed class ReceiversDocumentationTests
     [Fact]
     public void OpsgenieExample_IsValidWithWarning()
     {
-        var problems = Problems(Assert.Single(ManualText.Examples("reference-receivers", "opsgenie")));
+        var problems = Problems(Assert.Single(ManualText.Examples("reference/receivers", "opsgenie")));
 
         Assert.Empty(problems.Errors);
         Assert.Contains(

@@ -50,7 +50,7 @@ public sealed partial class ManualTests
     [Fact]
     public void Pages_AreAllInTheIndex() =>
         Repository.AssertNone(
-            from page in ManualText.Pages.Keys.Except(["README", "kubernetes-install"])
+            from page in ManualText.Pages.Keys.Except(["README"])
             where !ManualText.Pages["README"].Contains($"]({page}.md)", StringComparison.Ordinal)
             select page
         );
@@ -74,25 +74,25 @@ public sealed partial class ManualTests
     [InlineData("verdicts/multiple-primaries", "/docs/paged#multiple-primaries")]
     [InlineData("verdicts/blind.md", "/docs/paged#blind")]
     [InlineData("verdicts", "/docs/paged")]
-    [InlineData("design/access", "/docs/access")]
+    [InlineData("design/access", "/docs/guides/access")]
     [InlineData("design/connections", "/docs/design/detection#probing")]
     [InlineData("design/delivery", "/docs/design/notifications")]
     [InlineData("design/discovery", "/docs/design/kubernetes")]
-    [InlineData("design/exporter", "/docs/reference-metrics#scrapes-of-postgresql")]
+    [InlineData("design/exporter", "/docs/reference/metrics#scrapes-of-postgresql")]
     [InlineData("design/forks", "/docs/design/detection#forks")]
     [InlineData("design/libraries", "/docs/")]
-    [InlineData("design/metrics", "/docs/reference-metrics#scrapes-of-postgresql")]
+    [InlineData("design/metrics", "/docs/reference/metrics#scrapes-of-postgresql")]
     [InlineData("design/packages", "/docs/server")]
     [InlineData("design/plans", "/docs/design/repair")]
     [InlineData("design/probing", "/docs/design/detection#probing")]
     [InlineData("design/wal", "/docs/design/decoding#damage-and-holes")]
-    [InlineData("design/web", "/docs/access")]
-    [InlineData("receivers", "/docs/reference-receivers")]
+    [InlineData("design/web", "/docs/guides/access")]
+    [InlineData("receivers", "/docs/reference/receivers")]
     [InlineData("branches.md", "/docs/design/rows#the-wal-that-a-repair-saves")]
     [InlineData("fences", "/docs/design/fences#how-a-primary-is-stopped")]
-    [InlineData("metrics", "/docs/reference-metrics")]
-    [InlineData("migration", "/docs/exporter")]
-    [InlineData("postgres-exporter", "/docs/reference-metrics#collectors")]
+    [InlineData("metrics", "/docs/reference/metrics")]
+    [InlineData("migration", "/docs/guides/exporter")]
+    [InlineData("postgres-exporter", "/docs/reference/metrics#collectors")]
     public void FindMoved_PageOfEarlierVersion_ReturnsItsSection(string address, string expected)
     {
         var moved = Manual.FindMoved(address);
@@ -101,11 +101,27 @@ public sealed partial class ManualTests
         Assert.True(IsServed(moved!, ""), moved);
     }
 
+    [Fact]
+    public void Pages_OfVersion06_AreServedOrRedirected()
+    {
+        const string Addresses = """
+            README access bitnami by-hand catch-up compatibility concepts exporter failover hooks integrations
+            kubernetes kubernetes-install lost-commits merge notifications paged planned-work prometheus protection
+            reference reference-codes reference-metrics reference-receivers rejoin releases repair restore sequences
+            server sites split start troubleshooting try
+            """;
+
+        Assert.All(
+            Addresses.Split(' ', '\n'),
+            address => Assert.True(IsServed(Manual.FindMoved(address) ?? Manual.Root + address, ""))
+        );
+    }
+
     [Theory]
     [MemberData(nameof(Slugs))]
     public void Verdict_HasSectionThatSaysWhatToDo(string slug)
     {
-        var section = ManualText.Section("paged", slug);
+        var section = ManualText.Section("reference/alerts", slug);
 
         Assert.True(IsServed(Manual.SectionOf(VerdictCodes.FromSlug(slug)!.Value), ""));
         if (VerdictCodes.FromSlug(slug)!.Value.Severity is Severity.Warning or Severity.Critical)
@@ -117,8 +133,8 @@ public sealed partial class ManualTests
 
     /// <summary>Alert names are the only code words that start with a capital letter followed by lower case.</summary>
     [Theory]
-    [InlineData("prometheus")]
-    [InlineData("exporter")]
+    [InlineData("guides/prometheus")]
+    [InlineData("guides/exporter")]
     public void AlertNames_InPage_Exist(string page) =>
         Assert.Subset(
             AlertRulesFile.Read().Alerts.Select(alert => alert.Name).ToHashSet(),

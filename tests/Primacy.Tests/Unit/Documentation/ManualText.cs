@@ -1,16 +1,21 @@
 using System.Text.RegularExpressions;
 using Primacy.Tests.Tidy;
+using Primacy.Web.Docs;
 
 namespace Primacy.Tests.Documentation;
 
 /// <summary>The text of the manual in docs/.</summary>
 static partial class ManualText
 {
-    /// <summary>The pages and their list, by file name without extension.</summary>
+    /// <summary>The guides and the reference, by their path below docs/ without extension.</summary>
     public static IReadOnlyDictionary<string, string> Pages { get; } =
-        Directory
-            .EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md")
-            .ToDictionary(file => Path.GetFileNameWithoutExtension(file), File.ReadAllText);
+        Manual
+            .Files.Where(file => file.StartsWith("docs/", StringComparison.Ordinal) && Path.GetExtension(file) == ".md")
+            .Where(file => !file.StartsWith("docs/design/", StringComparison.Ordinal))
+            .ToDictionary(
+                file => file["docs/".Length..^".md".Length],
+                file => File.ReadAllText(Path.Combine(Repository.Root, file))
+            );
 
     public static string All { get; } = string.Join('\n', Pages.Values);
 

@@ -47,7 +47,7 @@ public sealed class MessageTemplateTests
             TestDeliveries.Of(TestIncidents.ResolvedEvent(Over(Split()))),
             new Uri("https://primacy.example/")
         );
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "reference-receivers.md"));
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/reference/receivers.md"));
 
         Assert.All(TemplatePlaceholders.All, one => Assert.NotEqual("", one.GetValue(notice)));
         Assert.Distinct(TemplatePlaceholders.All.Select(one => one.Name));

@@ -6,7 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Web.Oidc;
 
 /// <summary>
-/// Runs Apache with the configuration of docs/access.md and an OpenID provider that accepts any name.
+/// Runs Apache with the configuration of docs/guides/access.md and an OpenID provider that accepts any name.
 /// </summary>
 sealed class OidcProxy : IDisposable
 {
@@ -86,7 +86,7 @@ sealed class OidcProxy : IDisposable
     /// <summary>Returns the configuration in the documentation.</summary>
     static string Documented()
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "access.md"));
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/guides/access.md"));
         return page.Split("```apache\n")[1].Split("```")[0];
     }
 

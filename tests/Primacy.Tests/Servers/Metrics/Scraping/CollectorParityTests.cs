@@ -73,8 +73,8 @@ public sealed class CollectorParityTests
     [Fact]
     public void Documentation_lists_every_collector_and_every_difference()
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "reference-metrics.md"));
-        var differences = Documentation.ManualText.Section("reference-metrics", "Differences from postgres_exporter");
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/reference/metrics.md"));
+        var differences = Documentation.ManualText.Section("reference/metrics", "Differences from postgres_exporter");
         Repository.AssertNone([
             .. BuiltInCollectors
                 .All.Where(one => !page.Contains($"| `{one.Name}` | {DefaultOf(one)} |"))

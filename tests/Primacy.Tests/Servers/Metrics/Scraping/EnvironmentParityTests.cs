@@ -73,7 +73,7 @@ public sealed class EnvironmentParityTests
         Assert.DoesNotContain(settings.Password!, primacy.Errors, StringComparison.Ordinal);
     }
 
-    /// <summary>The additional metrics of Primacy that docs/reference-metrics.md lists.</summary>
+    /// <summary>The additional metrics of Primacy that docs/reference/metrics.md lists.</summary>
     static readonly string[] Additional =
     [
         "pg_replication_is_replica",

@@ -113,7 +113,7 @@ internal enum DifferenceKind
 }
 
 /// <summary>
-/// An intended difference between the two exporters. docs/reference-metrics.md describes each of them.
+/// An intended difference between the two exporters. docs/reference/metrics.md describes each of them.
 /// </summary>
 /// <param name="Name">The metric's name, or its prefix followed by a star.</param>
 /// <param name="Kind">The kind of the difference.</param>
