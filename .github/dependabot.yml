@@ -6,7 +6,7 @@ updates:
     groups:
       libraries: { update-types: [minor, patch] }
   - package-ecosystem: npm
-    directories: [/eng/grafana, /eng/oidc]
+    directories: [/eng/check/grafana, /eng/install/oidc]
     schedule: { interval: monthly }
     groups:
       test-tools: { patterns: ['*'] }

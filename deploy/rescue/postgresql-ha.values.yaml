@@ -17,7 +17,7 @@ postgresql:
       #   keep-wal mark         Patroni's callbacks: shows the hook to Primacy
       #   keep-wal stop [DATA]  Patroni's before_stop, which precedes a reinit: copies
       #   keep-wal run COMMAND  Bitnami's chart: copies, and runs the image's entry point
-      # No failure keeps the real program from running. eng/pod-manifests puts this file into the manifests, where Helm and
+      # No failure keeps the real program from running. eng/generate/pod-manifests puts this file into the manifests, where Helm and
       # the kubelet would replace two braces, two dollar signs, and the substitution of a command without arguments.
       # dash and BusyBox have the tests -ef and -nt, and the names of WAL files are plain words. Each job runs in a
       # subshell, which keeps its errors and its variables from the real program.

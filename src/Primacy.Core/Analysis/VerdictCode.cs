@@ -44,7 +44,7 @@ internal enum Severity
 /// <summary>Finds the descriptors of verdict codes.</summary>
 internal static class VerdictCodes
 {
-    // Stryker disable all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable all: a static would keep the mutant alive for later tests (eng/check/mutate).
     static readonly VerdictDescriptor Failover = VerdictDescriptor.OfState("failover", Severity.Info, null) with
     {
         Title = (verdict, name) => $"{name(verdict.Primaries[0])} took over from {name(verdict.Subjects[0])}",

@@ -54,7 +54,7 @@ internal sealed record RepairOptions
     /// <summary>An HA manager may replace data that clients have written, although it keeps no copy.</summary>
     public bool RejoinsWithoutCopy { get; init; }
 
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     /// <summary>A repair moves the sequences of the kept primary beyond those of the loser.</summary>
     public bool MovesSequences { get; init; } = true;
 

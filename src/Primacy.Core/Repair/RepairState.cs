@@ -11,7 +11,7 @@ namespace Primacy.Repair;
 /// <param name="Split">The split that automation follows; null if there is none.</param>
 internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRepair> Servers)
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static RepairState Initial { get; } = new(null, []);
 
     /// <summary>The effects that have begun, and whose results are missing.</summary>

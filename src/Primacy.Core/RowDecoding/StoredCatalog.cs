@@ -25,7 +25,7 @@ internal sealed record StoredCatalog(
     /// <summary>Returns null for other catalogs. Their rows accompany those of a listed one.</summary>
     public static StoredCatalog? Find(string name) => ByName.GetValueOrDefault(name);
 
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     static readonly Dictionary<string, StoredCatalog> ByName = new()
     {
         [Relations] = new("table", "relname", "relnamespace"),

@@ -19,7 +19,7 @@ internal sealed record WalFormat(
 )
 {
     /// <summary>All supported versions, in ascending order.</summary>
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static EquatableArray<WalFormat> All { get; } =
     [
         new(13, 0xD106, 8, 0x02, 12, 24),

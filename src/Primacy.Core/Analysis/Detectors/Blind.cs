@@ -5,7 +5,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>Too few members are reachable to determine the state of the cluster.</summary>
 internal static class Blind
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("blind", Severity.Warning, Detect)
         {

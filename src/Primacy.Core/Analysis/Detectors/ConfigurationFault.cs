@@ -6,7 +6,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>The declared members are not the servers of the cluster, so that a split could go undetected.</summary>
 internal static class ConfigurationFault
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("configuration-fault", Severity.Warning, Detect)
         {

@@ -5,7 +5,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A member answers as the primary of another database system.</summary>
 internal static class ForeignPrimary
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("foreign-primary", Severity.Critical, Detect)
         {

@@ -7,7 +7,7 @@ namespace Primacy.Analysis.Detectors;
 /// </summary>
 internal static class Healthy
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } = VerdictDescriptor.OfState("healthy", Severity.None, Detect);
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -10,7 +10,7 @@ namespace Primacy.Analysis.Detectors;
 /// </remarks>
 internal static class IsolatedPrimarySuspected
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("isolated-primary-suspected", Severity.Critical, Detect)
         {

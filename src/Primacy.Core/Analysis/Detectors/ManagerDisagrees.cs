@@ -5,7 +5,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>An HA manager contradicts PostgreSQL.</summary>
 internal static class ManagerDisagrees
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("manager-disagrees", Severity.Warning, Detect)
         {

@@ -6,7 +6,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>Two or more members of the same database system accept writes.</summary>
 internal static class MultiplePrimaries
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("multiple-primaries", Severity.Critical, Detect)
         {

@@ -11,7 +11,7 @@ internal static class NoPrimary
 
     const string Outage = "No reachable member accepts writes";
 
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("no-primary", Severity.Critical, Detect)
         {

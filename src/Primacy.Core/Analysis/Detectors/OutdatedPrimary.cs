@@ -8,7 +8,7 @@ internal static class OutdatedPrimary
     /// <summary>Servers that fail together do not answer their last probes at the same time.</summary>
     static readonly TimeSpan OutlastedAfter = TimeSpan.FromSeconds(5);
 
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("outdated-primary", Severity.Critical, Detect)
         {

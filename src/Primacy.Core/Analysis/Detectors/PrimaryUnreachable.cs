@@ -11,7 +11,7 @@ internal static class PrimaryUnreachable
     /// <summary>A shorter time without a message is normal even for a busy primary.</summary>
     public static TimeSpan PauseMax => TimeSpan.FromSeconds(3);
 
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("primary-unreachable", Severity.Warning, Detect)
         {

@@ -6,7 +6,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A standby neither streams from the primary nor replays from an archive, or is down.</summary>
 internal static class ReplicationBroken
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("replication-broken", Severity.Warning, Detect)
         {

@@ -5,7 +5,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A pgpool opens no new sessions, although the cluster has a primary.</summary>
 internal static class RouterUnavailable
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("router-unavailable", Severity.Warning, Detect)
         {

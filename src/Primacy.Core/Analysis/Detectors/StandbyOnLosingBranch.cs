@@ -8,7 +8,7 @@ namespace Primacy.Analysis.Detectors;
 /// </summary>
 internal static class StandbyOnLosingBranch
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("standby-on-losing-branch", Severity.Critical, Detect)
         {

@@ -6,7 +6,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A new primary was just promoted, and the former one is shutting down or rejoining as a standby.</summary>
 internal static class SwitchoverInProgress
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         VerdictDescriptor.OfState("switchover-in-progress", Severity.Info, Detect);
 

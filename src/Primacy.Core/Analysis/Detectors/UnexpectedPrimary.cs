@@ -5,7 +5,7 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A member of a standby cluster is a primary, while the source of the cluster may still have one.</summary>
 internal static class UnexpectedPrimary
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("unexpected-primary", Severity.Critical, Detect)
         {

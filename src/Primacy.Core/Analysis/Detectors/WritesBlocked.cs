@@ -10,7 +10,7 @@ namespace Primacy.Analysis.Detectors;
 /// </remarks>
 internal static class WritesBlocked
 {
-    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/mutate).
+    // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("writes-blocked", Severity.Critical, Detect)
         {

@@ -48,7 +48,7 @@ public sealed class AlertRulesTests
 
     /// <summary>
     /// Checks the unit tests by mutating each alert: they must fail if it never fires, always fires, or fires without
-    /// its delay. eng/mutate runs this.
+    /// its delay. eng/check/mutate runs this.
     /// </summary>
     [Theory]
     [Trait("Category", "Mutation")]

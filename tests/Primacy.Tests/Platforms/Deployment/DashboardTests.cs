@@ -102,14 +102,14 @@ public sealed class DashboardTests
         Assert.Equal(type, Assert.Single((YamlSequenceNode)root[list])["type"].ToString());
     }
 
-    /// <summary>The script eng/dashboards fetches Grafana's schema.</summary>
+    /// <summary>The script eng/check/dashboards fetches Grafana's schema.</summary>
     [Fact]
     public async Task Dashboards_match_Grafanas_schema()
     {
         Assert.SkipUnless(OnPath("npm"), "npm is not installed, which fetches Grafana's schema");
 
         using var check = Process.Start(
-            new ProcessStartInfo(Path.Combine(Repository.Root, "eng", "dashboards"))
+            new ProcessStartInfo(Path.Combine(Repository.Root, "eng", "check", "dashboards"))
             {
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,

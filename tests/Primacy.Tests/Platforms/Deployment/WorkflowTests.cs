@@ -11,7 +11,7 @@ public sealed class WorkflowTests
     [Fact]
     public async Task Workflows_AreAcceptedByActionlint()
     {
-        var result = await new Command(Path.Combine(Repository.Root, "eng", "actionlint"))
+        var result = await new Command(Path.Combine(Repository.Root, "eng", "check", "actionlint"))
             .WithValidation(CommandResultValidation.None)
             .ExecuteBufferedAsync(TestContext.Current.CancellationToken);
 

@@ -21,7 +21,7 @@ public sealed class PatroniPodHookTests
     {
         if (StackRun.Obstacle(PeerKind.Patroni) is { } reason)
             Assert.Skip(reason);
-        Assert.SkipWhen(Patroni is null, "PRIMACY_PATRONI names no Patroni (see eng/patroni)");
+        Assert.SkipWhen(Patroni is null, "PRIMACY_PATRONI names no Patroni (see eng/install/patroni)");
         await using var hosts = new StackHosts(TestContext.Current.CancellationToken);
         var stack = new PodStack(hosts);
         await hosts.CreateAsync();
@@ -54,7 +54,7 @@ public sealed class PatroniPodHookTests
     [Fact]
     public async Task Patroni_RunByHandWithAnOption_GetsItsArguments_AndLeavesTheRunningSettingsAlone()
     {
-        Assert.SkipWhen(Patroni is null, "PRIMACY_PATRONI names no Patroni (see eng/patroni)");
+        Assert.SkipWhen(Patroni is null, "PRIMACY_PATRONI names no Patroni (see eng/install/patroni)");
         var cancellation = TestContext.Current.CancellationToken;
         using var home = new TemporaryDirectory();
         await File.WriteAllTextAsync(home["script"], EmbeddedFiles.ReadText("hooks/keep-wal"), cancellation);

@@ -167,7 +167,7 @@ public sealed class CurrentKubernetesTests(CurrentControlPlane kube) : IClassFix
     static JsonObject Parse(string json) => JsonNode.Parse(json)!.AsObject();
 }
 
-/// <summary>The control plane that <c>eng/kubernetes</c> installs.</summary>
+/// <summary>The control plane that <c>eng/install/kubernetes</c> installs.</summary>
 public sealed class CurrentControlPlane : IAsyncLifetime
 {
     ControlPlane? _plane;
@@ -177,7 +177,7 @@ public sealed class CurrentControlPlane : IAsyncLifetime
     {
         get
         {
-            Assert.SkipWhen(_plane is null, $"{ControlPlane.Current} names no control plane (see eng/kubernetes)");
+            Assert.SkipWhen(_plane is null, $"{ControlPlane.Current} names no control plane (see eng/install/kubernetes)");
             return _plane;
         }
     }

@@ -96,7 +96,7 @@ public sealed class DecodedTypeTests
     public async Task Merge_TypesOfPgvector_AreEqual()
     {
         var directory = Environment.GetEnvironmentVariable("PRIMACY_PGVECTOR");
-        Assert.SkipWhen(directory is null, "needs PRIMACY_PGVECTOR, which eng/pgvector prints");
+        Assert.SkipWhen(directory is null, "needs PRIMACY_PGVECTOR, which eng/install/pgvector prints");
         var embedding = string.Join(',', Enumerable.Range(0, 1536).Select(n => $"0.{n}"));
         var script = await File.ReadAllLinesAsync(Directory.GetFiles(directory, "*.sql").Single(), Cancellation);
         await AssertEqualAsync(

@@ -75,7 +75,7 @@ public sealed class HypertableTests
     static async Task<MergeLab> StartAsync()
     {
         var directory = Environment.GetEnvironmentVariable("PRIMACY_TIMESCALEDB");
-        Assert.SkipWhen(directory is null, "needs PRIMACY_TIMESCALEDB, which eng/timescaledb prints");
+        Assert.SkipWhen(directory is null, "needs PRIMACY_TIMESCALEDB, which eng/install/timescaledb prints");
         var search = new PostgresSearch(ServerAccount.Choose());
         var binaries = await search.InspectAsync(directory, TestContext.Current.CancellationToken);
         Assert.NotNull(binaries);

@@ -31,7 +31,7 @@ public sealed class Browser : IAsyncLifetime
         _browser = await _playwright.Chromium.LaunchAsync(
             new BrowserTypeLaunchOptions
             {
-                ExecutablePath = Path.Combine(Repository.Root, "eng", "chromium"),
+                ExecutablePath = Path.Combine(Repository.Root, "eng", "testing", "chromium"),
                 Headless = true,
                 Timeout = 2 * PatienceMilliseconds,
                 Args =
