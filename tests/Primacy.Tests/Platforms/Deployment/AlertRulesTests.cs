@@ -8,7 +8,7 @@ namespace Primacy.Tests.Deployment;
 /// <summary>Tests the alerting rules of deploy/prometheus with promtool and checks their annotations.</summary>
 public sealed class AlertRulesTests
 {
-    /// <summary>The page with all alerts. The rules use the address of Primacy in prometheus.yaml.</summary>
+    /// <summary>The page that alerts link to. The rules use the address of Primacy in prometheus.yaml.</summary>
     const string Manual = "http://primacy:9432/docs/paged";
 
     public static TheoryData<string> Names => [.. AlertRulesFile.Read().Alerts.Select(alert => alert.Name)];
@@ -74,8 +74,13 @@ public sealed class AlertRulesTests
         Assert.StartsWith(Manual, alert.Runbook, StringComparison.Ordinal);
         Assert.Contains(
             $"| [`{name}`]({alert.Runbook[Manual.Length..]}) | {alert.Severity} |",
-            ManualText.Pages["paged"],
+            ManualText.Pages["reference/alerts"],
             StringComparison.Ordinal
+        );
+        Assert.Contains(
+            $"## {alert.Runbook[Manual.Length..].TrimStart('#')}\n",
+            ManualText.Pages["paged"],
+            StringComparison.OrdinalIgnoreCase
         );
     }
 
