@@ -161,7 +161,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         Output.WriteEvent(
             "hook",
             "blue",
-            $"The last commits of {Name(Primary)} are saved, as by Primacy's hook before a rewind."
+            $"The demo saves the last commits of {Name(Primary)}, as Primacy's hook does before a rewind."
         );
         await RunOnMemberAsync([.. rescue, .. access]);
     }

@@ -236,7 +236,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var missing = count - merged;
         var applied = HumanReadable.Count(merged - skipped, "transaction");
         var back =
-            $"The merge has brought back {applied} of {losers}{(skipped > 0 ? $", and left out {skipped}" : "")}.";
+            $"The merge has brought back {applied} of {losers}{(skipped > 0 ? $", and skipped {skipped}" : "")}.";
         if (missing <= 0)
             return merged == 0 ? $"Writes of {losers} may be missing on {kept}."
                 : isFinal ? back

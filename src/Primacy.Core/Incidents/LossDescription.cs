@@ -226,7 +226,7 @@ internal static class LossDescription
         var action =
             loss.Merges.Sum(merge => merge.Held) is > 0 and var held
                 ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
-            : loss.Branch.RecoveryTarget is not null ? "Choose the transactions that stay out, and get the others back"
+            : loss.Branch.RecoveryTarget is not null ? "Choose the transactions to skip, and get the others back"
             : "Get the rows back";
         return (StepOf(loss), loss.FindSource()) switch
         {

@@ -82,7 +82,7 @@ internal sealed class Story(
                 Evidence = [.. subjects.Where(member => member.State is null).Select(MemberEvidence.Unanswered)],
             };
         if (verdict.Code is VerdictCode.IsolatedPrimarySuspected && subjects.Any(MayStillAcceptWrites))
-            return new Detection.Undetermined("a former primary may still accept writes");
+            return new Detection.Undetermined("an old primary may still accept writes");
         if (verdict.Code is VerdictCode.OutdatedPrimary && subjects.Any(MayStillServeClients))
             return new Detection.Undetermined("the outdated server may still serve clients");
         return detection;

@@ -39,7 +39,7 @@ internal static class LossEvidence
             _ => " Commits that the export lacks cannot be ruled out.",
         };
         var skipped = loss.Merges.Sum(merge => merge.Skipped) is > 0 and var count
-            ? $", and left out {count} as the operator chose"
+            ? $", and skipped {count} as the operator chose"
             : "";
         return new(LossEnding.Merged, $"The merge has brought back {applied} of {loss.Instance}{skipped}.{rest}");
     }

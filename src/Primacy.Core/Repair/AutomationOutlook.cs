@@ -11,7 +11,7 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
     bool HasQuorum => view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum);
 
     string Stops =>
-        $"Primacy stops the writes on the {(HasQuorum ? "primary that is not the leader" : "wrong primary")}";
+        $"Primacy stops the writes on the {(HasQuorum ? "primary that is not the leader" : "second primary")}";
 
     public EquatableArray<SplitOutlook> Describe() =>
         [

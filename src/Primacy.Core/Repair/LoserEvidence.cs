@@ -178,7 +178,7 @@ internal sealed class LoserEvidence(
     Objection AwaitDeparture() =>
         new(
             ObjectionCodes.Incumbent,
-            $"The promotion of {keep.Instance} may be a drill: no quorum, router or majority has left the former primary.",
+            $"The promotion of {keep.Instance} may be a drill: no quorum, router or majority has left the old primary.",
             IsTransient: !RouterWait.IsOver(view, split, context.Options)
         );
 

@@ -96,7 +96,7 @@ internal static class PruneCommand
         if (report.Entries.Any(one => one.State is "open-loss"))
             yield return "The data of an open loss stays until 'primacy recover' or 'primacy dismiss' closes the loss.";
         if (report.Entries.Any(one => one.State is "unmerged" or "spare" && one.FreedBytes < one.Bytes))
-            yield return "Unmerged data may be the only copy, also of transactions that a merge has left out. "
+            yield return "Unmerged data may be the only copy, also of transactions that a merge has skipped. "
                 + "To delete it, name the cluster and add --force.";
     }
 

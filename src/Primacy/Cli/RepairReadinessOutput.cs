@@ -11,7 +11,7 @@ internal static class RepairReadinessOutput
         screen.Line($"{ConsoleOutput.Sanitize(report.Cluster)}: {(report.Ready ? "ready" : "not ready")} for a repair");
         foreach (var member in report.Requirements.GroupBy(one => one.Instance))
         {
-            screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} becomes the wrong primary:");
+            screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} becomes a second primary:");
             foreach (var one in member)
                 screen.Line($"    {one.State, -8} {one.Name, -10} {ConsoleOutput.Sanitize(one.Detail)}");
         }

@@ -59,7 +59,7 @@ internal sealed class PairQuestion(
     public static string DescribeChance(int pairs, double chance)
     {
         var expected = Math.Min(pairs, (long)Math.Round(chance, MidpointRounding.AwayFromZero));
-        return $"Chance alone would give {(expected == 0 ? "none" : $"about {expected}")}.";
+        return $"Expected by chance: {(expected == 0 ? "none" : $"about {expected}")}.";
     }
 
     static MergeQuestion Create(string finding, IReadOnlyList<QuestionItem> items) =>
@@ -69,8 +69,8 @@ internal sealed class PairQuestion(
             "",
             items.Sum(one => one.Transactions.Count),
             [
-                new(1, "Yes: leave them out for good", string.Join('\n', items.Select(one => one.Same))),
-                new(2, "No: each is other work", string.Join('\n', items.Select(one => one.Other))),
+                new(1, "Yes: skip them as duplicates", string.Join('\n', items.Select(one => one.Same))),
+                new(2, "No: they are different work", string.Join('\n', items.Select(one => one.Other))),
             ]
         )
         {

@@ -150,7 +150,7 @@ internal static class EventSummary
             return "Nothing was merged.";
         var others = ListCounts(
             (loss.Merges.Sum(one => one.Held), "held back or undone"),
-            (loss.Merges.Sum(one => one.Skipped), "entered again or left out by a decision")
+            (loss.Merges.Sum(one => one.Skipped), "entered again or skipped by a decision")
         );
         return $"{HumanReadable.Count(loss.Merges.Sum(one => one.Carried), "transaction")}, "
             + $"as of {HumanReadable.Utc(loss.Merges.Max(one => one.At))}."

@@ -66,7 +66,7 @@ public sealed class FencedSplitTests
 
         Assert.EndsWith("Still missing after the merge: 1.", during.Headline, StringComparison.Ordinal);
         Assert.EndsWith(
-            "1 transaction is not on b. The merge has brought back 2 transactions of a, and left out 2.",
+            "1 transaction is not on b. The merge has brought back 2 transactions of a, and skipped 2.",
             after.Headline,
             StringComparison.Ordinal
         );

@@ -23,7 +23,7 @@ internal static class IsolatedPrimarySuspected
     {
         if (view.Primaries is not [var primary])
             return view.UnreachablePrimaries.Count > 1
-                ? new Detection.Undetermined("more than one former primary is unreachable")
+                ? new Detection.Undetermined("more than one old primary is unreachable")
                 : Detection.None;
         if (view.PossiblyWritablePrimaries.Count == 0)
             return Detection.None;

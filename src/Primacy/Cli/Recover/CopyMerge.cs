@@ -241,7 +241,7 @@ internal sealed class CopyMerge(
             var (ready, skipped) = (results.Sum(one => one.Applied), results.Sum(one => one.Skipped));
             var all = HumanReadable.Count(ready + skipped + results.Sum(one => one.Held), "transaction");
             var answer = await dialog.ChooseAsync(
-                $"Apply {ready} of {all} to {primary.Name}{(skipped > 0 ? $", and leave out {skipped}" : "")}?",
+                $"Apply {ready} of {all} to {primary.Name}{(skipped > 0 ? $", and skip {skipped}" : "")}?",
                 merges.Exists(one => one.HasChoices) ? ["show", "decide"] : ["show"]
             );
             switch (answer)

@@ -71,7 +71,7 @@ internal sealed class DatabaseMerge(
         _implied.AddRange(result.ImpliedDecisions);
         if (result.ImpliedDecisions is not [])
             new RecoveryOutput(call).WriteSentence(
-                $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will stay out by the decision "
+                $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will be skipped by the answer "
                     + "'repeated': the primary has equal rows with the same unique key."
             );
         if (fresh is not [] || result.ImpliedDecisions is not [])

@@ -47,7 +47,7 @@ internal sealed class LossWait(CommandCall call, RecoveryDialog dialog, Recovery
         {
             AwaitedStep.Start => "for the service to connect to the members",
             AwaitedStep.Ledger => "for the end of the split or failover, which shows what is lost",
-            AwaitedStep.Rejoin => "for the former primary to rejoin, so that Primacy can fetch its WAL",
+            AwaitedStep.Rejoin => "for the old primary to rejoin, so that Primacy can fetch its WAL",
             _ => "for Primacy to fetch and decode the lost WAL",
         };
 

@@ -78,8 +78,8 @@ internal sealed class QuestionDialog(CommandCall call)
             _screen.Paragraph(choice.Label, $"  {choice.Number}) ");
         var numbers = string.Join('/', question.Choices.Select(choice => choice.Number));
         _screen.Paragraph(
-            $"Skip: hold back {HumanReadable.Count(question.Transactions, "transaction")} for now. "
-                + "'done' skips all questions.",
+            $"Answer later: hold back {HumanReadable.Count(question.Transactions, "transaction")} for now. "
+                + "'done' ends the questions.",
             "  s) "
         );
         while (true)
@@ -96,7 +96,7 @@ internal sealed class QuestionDialog(CommandCall call)
                 return answer;
             if (answer is "show")
                 _output.WriteQuestion(question);
-            _screen.Line("Type the number of an answer, show for the full text, s to skip, or q to quit.");
+            _screen.Line("Type the number of an answer, show for the full text, s to answer later, or q to quit.");
             if (IsReference(question.Subject))
                 _screen.Line("For a table that is not listed, type: reference TABLE.COLUMN PARENT.KEY");
         }
@@ -124,8 +124,8 @@ internal sealed class QuestionDialog(CommandCall call)
     {
         var offersAll = !page.IsAboutPairs || page.Chance < ChanceMax;
         _screen.Paragraph(
-            "The same work stays out for good, and the rest counts as other work. "
-                + $"If you skip this question, {QuestionOutput.DescribeDefault(page)}."
+            "Primacy skips those that you name as duplicates. The rest is different work. "
+                + $"Without an answer ('skip'), {QuestionOutput.DescribeDefault(page)}."
         );
         var words = $"{(offersAll ? "all/" : "")}none/1,3-5{(page.IsAboutPairs ? "/show" : "")}/skip/done";
         while (true)

@@ -31,7 +31,7 @@ internal sealed class RecoveryDialog(CommandCall call)
         while (true)
         {
             var answer = await _prompt.AskAsync(
-                $"Which transactions stay out?{(proposal is "" ? "" : $" [{proposal}]")}"
+                $"Which transactions should be skipped?{(proposal is "" ? "" : $" [{proposal}]")}"
             );
             var text = RequireAnswer(answer) is not "" and var typed ? typed : proposal;
             var choice = text is "" ? null : TransactionChoice.Parse(text);

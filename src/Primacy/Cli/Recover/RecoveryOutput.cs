@@ -80,8 +80,8 @@ internal sealed class RecoveryOutput(CommandCall call)
         );
         if (result.Tables.Any(one => one.NewKeys > 0))
             WriteSentence(
-                "Rows with a new key get the highest keys of their table. Where the highest ID means the latest "
-                    + "state, as in a list of consents, these old rows will overrule newer ones."
+                "Some lost rows get a new ID, the highest in their table. If your application takes the highest "
+                    + "ID for the latest state, it will prefer these old rows to newer ones."
             );
         if (result.Omitted is { } omitted)
             WriteSentence($"Omitted by a decision: {omitted}");
@@ -94,7 +94,7 @@ internal sealed class RecoveryOutput(CommandCall call)
         string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
         var partly = ShowsAll || tables.Length <= 2 ? string.Join(", ", tables) : $"{tables.Length} tables";
         WriteSentence(
-            "Repeated work is not found, and will exist twice, if its content differs or is common."
+            "If users re-entered lost data, check for duplicates: Primacy may miss some."
                 + (tables is [] ? "" : $" Only a part of the rows was compared in {partly}.")
         );
     }
@@ -105,7 +105,7 @@ internal sealed class RecoveryOutput(CommandCall call)
             _screen.Paragraph(
                 $"Writes to these tables in {result.Database} will wait about "
                     + $"{HumanReadable.Count((long)Math.Ceiling(result.ExpectedWaitSeconds), "second")}. "
-                    + "If it takes much longer, the run gives way and changes nothing."
+                    + "If it takes much longer, Primacy rolls back and changes nothing."
             );
     }
 
@@ -118,7 +118,7 @@ internal sealed class RecoveryOutput(CommandCall call)
             );
 
         static string Mark(ChangedRow row) =>
-            row.Skipped ? " (stays out)"
+            row.Skipped ? " (skipped)"
             : row.Held ? " (held back)"
             : "";
     }
@@ -126,11 +126,11 @@ internal sealed class RecoveryOutput(CommandCall call)
     public void WriteMissing(CopyReport copy)
     {
         var warning = copy.Databases.Any(one => one.Skipped > 0 || one.NeedsChoice)
-            ? ", but none of a transaction that stays out"
+            ? ", except those of skipped transactions"
             : "";
         _screen.Section(
             RecoverOptions.ReadMergeOptions(call).AreDefinitionsApplied
-                ? $"These changes count as repeated by you{warning}:"
+                ? $"Primacy assumes that you have repeated these changes{warning}:"
                 : $"These changes cannot be applied. Repeat those that you need{warning}:",
             copy.NotApplied
         );
@@ -213,9 +213,9 @@ internal sealed class RecoveryOutput(CommandCall call)
         if (report.Held > 0)
             yield return $"{TransactionsAre(report.Held)} {(report.Undo ? "not undone" : "held back")}.";
         if (report.Skipped > 0 && report.Databases.Any(one => one is { Committed: false, ChangesChoice: true }))
-            yield return $"{Transactions(report.Skipped)} would be left out for good.";
+            yield return $"{Transactions(report.Skipped)} would be skipped.";
         else if (report.Skipped > 0)
-            yield return $"{TransactionsAre(report.Skipped)} left out for good.";
+            yield return $"{TransactionsAre(report.Skipped)} skipped.";
         foreach (var database in failed)
             yield return $"The run in the database {database} failed.";
         if (report is { Undo: false, DryRun: false, OpenLosses: { } open } && open.All(loss => loss.Merged))
@@ -237,7 +237,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     {
         if (report.Databases.Any(one => one.NeedsChoice))
             _screen.Paragraph(
-                "To get the others back, name the transactions that stay out with --skip ID,... "
+                "To get the others back, name the unwanted transactions with --skip ID,... "
                     + "or repeat this in a terminal without --yes."
             );
         else if (RecoverOptions.IsHtml(call) && report.Held > 0)
@@ -247,7 +247,7 @@ internal sealed class RecoveryOutput(CommandCall call)
         else if (report.Held > 0)
             _screen.Paragraph(
                 "To see the rows that are held back, add --dry-run --show, or --output csv. Remove the cause and "
-                    + "repeat this, or leave their transactions out for good with --skip ID,..."
+                    + "repeat this, or skip their transactions with --skip ID,..."
             );
         if (!RecoverOptions.WritesFile(call) && (report.Held > 0 || report is { Committed: true, Applied: > 0 }))
             _screen.Line($"To review: {FurtherCommands.Report(call)}");

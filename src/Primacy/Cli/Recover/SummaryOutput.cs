@@ -26,8 +26,8 @@ internal sealed partial class SummaryOutput(CommandCall call)
                 + (result.Tables is [] ? "" : $", in {ListLargest(tables, (name, _) => name)}")
         );
         WriteCount(result.Earlier, "came back with an earlier merge");
-        WriteCount(result.Skipped, "will stay out, as entered again or by your choice");
-        WriteCount(result.Held, "can wait for a decision:");
+        WriteCount(result.Skipped, "will be skipped (entered again, or by your choice)");
+        WriteCount(result.Held, "will be held back until you decide:");
         WriteWaiting(result);
         _screen.Section(
             "Primacy proposes:",
@@ -64,8 +64,8 @@ internal sealed partial class SummaryOutput(CommandCall call)
         {
             Proposal.Sum => "add both changes where",
             Proposal.Clock => "keep the later time where",
-            Proposal.Unique => $"leave out {pairs};",
-            _ => $"let {pairs} wait;",
+            Proposal.Unique => $"skip {pairs};",
+            _ => $"hold back {pairs};",
         };
         return Shorten($"{subject}: {action} {proposal.Evidence}");
     }

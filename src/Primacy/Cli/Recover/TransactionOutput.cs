@@ -140,9 +140,9 @@ internal sealed class TransactionOutput(CommandCall call)
             transaction switch
             {
                 { Fate: Fates.Waiting } => $"held back: {transaction.Reason}",
-                { Fate: Fates.Repeated } => "stays out: entered again",
-                { Fate: Fates.Skipped, DecidedBy: { } user } => $"stays out: decided by {user}",
-                { Fate: Fates.Skipped } => "stays out",
+                { Fate: Fates.Repeated } => "skipped: entered again",
+                { Fate: Fates.Skipped, DecidedBy: { } user } => $"skipped: decided by {user}",
+                { Fate: Fates.Skipped } => "skipped",
                 _ => transaction.Fate,
             }
         );

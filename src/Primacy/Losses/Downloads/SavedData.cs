@@ -228,7 +228,7 @@ internal sealed class SavedData(
         }
         catch (TimeoutException)
         {
-            return "The WAL of the former primary is not decoded yet. Repeat the export later.";
+            return "The WAL of the old primary is not decoded yet. Repeat the export later.";
         }
     }
 

@@ -186,7 +186,7 @@ internal sealed record IncidentMessage
         {
             if (KeepOf(incident.Verdict) is { } keep)
                 yield return new("Keep", keep, FactKind.Keep);
-            var merged = incident.MergedCommits > 0 ? $", less {incident.MergedCommits} merged or left out" : "";
+            var merged = incident.MergedCommits > 0 ? $", less {incident.MergedCommits} merged or skipped" : "";
             if (LossOf(incident.Verdict) is { } loss)
                 yield return new("Would be lost", loss + merged);
             if (incident.Cluster != TestIncident.Cluster && RunbookOf(incident.Code, page) is { } runbook)

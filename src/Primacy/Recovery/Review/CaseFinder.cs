@@ -10,8 +10,8 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
 
     static readonly ChoiceDraft LeaveOut = new(
         "skip",
-        "Leave out",
-        "Nothing of these lost transactions is applied. Work that depends on them keeps waiting."
+        "Skip this work",
+        "None of these lost transactions is applied. Work that depends on them keeps waiting."
     );
 
     readonly List<CaseDraft> _cases = [];
@@ -62,7 +62,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         return new(
             new(ReviewCase.Conflict, first.Table, question, ids)
             {
-                Notes = rest is [] ? [] : ["The lost work also wrote other rows. If it was done again, leave it out."],
+                Notes = rest is [] ? [] : ["The lost work also wrote other rows. If it was done again, skip it."],
             },
             first.Step,
             [first with { Before = before, Lost = lost }, .. rest],
@@ -140,7 +140,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             "referred-to" => "This lost work deletes a row that is still in use.",
             "dependent" or "overwrites" => "This lost work builds on other work that is not applied.",
             _ => "This lost work cannot be applied as the database is now.",
-        } + " It waits until that is corrected, or until it is left out.";
+        } + " It waits until that is corrected, or until it is skipped.";
 
     string TableOf(long id) =>
         work.Transactions[id].Table is [_, ..] table ? table : work.Rows[id].FirstOrDefault()?.Table ?? "";

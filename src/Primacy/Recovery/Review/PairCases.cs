@@ -58,7 +58,7 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
 
     static ChoiceDraft[] ListChoices(string same, string other, JsonObject? facts) =>
         [
-            new(same, "The same work", "The lost work is left out, and the newer rows stay.", facts) { Code = "same" },
+            new(same, "The same work", "The lost work is skipped, and the newer rows stay.", facts) { Code = "same" },
             new(other, "Different work", "The lost work is applied beside the newer rows.", facts)
             {
                 Code = "distinct",

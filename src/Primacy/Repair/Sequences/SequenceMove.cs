@@ -20,7 +20,7 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
     /// <summary>Sequences that are not suited for a gap. Leaving them out is not a failure.</summary>
     readonly List<(string Name, string Reason)> _skipped = [];
 
-    string LacksRight => $"Primacy's role lacks a right ({PlatformAdvice.Grant(inPods)})";
+    string LacksRight => $"Primacy's role lacks a privilege ({PlatformAdvice.Grant(inPods)})";
 
     public bool HasMoved => _moved.Count > 0;
 

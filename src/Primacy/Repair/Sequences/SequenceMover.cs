@@ -66,7 +66,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         var isSwitchover = IsSwitchoverAsync(primary, fork, deadline.Token);
         var databases = await ListDatabasesAsync(primary, move, deadline.Token);
         if (await isSwitchover)
-            return new(true, $"{primary.Instance} needs no gap: it has all WAL up to the former primary's shutdown.");
+            return new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown.");
         DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options))];
         foreach (var round in Enum.GetValues<GapRound>())
             await Parallel.ForEachAsync(

@@ -58,6 +58,6 @@ internal sealed class MergeRoutes(ClusterLookup clusters, LossRegistry losses, I
     static string Describe(CommittedMerge merge) =>
         $"{HumanReadable.Count(merge.Applied, "transaction")} in {merge.Database} on {merge.Server}"
         + (merge.Held > 0 ? $"; {merge.Held} held back" : "")
-        + (merge.Skipped > 0 ? $"; {merge.Skipped} left out" : "")
+        + (merge.Skipped > 0 ? $"; {merge.Skipped} skipped" : "")
         + $" (role {merge.Role}{(merge.Account is { } account ? $", system user {account}" : "")}).";
 }

@@ -110,7 +110,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         var run = await recovery;
         Assert.True(run.Exit == 0, run.Out + run.Error);
-        Assert.Contains("for the former primary to rejoin", run.Error, StringComparison.Ordinal);
+        Assert.Contains("for the old primary to rejoin", run.Error, StringComparison.Ordinal);
         Assert.Equal("1|paid\n2|open\n3|lost\n", await _server.ShellAsync(_server.Psql(2, "TABLE orders ORDER BY id")));
     }
 

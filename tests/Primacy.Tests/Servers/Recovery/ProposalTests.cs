@@ -111,7 +111,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     [Fact]
     public async Task Pairs_ThatARunWithoutRowsHasLeftOut_CanBeOpenedAgain()
     {
-        Expect(await RecoverAsync("reopened", [], "y"), 0, "3 transactions are left out");
+        Expect(await RecoverAsync("reopened", [], "y"), 0, "3 transactions are skipped");
 
         Expect(await RecoverAsync("reopened", ["--skip", "none"], "1", "done", "y"), 3, "3 transactions are held back");
     }
@@ -218,7 +218,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
 
         var run = await RecoverAsync("chance", [], "all", "1", "skip", "y");
 
-        Expect(run, 3, "Chance alone would give about 13", "[none/1,3-5/", "1 transaction is left out");
+        Expect(run, 3, "Expected by chance: about 13", "[none/1,3-5/", "1 transaction is skipped");
         AssertFitsOnScreen(Operator.Output.Split("The current primary has")[1].Split("/done]")[0]);
         Assert.Equal("67", await Lab.RunAsync(Kept, "chance", "SELECT count(*) FROM topup"));
     }

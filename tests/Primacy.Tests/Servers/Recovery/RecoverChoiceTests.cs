@@ -82,18 +82,18 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         Expect(await RunAsync("--yes", "--skip", "1"), 1, "no transaction 1");
         Assert.Equal("5 35", await Servers.QueryAsync(Kept, Content));
 
-        Expect(await RunAsync("--yes", "--skip", $"{second}, {deletion}"), 3, "2 transactions are left out for good");
+        Expect(await RunAsync("--yes", "--skip", $"{second}, {deletion}"), 3, "2 transactions are skipped");
         Expect(await RunAsync("--yes"), 3, "both sides changed public.products.stock");
         Expect(await RunAsync("--yes", "--skip", first), 1, "an earlier merge has applied");
-        Expect(await _terminal.RecoverAsync([.. Target, "--skip", third], "y"), 0, "and leave out 3?");
+        Expect(await _terminal.RecoverAsync([.. Target, "--skip", third], "y"), 0, "and skip 3?");
         await _lab.MergeAsync("postgres");
         Expect(await RunAsync("--undo", "--yes"), 0);
-        Expect(await RunAsync("--yes"), 0, "3 transactions are left out");
+        Expect(await RunAsync("--yes"), 0, "3 transactions are skipped");
         Assert.Equal("5 35 1", await Servers.QueryAsync(Kept, Content));
 
         // A failover that loses the merge leaves the primary like this.
         await Servers.RunAsync(Kept, """DROP SCHEMA primacy_merge CASCADE; DELETE FROM "Orders" """);
-        Expect(await RunAsync("--yes"), 0, "3 transactions are left out");
+        Expect(await RunAsync("--yes"), 0, "3 transactions are skipped");
         Assert.Equal("5 35 1", await Servers.QueryAsync(Kept, Content));
 
         const string Typed = "[Postgres]  # the shop\nAdd \"Products\".Stock;\nPlain orders.id, orders.note\n[shpo]";
@@ -126,8 +126,8 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         Expect(await _terminal.RecoverAsync([.. orders, "--yes"]), 3, "public.customers -5", "--skip ID");
         Assert.Equal("5 40", await Servers.QueryAsync(Kept, Content));
         var run = await _terminal.RecoverAsync(orders, "all", "", "y");
-        Expect(run, 0, $"stay out? [{mistake}]", "1 transaction is left out", "The alert is resolved");
-        await service.NotifiedAsync("and left out 1");
+        Expect(run, 0, $"should be skipped? [{mistake}]", "1 transaction is skipped", "The alert is resolved");
+        await service.NotifiedAsync("and skipped 1");
         Assert.Equal("5 40 1", await Servers.QueryAsync(Kept, Content));
 
         Expect(await _terminal.RecoverAsync([.. orders, "--undo", "--yes"]), 0);
@@ -189,7 +189,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
 
         var run = await _terminal.RecoverAsync(Target, second, "decide", "5", "y");
 
-        Expect(run, 0, "stay out?");
+        Expect(run, 0, "should be skipped?");
         Assert.Equal("5 30 1", await Servers.QueryAsync(Kept, Content));
         Assert.Equal("5 40", await _lab.RunAsync(Kept, "second", Content));
     }

@@ -149,12 +149,12 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
         var run = await RecoverAsync(database, [], "all", "", "4", "show", "1", "y");
 
-        Expect(run, 0, "name=ada", "city=Rome", "again: public.orders", "2 transactions are left out");
+        Expect(run, 0, "name=ada", "city=Rome", "again: public.orders", "2 transactions are skipped");
         Assert.Equal(
             "(ada,Rome,cake) (ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)",
             await Lab.ListAsync(Kept, database, Orders)
         );
-        Expect(await RecoverAsync(database, ["--show"]), 0, "An earlier merge has applied 3", "insert (stays out)");
+        Expect(await RecoverAsync(database, ["--show"]), 0, "An earlier merge has applied 3", "insert (skipped)");
         Expect(await RecoverAsync(database, ["--undo", "--yes"]), 0);
         Assert.Equal(before, await Lab.DumpAsync(database));
     }
@@ -181,7 +181,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         Assert.Equal("(ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)", await Lab.ListAsync(Kept, Database, Orders));
         var lines = confirmed.Split('\n');
         var corrected = $"{lines.First(line => line is ['s', ..])}\n{lines.Last(line => line is ['#', 'd', ..])[1..]}";
-        Expect(await DecideAsync(Database, corrected), 0, "1 transaction is back", "2 transactions are left out");
+        Expect(await DecideAsync(Database, corrected), 0, "1 transaction is back", "2 transactions are skipped");
         Assert.Equal("(cake) (cake) (jam) (tea)", await Lab.ListAsync(Kept, Database, "SELECT note FROM orders"));
     }
 
@@ -233,9 +233,9 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     public async Task Work_ThatADecisionHasLeftOut_IsNoMistakeInTheNextRun()
     {
         var before = await Lab.DumpAsync("finished");
-        Expect(await DecideAsync("finished", "repeated invoice.status"), 3, "1 transaction is left out");
+        Expect(await DecideAsync("finished", "repeated invoice.status"), 3, "1 transaction is skipped");
 
-        Expect(await RecoverAsync("finished", ["--yes"]), 0, "1 transaction is left out");
+        Expect(await RecoverAsync("finished", ["--yes"]), 0, "1 transaction is skipped");
 
         Assert.Equal(before, await Lab.DumpAsync("finished"));
     }
@@ -243,7 +243,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task EqualWork_OfWhichOneWasCancelled_PairsTheOther()
     {
-        Expect(await RecoverAsync("cancelled", [], "decide", "all", "y"), 0, "1 transaction is left out");
+        Expect(await RecoverAsync("cancelled", [], "decide", "all", "y"), 0, "1 transaction is skipped");
 
         Assert.Equal("(1,open,Door) (3,cancelled,Door)", await Lab.ListAsync(Kept, "cancelled", "TABLE task"));
     }
@@ -269,7 +269,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
         var run = await DecideAsync(database, $"redone {commits.Split('\n')[1]}");
 
-        Assert.Contains("1 transaction is left out", run.Out, StringComparison.Ordinal);
+        Assert.Contains("1 transaction is skipped", run.Out, StringComparison.Ordinal);
         Assert.Equal(before, await Lab.DumpAsync(database));
     }
 
@@ -322,7 +322,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     {
         var run = await RecoverAsync("conflicts", [], "1", "5", "s", "y");
 
-        Expect(run, 3, "[2/3/5/s]", "payer=payer of c", "1 transaction is held back", "3 transactions are left out");
+        Expect(run, 3, "[2/3/5/s]", "payer=payer of c", "1 transaction is held back", "3 transactions are skipped");
         Assert.Equal("", await Lab.ListAsync(Kept, "conflicts", "TABLE payment"));
     }
 

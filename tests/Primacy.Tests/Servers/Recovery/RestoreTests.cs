@@ -113,7 +113,7 @@ public sealed class RestoreTests : IAsyncLifetime
         Expect(await _terminal.RecoverAsync([.. Options(Backup), "--undo", "--yes"]), 0);
 
         var right = await _terminal.RecoverAsync(Options(Backup), "", string.Join(',', ids), "y");
-        Expect(right, 3, "5 transactions are left out");
+        Expect(right, 3, "5 transactions are skipped");
         Assert.Equal("50 93 20 kept 7", await RunAsync(Backup, Content));
     }
 

@@ -129,7 +129,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     public async Task Pairs_ThatAreStaleOrUndecided_KeepWaitingWithoutAuto()
     {
         await ReportAsync("unmerged");
-        Assert.Contains(Find("red lamp").Notes, note => note.Contains("Chance alone", StringComparison.Ordinal));
+        Assert.Contains(Find("red lamp").Notes, note => note.Contains("Expected by", StringComparison.Ordinal));
         Expect(await DecideAsync("# Decisions for shop, from the report of today: 0 of 3."), 3);
         Expect(await RecoverAsync("--answers", "--decisions", _home["choices"]), 1, "without --answers");
         Assert.Equal("(5)", await ListAsync("SELECT count(*) FROM orders"));

@@ -203,7 +203,7 @@ public sealed class ProtectionTests : IAsyncLifetime
         await service.PlanShowsAsync("The HA manager is not stated.", "--readiness");
         service.Configure($"{Settings}, routerTime: 1h", None);
         await service.PlanShowsAsync(
-            "after a failover: Primacy stops the writes on the wrong primary at once.",
+            "after a failover: Primacy stops the writes on the second primary at once.",
             "--readiness"
         );
 

@@ -282,7 +282,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         var outcome = await MoveAsync();
         Assert.Matches("narrow on node-2: that would take more than half", outcome);
         Assert.Matches("down on node-2: the other side is more than", outcome);
-        Assert.Matches("code on node-2: Primacy's role lacks a right", outcome);
+        Assert.Matches("code on node-2: Primacy's role lacks a privilege", outcome);
         Assert.Equal(102, await NextAsync("orders_id_seq"));
 
         await Lab.KillAsync(1, Cancellation);

@@ -327,7 +327,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     {
         const string Database = "overlapping";
 
-        Expect(await RecoverAsync(Database, [], "none", "3", "y"), 0, "2 transactions are back", "left out for good");
+        Expect(await RecoverAsync(Database, [], "none", "3", "y"), 0, "2 transactions are back", " skipped.");
 
         Assert.Equal("(a) (a) (b) (b) (payment)", await Lab.ListAsync(Kept, Database, "TABLE log"));
     }

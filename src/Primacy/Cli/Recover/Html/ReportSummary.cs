@@ -80,7 +80,7 @@ internal sealed class ReportSummary(RecoveryReport report)
             Describe(Fates.Applied, "is back", "are back"),
             Describe(Fates.Ready, "can be brought back now", "can be brought back now"),
             Describe(Fates.Repeated, "was entered again by a user", "were entered again by users"),
-            Describe(Fates.Skipped, "is left out by a decision", "are left out by a decision"),
+            Describe(Fates.Skipped, "is skipped by a decision", "are skipped by a decision"),
         ];
         return all.OfType<string>().ToArray() switch
         {

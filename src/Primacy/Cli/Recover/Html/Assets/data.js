@@ -27,7 +27,7 @@ const fates = {
     applied: { label: "Back", meaning: "It is back in the database." },
     ready: { label: "Can come back", meaning: "It is still missing. Your administrator can bring it back now." },
     repeated: { label: "Entered again", meaning: "It was entered again, so that the lost one is not needed." },
-    skipped: { label: "Left out", meaning: "It stays out of the database." },
+    skipped: { label: "Skipped", meaning: "It will not be brought back." },
     waiting: { label: "Waiting", meaning: "It is saved, but still missing in the database." },
 };
 

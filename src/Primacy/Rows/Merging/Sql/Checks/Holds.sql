@@ -111,7 +111,7 @@ END $$;
 CREATE PROCEDURE hold_dependents() LANGUAGE sql AS $$
     WITH followers AS MATERIALIZED (SELECT * FROM follow_holds()),
     causes AS (
-        SELECT g AS cause, format(CASE WHEN bool_or(id IN (TABLE merge_skipped)) THEN 'transaction %s, which stays out'
+        SELECT g AS cause, format(CASE WHEN bool_or(id IN (TABLE merge_skipped)) THEN 'transaction %s, which is skipped'
                                        ELSE 'transaction %s, which is held back' END, min(id)) AS words
           FROM merge_transactions WHERE g IN (SELECT cause FROM followers) GROUP BY g)
     INSERT INTO merge_held

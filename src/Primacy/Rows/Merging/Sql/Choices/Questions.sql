@@ -197,7 +197,7 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
     SELECT 'conflict ' || name,
            format('%s: %s before, %s in the lost row, %s now. Which value is right?', heading, before, lost, present),
            example_of((x).staged, (x).r, ''), groups, true,
-           labels || format('Leave out transaction %s for good', array_to_string(shown, ', ')),
+           labels || format('Skip transaction %s', array_to_string(shown, ', ')),
            lines || for_transactions('skip', shown), false, shown,
            ARRAY[concat(heading, ' in ' || nullif(rows, 1) || ' rows', '. Which value is right?'),
                  'before  ' || before, 'lost    ' || lost, 'now     ' || present]
@@ -235,7 +235,7 @@ CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
     SELECT subject, 'Both servers took the same step, and applying the rest of a lost transaction may double its '
                     'effect. Was the same work done twice?',
            (array_agg(content ORDER BY id))[1], array_agg(DISTINCT g), true,
-           ARRAY['Yes, leave these transactions out for good',
+           ARRAY['Yes, skip these transactions as duplicates',
                  'No, each side did its own work: apply the rest of them'],
            ARRAY[for_transactions('redone', array_agg(id ORDER BY id)),
                  for_transactions('unrelated', array_agg(id ORDER BY id))]
@@ -266,10 +266,10 @@ BEGIN
         EXECUTE format('SELECT array_agg(DISTINCT h.g) FROM %I AS b JOIN merge_held AS h ON h.g = b."#group" '
                        'WHERE h.root = $1', t.staged) INTO groups USING t.root;
         INSERT INTO merge_doubts
-        SELECT 'cache ' || name, format('By its name, %s may be a cache. Can its lost rows be left out?', name),
+        SELECT 'cache ' || name, format('By its name, %s may be a cache. Can its lost rows be omitted?', name),
                example_of(t.staged, NULL, ''), groups,
                EXISTS (SELECT FROM merge_held WHERE root = t.root AND code <> 'conflict'),
-               '{"Yes, leave them out"}', ARRAY['omit ' || name]
+               '{"Yes, omit them"}', ARRAY['omit ' || name]
          WHERE groups IS NOT NULL;
     END LOOP;
 END $$;

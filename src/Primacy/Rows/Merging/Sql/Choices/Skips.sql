@@ -87,14 +87,14 @@ BEGIN
     END IF;
     -- A group of several transactions has a row without versions, so the others cannot be applied alone.
     INSERT INTO merge_held
-    SELECT g, format('changed the same rows as transaction %s, which stays out', min(id)), 'skipped'
+    SELECT g, format('changed the same rows as transaction %s, which is skipped', min(id)), 'skipped'
       FROM merge_transactions JOIN merge_skipped USING (id) GROUP BY g ON CONFLICT DO NOTHING;
 
     INSERT INTO merge_restore
     SELECT stopped, NOT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) OR (skipped <> '{}') IS TRUE)
       FROM find_restore() AS stopped, merge_options WHERE stopped IS NOT NULL;
     INSERT INTO merge_held
-    SELECT DISTINCT g, format('left out by a restore; name the transactions that stay out with %s or %s',
+    SELECT DISTINCT g, format('left out by a restore; name the unwanted transactions with %s or %s',
                               spell_option('skip', 'ID,...'), spell_option('skip', 'none')), 'restore'
       FROM merge_transactions, merge_restore WHERE needs_choice ON CONFLICT DO NOTHING;
 END $$;

@@ -33,7 +33,7 @@ SELECT cardinality(transactions) AS "to check", caveat, array_to_string(transact
 SELECT change AS "not applied, repeat by hand" FROM merge_unapplied_report;
 \endif
 \if :{?left_out}
-\echo Transactions that stay out by an earlier choice: :left_out
+\echo Transactions skipped by an earlier choice: :left_out
 \endif
 \if :renumbers
 \echo Rows with a new key get the highest keys of their table, so they look newer than all rows since the fork.

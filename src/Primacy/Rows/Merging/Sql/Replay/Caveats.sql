@@ -25,7 +25,7 @@ SELECT 'tainted', r FROM merge_applied_steps JOIN skipped USING (net) WHERE r > 
 CREATE TEMP VIEW merge_caveat_report AS
 SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transactions,
        printable(format(CASE code
-           WHEN 'tainted' THEN 'wrote rows of %s after a transaction that stays out, and may have read its values; '
+           WHEN 'tainted' THEN 'wrote rows of %s after a skipped transaction, and may have read its values; '
                                'where they set the same value again, the WAL shows no change, so that is not back'
            ELSE 'not applied, so rows of %s come back in an earlier state; if they are jobs, they may run again'
            END, root)) AS caveat

@@ -64,13 +64,13 @@ CREATE PROCEDURE doubt_overwrites() LANGUAGE sql AS $$
     INSERT INTO merge_doubts (subject, question, example, groups, is_cause, labels, lines)
     SELECT decision,
            format(CASE WHEN code = 'overwrites'
-                       THEN 'Lost transactions have changed %s after one that stays out. '
-                            'Did they compute their value from the former one, as for a stock?'
+                       THEN 'Lost transactions changed %s after a skipped one did. '
+                            'Did they build on its value, as in SET stock = stock - 1?'
                        WHEN col IS NULL
                        THEN 'A transaction that is held back has deleted rows of %s which earlier lost ones wrote. '
                             'A finished job would run again. May these rows come back?'
                        ELSE 'A transaction that is held back has taken back a lost change of %s. '
-                            'A revoked right would return. May that change come back?' END, subject),
+                            'A revoked privilege would return. May that change come back?' END, subject),
            example_of(a.staged, r, coalesce(col, '')), groups, false,
            ARRAY[CASE WHEN is_addable THEN 'Yes, it is a sum: add only their own changes' END,
                  CASE code WHEN 'overwrites' THEN 'No, apply their values as they are'

@@ -21,7 +21,7 @@ BEGIN
     INSERT INTO merge_doubts
     SELECT 'verbatim ' || name,
            format('The lost values of %s may have another unit or meaning, because %s. Should they be written as they '
-                  'are? If not, enter the rows by hand, and leave their transactions out with %s',
+                  'are? If not, enter the rows by hand, and skip their transactions with %s',
                   name, cause, spell_option('skip', 'ID,...')),
            example_of(c.staged, NULL, c.name), groups, true,
            ARRAY['Yes, they mean the same, or I will correct them afterwards'],
@@ -103,7 +103,7 @@ BEGIN
                             'from a restore to just before that', (m.c).root, (m.c).name, m.id),
                      'definitions', (m.c).root);
         PERFORM hold_values(m.c, format('%s AND "#group" NOT IN %s', m.waiting, m.earlier),
-                            format('they follow its conversion by transaction %s, which stays out', m.id));
+                            format('they follow its conversion by transaction %s, which is skipped', m.id));
     END LOOP;
 END $$;
 

@@ -82,10 +82,10 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
     INSERT INTO merge_held
     SELECT g, CASE kind
                   WHEN 'compressed' THEN 'compressed chunks of TimescaleDB or changed compressed rows, which cannot be '
-                                         'merged; enter any other work of it by hand, then leave it out with '
+                                         'merged; enter any other work of it by hand, then skip it with '
                                          || spell_option('skip', id::text)
                   WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; enter any '
-                                      'other work of it by hand, then leave it out with '
+                                      'other work of it by hand, then skip it with '
                                       || spell_option('skip', id::text)
                   ELSE 'changed definitions of TimescaleDB, as create_hypertable does; repeat that call, then use '
                        || spell_option('definitions_applied', '1') END, 'extension'

@@ -104,7 +104,7 @@ CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
     SELECT g, CASE WHEN l.id IS NOT NULL AND kind = 'rows'
                    THEN format('wrote values that the export lacks, because transaction %s has removed their '
                                'table or column; get them from a restore to just before that', cause)
-                   WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which stays out', cause)
+                   WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which is skipped', cause)
                    ELSE 'needs a lost change of definitions; repeat that, then use '
                         || spell_option('definitions_applied', '1') END, 'definitions'
       FROM merge_options, merge_waiting AS w JOIN merge_transactions AS m ON m.id = w.transaction
@@ -292,7 +292,7 @@ BEGIN
               USING x.ended_by;
         ELSE
             PERFORM hold('SELECT "#group" ' || x.rows,
-                         format('depends on the lost %s of %s; repeat that and use %s, or leave it out with %s',
+                         format('depends on the lost %s of %s; repeat that and use %s, or skip it with %s',
                                 x.command, x.name, spell_option('definitions_applied', '1'),
                                 spell_option('skip', x.ended_by::text)), 'definitions', x.root);
         END IF;
