@@ -79,6 +79,13 @@ internal static class CheckCommand
     static async Task<int> RunAsync(CommandCall call)
     {
         var settings = SharedOptions.ReadSettings(call, Connections);
+        if (call.GetValue(Connections) is [var word] && IsClusterName(word))
+            return call.Fail(
+                $"'{word}' is not a connection string, such as 'host=db1,db2 user=primacy'. To query the running "
+                    + $"service, use 'primacy status {word}'. To check a cluster of a configuration file, use "
+                    + $"--config FILE --cluster {word}.",
+                ExitCodes.CheckUnknown
+            );
         if (call.Load(settings) is not { } options)
             return ExitCodes.CheckUnknown;
         var only = call.GetValue(Cluster);
@@ -100,6 +107,9 @@ internal static class CheckCommand
                 : reports.Select(ExitCodes.ForCheck)
         );
     }
+
+    static bool IsClusterName(string word) =>
+        ClusterSelection.IsPlainName(word) && Path.GetExtension(word) is not (".yaml" or ".yml");
 
     /// <summary>No later check completes the evidence, so nothing may be announced as pending.</summary>
     static ClusterReport Report(ClusterSnapshot snapshot) =>

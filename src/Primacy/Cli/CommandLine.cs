@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Completions;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
@@ -79,6 +80,8 @@ internal static class CommandLine
         );
         if (services.IsKubectlPlugin)
             KubectlPlugin.AddOptions(root);
+        foreach (var directive in root.Directives.OfType<SuggestDirective>())
+            directive.Action = new SuggestAction(directive, services);
         return root;
     }
 
@@ -186,7 +189,7 @@ internal static class CommandLine
     {
         var command = parsed.CommandResult.Command;
         if (parsed.UnmatchedTokens.Count > 0)
-            error.WriteLine($"primacy: {UnknownWord(parsed.UnmatchedTokens[0], command)}");
+            error.WriteLine($"primacy: {UnknownWord(FirstUnknownWord(parsed), command)}");
         else if (command.Action is null)
             error.WriteLine($"primacy: a command is required: {string.Join(", ", CommandNames(command))}");
         else
@@ -194,6 +197,16 @@ internal static class CommandLine
                 error.WriteLine($"primacy: {message}");
         error.WriteLine($"Try '{PathOf(parsed.CommandResult)} --help'.");
         return FailureCodeFor(parsed);
+    }
+
+    /// <summary>The parser takes a misspelt option or subcommand for the argument, and rejects the next word.</summary>
+    static string FirstUnknownWord(ParseResult parsed)
+    {
+        var (command, rejected) = (parsed.CommandResult.Command, parsed.UnmatchedTokens[0]);
+        if (command.Arguments is not [var argument] || parsed.GetResult(argument)?.Tokens is not [var taken])
+            return rejected;
+        var isSubcommand = command.Subcommands.Count > 0 && !rejected.StartsWith('-');
+        return isSubcommand || taken.Value.StartsWith('-') ? taken.Value : rejected;
     }
 
     /// <summary>
@@ -226,7 +239,7 @@ internal sealed class CommandHelpAction(IReadOnlyList<HelpSection> rootSections)
         var output = parseResult.InvocationConfiguration.Output;
         var width = ConsoleOutput.IsTerminal(output) ? Math.Min(ConsoleOutput.TerminalWidth, WidthMax) : WidthMax;
         if (parseResult.CommandResult.Command is not RootCommand)
-            new HelpAction { MaxWidth = width }.Invoke(parseResult);
+            output.Write(FormatUsage(parseResult, width));
         foreach (var section in SectionsOf(parseResult.CommandResult.Command))
         {
             output.WriteLine($"{section.Title}:");
@@ -235,6 +248,20 @@ internal sealed class CommandHelpAction(IReadOnlyList<HelpSection> rootSections)
             output.WriteLine();
         }
         return ExitCodes.Success;
+    }
+
+    /// <summary>Returns the library's help. It cannot group options, so the second heading is inserted.</summary>
+    static string FormatUsage(ParseResult parsed, int width)
+    {
+        var output = parsed.InvocationConfiguration.Output;
+        using var buffer = new StringWriter();
+        parsed.InvocationConfiguration.Output = buffer;
+        new HelpAction { MaxWidth = width }.Invoke(parsed);
+        parsed.InvocationConfiguration.Output = output;
+        var text = buffer.ToString();
+        return parsed.CommandResult.Command is CliCommand { FirstRareOption.Name: var name }
+            ? text.Replace($"\n  {name} ", $"\n\nOptions for special cases:\n  {name} ", StringComparison.Ordinal)
+            : text;
     }
 
     IReadOnlyList<HelpSection> SectionsOf(Command command) =>
@@ -296,6 +323,9 @@ internal sealed class CliCommand(string name, string description, string? exampl
 {
     public IReadOnlyList<HelpSection> Sections { get; } =
         examples is null ? sections : [new("Examples", examples), .. sections];
+
+    /// <summary>The option with which the help begins a second list. It must not have an alias.</summary>
+    public Option? FirstRareOption { get; init; }
 }
 
 internal static class SymbolLists

@@ -1,12 +1,19 @@
 using System.CommandLine;
 using Primacy.Analysis;
+using Primacy.Configuration;
 
 namespace Primacy.Cli;
 
 /// <summary><c>primacy config check</c> prints all errors of a configuration file.</summary>
 internal static class ConfigCommand
 {
-    static readonly Argument<string> File = new("FILE") { Description = "The configuration file, in YAML." };
+    static readonly Argument<string?> File = new("FILE")
+    {
+        Description =
+            "The configuration file, in YAML. Default: ~/.config/primacy/primacy.yaml if it exists and you are not "
+            + "root, else /etc/primacy/primacy.yaml.",
+        Arity = ArgumentArity.ZeroOrOne,
+    };
 
     static readonly Option<bool> Connect = new("--connect")
     {
@@ -14,6 +21,8 @@ internal static class ConfigCommand
     };
 
     const string Examples = """
+        primacy config check
+            Check the installed file.
         primacy config check primacy.yaml
             Print every error with its line and column. Exit with 0 if there are none, else with 1.
         primacy config check --connect /etc/primacy/primacy.yaml
@@ -47,9 +56,16 @@ internal static class ConfigCommand
             },
         };
 
+    /// <summary>Returns the file that <c>init</c> has written for this user, else that of the system.</summary>
+    public static string FindInstalledFile(ProcessEnvironment environment)
+    {
+        var own = Path.Combine(environment.HomeDirectory, ".config/primacy/primacy.yaml");
+        return !environment.IsRoot && environment.FileExists(own) ? own : "/etc/primacy/primacy.yaml";
+    }
+
     static async Task<int> CheckAsync(CommandCall call)
     {
-        var path = call.GetRequiredValue(File);
+        var path = call.GetValue(File) ?? FindInstalledFile(call.Services.Environment);
         if (call.Load(new() { ConfigFile = path }) is not { } options)
             return ExitCodes.Failed;
         var clusters = HumanReadable.Count(options.Clusters.Count, "cluster");

@@ -13,7 +13,7 @@ internal static class DismissCommand
         Description = "The name of a cluster with one such loss, or the key of a loss.",
     };
 
-    static readonly Option<string?> Comment = new("--comment", "-m")
+    static readonly Option<string?> Comment = new("--comment", "--reason", "-m")
     {
         Description = "Describe why the commits are not merged. Required without --undo.",
         HelpName = "TEXT",
@@ -29,7 +29,7 @@ internal static class DismissCommand
 
     static readonly Option<bool> Undo = new("--undo")
     {
-        Description = "Open a dismissed loss again, while a copy of its commits exists.",
+        Description = "Open a dismissed loss again, while its commits are still saved.",
     };
 
     const string Examples = """

@@ -6,7 +6,7 @@ using Primacy.Monitoring;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy guard</c> runs before PostgreSQL, and keeps a former primary from starting as one.</summary>
+/// <summary><c>primacy guard</c> runs before PostgreSQL, and keeps an old primary from starting as one.</summary>
 internal static class GuardCommand
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
@@ -60,7 +60,7 @@ internal static class GuardCommand
     public static Command Create(CliServices services) =>
         new CliCommand(
             "guard",
-            "Keep a former primary from starting as a second one.",
+            "Keep an old primary from starting as a second one.",
             Examples,
             Exits,
             SharedOptions.Connections

@@ -8,11 +8,21 @@ namespace Primacy.Cli;
 /// <summary><c>primacy incidents</c> lists the incidents of a running service.</summary>
 internal static class IncidentsCommand
 {
+    /// <summary>Hidden, because the help of a subcommand would list it as an argument of its own.</summary>
+    static readonly Argument<string?> Cluster = new("CLUSTER")
+    {
+        Arity = ArgumentArity.ZeroOrOne,
+        Hidden = true,
+        Validators = { SharedOptions.RejectOptions },
+    };
+
     static readonly Option<bool> All = new("--all") { Description = "Include resolved incidents." };
 
     const string Examples = """
         primacy incidents
             List open incidents.
+        primacy incidents orders
+            List the open incidents of the cluster orders.
         primacy incidents --all --output json
             List all incidents as JSON.
         primacy incidents show orders
@@ -22,15 +32,25 @@ internal static class IncidentsCommand
     public static Command Create(CliServices services) =>
         new CliCommand("incidents", "List the incidents of a running service.", Examples)
         {
+            Arguments = { Cluster },
             Options = { ServiceConnection.Options, All, SharedOptions.Output },
             Subcommands = { IncidentsShowCommand.Create(services) },
             Action = new CommandAction(RunAsync, services),
         };
 
-    static Task<int> RunAsync(CommandCall call)
+    static async Task<int> RunAsync(CommandCall call)
     {
         var path = call.GetValue(All) ? "/api/v1/incidents?all=true" : "/api/v1/incidents";
-        return call.Api.ShowAsync(path, ApiJson.Readable.IReadOnlyListIncidentReport, Write);
+        var name = call.GetValue(Cluster);
+        if (name is not null)
+            path += $"{(call.GetValue(All) ? '&' : '?')}cluster={Uri.EscapeDataString(name)}";
+        if (await call.Api.GetAsync(path, ApiJson.Compact.IReadOnlyListIncidentReport) is not { } incidents)
+            return ExitCodes.Failed;
+        // "No incidents" would be a false all-clear for a misspelt name. A removed cluster may still have some.
+        if (incidents is [] && name is not null && await ClusterSelection.ReadAsync(call, name, call.Error) is null)
+            return ExitCodes.Failed;
+        call.Show(incidents, ApiJson.Readable.IReadOnlyListIncidentReport, Write);
+        return ExitCodes.Success;
     }
 
     static void Write(ConsoleOutput screen, IReadOnlyList<IncidentReport> incidents)

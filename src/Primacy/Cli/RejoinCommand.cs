@@ -6,7 +6,7 @@ using Primacy.Postgres;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy rejoin</c> makes a former primary a standby again, on its own host.</summary>
+/// <summary><c>primacy rejoin</c> makes an old primary a standby again, on its own host.</summary>
 internal static class RejoinCommand
 {
     public static readonly Option<string> DataDirectory = new("--data-directory", "-D")
@@ -98,7 +98,7 @@ internal static class RejoinCommand
     );
 
     public static Command Create(CliServices services) =>
-        new CliCommand("rejoin", "Make a former primary a standby again, on its own host.", Examples, Safety)
+        new CliCommand("rejoin", "Make an old primary a standby again, on its own host.", Examples, Safety)
         {
             Options =
             {

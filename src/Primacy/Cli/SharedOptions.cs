@@ -58,7 +58,7 @@ internal static class SharedOptions
 
     /// <summary>The comment of a new silence or maintenance window.</summary>
     public static Option<string> MuteComment { get; } =
-        new("--comment", "-m")
+        new("--comment", "--reason", "-m")
         {
             Description = "The reason, shown to the on-call engineer.",
             HelpName = "TEXT",
@@ -122,9 +122,9 @@ internal static class SharedOptions
     }
 
     /// <summary>
-    /// Rejects words that begin with "-". A misspelt option would otherwise be read as another connection string.
+    /// Rejects words that begin with "-". A misspelt option would otherwise be read as an argument.
     /// </summary>
-    static void RejectOptions(ArgumentResult result)
+    public static void RejectOptions(ArgumentResult result)
     {
         var command = ((CommandResult)result.Parent!).Command;
         foreach (var token in result.Tokens.Where(token => token.Value.StartsWith('-')))

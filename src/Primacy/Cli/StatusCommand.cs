@@ -9,20 +9,23 @@ internal static class StatusCommand
     const string Examples = """
         primacy status
             Show the clusters that the local service monitors.
+        primacy status orders
+            Show only the cluster orders.
         primacy status --url http://watcher:9432 --output json
-            Show those of another service as JSON.
+            Show the clusters of another service as JSON.
         """;
 
     public static Command Create(CliServices services) =>
         new CliCommand("status", "Show the state of all clusters of a running service.", Examples)
         {
+            Arguments = { ClusterSelection.Cluster },
             Options = { ServiceConnection.Options, SharedOptions.Output },
             Action = new CommandAction(RunAsync, services),
         };
 
     static async Task<int> RunAsync(CommandCall call)
     {
-        var code = await call.Api.ShowAsync("/api/v1/clusters", ApiJson.Readable.IReadOnlyListClusterReport, Write);
+        var code = await ClusterSelection.ShowAsync(call, Write);
         if (code != ExitCodes.Success || call.IsJson)
             return code;
         // Earlier versions do not have this route. Other errors were already reported for the first request.

@@ -9,8 +9,6 @@ namespace Primacy.Cli;
 /// <summary><c>primacy top</c> shows an overview of all clusters on the terminal.</summary>
 internal static class TopCommand
 {
-    const string Path = "/api/v1/clusters";
-
     static readonly Option<bool> Once = new("--once") { Description = "Print the overview once and exit." };
 
     const string Examples = """
@@ -34,6 +32,7 @@ internal static class TopCommand
     public static Command Create(CliServices services) =>
         new CliCommand("top", "Show a live overview of all clusters.", Examples, Reading)
         {
+            Arguments = { ClusterSelection.Cluster },
             Options = { ServiceConnection.Options, Once, SharedOptions.Output },
             Action = new CommandAction(RunAsync, services),
         };
@@ -41,9 +40,7 @@ internal static class TopCommand
     static Task<int> RunAsync(CommandCall call)
     {
         var isLive = ConsoleOutput.IsTerminal(call.Output) && !Console.IsInputRedirected && !call.GetValue(Once);
-        return isLive && !call.IsJson
-            ? WatchAsync(call)
-            : call.Api.ShowAsync(Path, ApiJson.Readable.IReadOnlyListClusterReport, Write);
+        return isLive && !call.IsJson ? WatchAsync(call) : ClusterSelection.ShowAsync(call, Write);
     }
 
     /// <summary>Writes all lines: without a terminal there is no height to fit.</summary>
@@ -55,6 +52,10 @@ internal static class TopCommand
 
     static async Task<int> WatchAsync(CommandCall call)
     {
+        var name = call.GetValue(ClusterSelection.Cluster);
+        // On the live screen, a misspelt name would look like an outage of the service.
+        if (name is not null && await ClusterSelection.ReadAsync(call, name, call.Error) is null)
+            return ExitCodes.Failed;
         var (time, cancellation) = (call.Time, call.Cancellation);
         var state = new TopState(call.GetRequiredValue(SharedOptions.Url), time);
         using var live = new LiveScreen(call.Output);
@@ -63,9 +64,8 @@ internal static class TopCommand
             while (true)
             {
                 using var error = new StringWriter();
-                var request = ServiceRequest.Get(Path) with { Errors = error };
                 var requested = time.GetTimestamp();
-                var clusters = await call.Api.RequestAsync(request, ApiJson.Compact.IReadOnlyListClusterReport);
+                var clusters = await ClusterSelection.ReadAsync(call, name, error);
                 state.Update(clusters, error.ToString());
                 // A slow service, for example one with thousands of clusters, is polled less often.
                 var pause = TopState.PollDelay(time.GetElapsedTime(requested));

@@ -18,17 +18,17 @@ internal sealed class RecoverCommand(
 {
     const string Examples = """
         primacy recover orders
-            Show what can be applied now and what has to wait, and apply it after one confirmation.
+            Show which transactions can be applied and which are held back, and ask before the merge.
         primacy recover orders --yes --auto
             Do the same without a terminal.
         primacy recover orders --dry-run --output html > orders.html
-            Write a report of all lost rows, in which the application's team decides what waits.
+            Write a report of all lost rows, in which the application's team answers the open questions.
         primacy recover orders --decisions decisions-orders.txt
-            Apply the choices that they have saved there.
+            Merge with the answers that the team has saved from that report.
         primacy recover orders --dry-run --output csv > lost.csv
             Write each lost row with its fate to a file for a spreadsheet, also after the merge.
         primacy recover orders --undo
-            Take the last merge back.
+            Undo the last merge.
         primacy recover --from lost --primary 'host=db2 user=postgres' --yes
             Apply an export or saved WAL, without a service and without questions.
         kubectl exec -it primacy-0 -- /app/primacy recover shop.orders
@@ -46,7 +46,7 @@ internal sealed class RecoverCommand(
     static readonly HelpSection Exits = new(
         "Exit codes",
         """
-        0  all known transactions are back, left out by --skip, or undone; with --dry-run, they would be
+        0  all known transactions are applied, skipped or undone; with --dry-run, they would be
         1  a step failed, the merge was not confirmed, or the command line is invalid
         2  there is nothing to merge or to undo
         3  some transactions are held back, or something else is still missing
@@ -67,7 +67,8 @@ internal sealed class RecoverCommand(
         )
         {
             Arguments = { RecoverOptions.Cluster },
-            Options = { RecoverOptions.All, ServiceConnection.Options, SharedOptions.OutputWithCsv },
+            Options = { RecoverOptions.Everyday, RecoverOptions.Rare },
+            FirstRareOption = RecoverOptions.Rare[0],
             Validators = { RecoverOptions.Validate },
             Action = new CommandAction(StartAsync, services),
         };

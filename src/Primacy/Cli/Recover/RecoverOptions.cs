@@ -17,12 +17,13 @@ internal static class RecoverOptions
 
     public static readonly Option<bool> DryRun = Flag(
         "--dry-run",
-        "List the transactions and the result, and change no database."
+        "Show what a merge would do, without changing any database."
     );
 
     public static readonly Option<bool> Yes = new("--yes", "-y")
     {
-        Description = "Ask nothing. An open question holds its transactions back; unconfirmed pairs are only listed.",
+        Description =
+            "Ask nothing. Transactions that need an answer are held back. Possible duplicates are only listed.",
     };
 
     public static readonly Option<bool> Auto = Flag(
@@ -30,7 +31,7 @@ internal static class RecoverOptions
         "With --yes or --dry-run, accept what Primacy proposes, as the answer y does in a terminal."
     );
 
-    public static readonly Option<bool> Undo = Flag("--undo", "Take the last merge back.");
+    public static readonly Option<bool> Undo = Flag("--undo", "Undo the last merge.");
 
     public static readonly Option<bool> Show = Flag("--show", "Print all rows and lists in full.");
 
@@ -42,7 +43,7 @@ internal static class RecoverOptions
 
     public static readonly Option<string[]> From = new("--from")
     {
-        Description = "Use this export, or the WAL in and below this directory. Repeat it to join several.",
+        Description = "Use this export, or the saved WAL in and below this directory. Repeat it to join several.",
         HelpName = "DIR",
     };
 
@@ -63,7 +64,7 @@ internal static class RecoverOptions
     public static readonly Option<string?> Decisions = Text(
         "--decisions",
         "FILE",
-        "Use this file instead of the kept answers. With -, read standard input."
+        "Use the answers in this file instead of the kept ones. With -, read standard input."
     );
 
     public static readonly Option<bool> Answers = Flag(
@@ -93,18 +94,18 @@ internal static class RecoverOptions
     static readonly Option<string?> KeepLast = Text(
         "--keep-last",
         "N",
-        "With --undo, take back the merge before the last N."
+        "With --undo, keep the last N merges, and undo the one before them."
     );
 
     static readonly Option<string?> Skip = Text(
         "--skip",
         "ID,...",
-        "Leave these transactions out for good, such as 740,745-748. With none, earlier choices are forgotten."
+        "Skip these transactions, such as 740,745-748, also in later runs. The value 'none' takes that back."
     );
 
     static readonly Option<bool> DefinitionsApplied = Flag(
         "--definitions-applied",
-        "Apply transactions that changed definitions, after you have repeated those changes."
+        "Apply transactions that contain DDL, after you have repeated that DDL on the primary."
     );
 
     static readonly Option<bool> TrustFunctions = Flag(
@@ -146,6 +147,12 @@ internal static class RecoverOptions
         OtherCluster,
         Config,
     ];
+
+    /// <summary>The options that the help lists first.</summary>
+    public static IReadOnlyList<Option> Everyday { get; } =
+    [DryRun, Yes, Auto, SharedOptions.OutputWithCsv, Decisions, Undo, Primary];
+
+    public static IReadOnlyList<Option> Rare { get; } = [.. All.Except(Everyday), .. ServiceConnection.Options];
 
     public static void Validate(CommandResult result)
     {

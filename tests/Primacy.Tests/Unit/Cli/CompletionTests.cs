@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Primacy.Tests.Web;
 using Xunit;
 
 namespace Primacy.Tests.Cli;
@@ -55,7 +56,10 @@ public sealed class CompletionTests
         if (typed.EndsWith(' '))
             words.Add("");
         words[0] = TestedProgram.WithLab;
+        // The completion of an argument queries a service, which must not be that of this host.
+        await using var server = await WebServer.Start();
         var driver = $$"""
+            export PRIMACY_URL='{{server.Url}}'
             {{script}}
             COMP_WORDS=({{string.Join(' ', words.Select(w => $"'{w}'"))}})
             COMP_CWORD={{words.Count - 1}} COMP_LINE='{{typed}}' COMP_POINT={{typed.Length}}
