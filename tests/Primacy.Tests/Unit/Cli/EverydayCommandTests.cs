@@ -8,8 +8,6 @@ using Primacy.Tests.Configuration;
 using Primacy.Tests.Storage;
 using Primacy.Tests.Web;
 using Primacy.Topology;
-Primacy.Topology;
-Primacy.Storage;
 using Xunit;
 
 namespace Primacy.Tests.Cli;
