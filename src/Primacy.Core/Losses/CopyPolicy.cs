@@ -94,6 +94,12 @@ internal static class CopyPolicy
     /// <summary>Checks for a copy that outlasts a rewind of the members.</summary>
     public static bool HasSavedCopy(this Loss loss) => loss.Export is not null || loss.FindUnexportedWal() is not null;
 
+    /// <summary>Checks whether the exact count of its loss shows that a cut-off export lacks no commit.</summary>
+    public static bool IsProvenComplete(SavedCopy export, Loss loss) =>
+        export.Gaps is [{ Kind: GapKind.UnknownEnd }]
+        && loss is { IsExact: true, HasUncountedCommit: false }
+        && export.Commits == loss.Count.Commits;
+
     /// <summary>Checks that an export has all of an older one, which may then be deleted.</summary>
     public static bool Replaces(IReadOnlyList<SavedCopy> newer, IReadOnlyList<SavedCopy> older) =>
         older.All(old =>

@@ -136,7 +136,7 @@ internal sealed class SavedData(
                 var best
                     when RecordedBranch.HasLackedRoom(best.Path)
                         && FindLoss() is { Merges.Count: > 0, Copies.Recording: { Replica: null } wal } => ListWal(wal),
-                var best => ListExports(best, CopyPolicy.FindAbler(best, copies)),
+                var best => ListExports(best, CopyPolicy.FindAbler(best, copies), FindLoss()),
             };
             if (files.Count == 0 && shortage is not null)
                 throw new BranchStorageException($"{shortage.Message} Free some space there, and repeat this command.");
@@ -158,8 +158,14 @@ internal sealed class SavedData(
         Loss? FindLoss() => losses.LedgerOf(cluster).FindMergeable(key);
     }
 
-    static Dictionary<string, string> ListExports(SavedCopy best, SavedCopy? abler) =>
-        ListExport(best, "").Concat(abler is null ? [] : ListExport(abler, "shorter-copy/")).ToDictionary();
+    static Dictionary<string, string> ListExports(SavedCopy best, SavedCopy? abler, Loss? loss)
+    {
+        var files = ListExport(best, "");
+        // The client would warn of later commits, which the ledger has ruled out since the export was written.
+        if (loss is not null && CopyPolicy.IsProvenComplete(best, loss))
+            files.Remove(ExportDirectory.GapsFile);
+        return files.Concat(abler is null ? [] : ListExport(abler, "shorter-copy/")).ToDictionary();
+    }
 
     static Dictionary<string, string> ListExport(SavedCopy export, string prefix) =>
         Directory
