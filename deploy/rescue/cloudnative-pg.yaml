@@ -44,7 +44,7 @@ data:
     #   keep-wal mark         Patroni's callbacks: shows the hook to Primacy
     #   keep-wal stop [DATA]  Patroni's before_stop, which precedes a reinit: copies
     #   keep-wal run COMMAND  Bitnami's chart: copies, and runs the image's entry point
-    # No failure keeps the real program from running. eng/generate/pod-manifests puts this file into the manifests, where Helm and
+    # No failure keeps the real program from running. eng/generate/hooks puts this file into the manifests, where Helm and
     # the kubelet would replace two braces, two dollar signs, and the substitution of a command without arguments.
     # dash and BusyBox have the tests -ef and -nt, and the names of WAL files are plain words. Each job runs in a
     # subshell, which keeps its errors and its variables from the real program.
@@ -63,8 +63,49 @@ data:
     restart_seconds=20
     use_archive='If commits stay missing, get them from the WAL archive: primacy recover CLUSTER --from DIR'
 
+    # BEGIN shared.sh. To change this part, edit deploy/rescue/shared.sh and run eng/generate/hooks.
     say() { echo "primacy: $*" >&2; }
+
+    # Sets $start to the position of the segment with the name $1.
+    locate() {
+        number=${1#????????}
+        start=$(((0x${number%????????} << 32) + 0x${number#????????} * segment_bytes))
+    }
+
+    # Succeeds if the segment with the name $1 goes beyond the position $2.
+    ends_after() { locate "$1" && [ $((start + segment_bytes)) -gt "$2" ]; }
+
+    # Prints the position in the header of the page at the offset $2 of the file $1. A recycled segment has a new name, but
+    # its pages keep their former positions until they are written again.
+    read_address() { od -An -j$(($2 + 8)) -N8 -td8 "$1" | tr -d ' '; }
+
     to_number() { echo $(((0x${1%/*} << 32) + 0x${1#*/})); }
+
+    # Converts each line that is a position, such as 0/3000060, to a number. Other lines are dropped.
+    to_numbers() { grep -Ex '[0-9A-F]+/[0-9A-F]+' | while read -r lsn; do to_number "$lsn"; done; }
+
+    # Prints the number and the start of each later timeline in the history $1 of the timeline $2. A history's own lines
+    # name only the parent, so they are equal after two promotions at one position.
+    list_timelines() (
+        begin=''
+        printf '%s\n' "$1" "$2" | grep '^[0-9]' | while read -r number end _; do
+            [ -z "$begin" ] || echo "$number $begin"
+            begin=$end
+        done
+    )
+
+    # Prints the start of each timeline that is in only one of two results of list_timelines. The earliest is the fork.
+    list_switches() { printf '%s\n' "$1" "$2" | sort | uniq -u | cut -d ' ' -f 2; }
+
+    # Prints how many segments a rewind from the server $1 adds to the volume of the copy: 0 if pg_wal is on another
+    # volume. $2 is the path of psql, and $3 its time limit in seconds.
+    count_incoming() {
+        if [ -n "$1" ] && [ "$(stat -c %d "$out/")" = "$(stat -c %d "$data/pg_wal/")" ]; then
+            timeout "$3" "$2" -XAtw -d "$1" -c "SELECT pg_catalog.pg_ls_dir('pg_wal', true, false)"
+        fi | grep -Ex '[0-9A-F]{24}' | while read -r name; do [ -e "$data/pg_wal/$name" ] || echo "$name"; done | wc -l
+    }
+    # END shared.sh
+
     read_control() { LC_ALL=C "$(find_real pg_controldata)" "$data" | sed -n "s/^$1: *//p"; }
     free_kib() { df -Pk "$1" | tail -n 1 | tr -s ' ' | cut -d ' ' -f 4; }
     used_kib() { du -sk "$1" | cut -f 1; }
@@ -95,12 +136,6 @@ data:
         printf '%s\n' "$@" >"$data.rescue/hooks/.new" && mv -f "$data.rescue/hooks/.new" "$data.rescue/hooks/rewind"
     )
 
-    # Sets $start to the position of a segment.
-    locate() {
-        number=${1#????????}
-        start=$(((0x${number%????????} << 32) + 0x${number#????????} * segment_bytes))
-    }
-
     # Sets $segments, oldest first, and $newest. Recycled segments follow those, and have their former position in them.
     list_segments() {
         segments='' newest=''
@@ -110,7 +145,7 @@ data:
             if [ -z "$newest" ]; then
                 segment_bytes=$(wc -c <"$file")
                 locate "$file"
-                [ "$(od -An -j8 -N8 -td8 "$file" | tr -d ' ')" = $start ] || continue
+                [ "$(read_address "$file" 0)" = $start ] || continue
                 newest=$file
             fi
             segments="$file $segments"
@@ -128,16 +163,6 @@ data:
         for server; do ask "$server" "$query" 2>/dev/null & done
     )
 
-    # Prints the number and the start of each later timeline in the history $1 of the timeline $2. A history's own lines
-    # name only the parent, so they are equal after two promotions at one position.
-    list_timelines() (
-        begin=''
-        printf '%s\n' "$1" "$2" | grep '^[0-9]' | while read -r number end _; do
-            [ -z "$begin" ] || echo "$number $begin"
-            begin=$end
-        done
-    )
-
     # Prints "fork POSITION" where a server's history and ours part, "behind POSITION" if only we have left its
     # timeline, or else "reached POSITION" with the end of its WAL.
     compare_history() {
@@ -147,12 +172,12 @@ data:
         [ "$timeline" = 1 ] || theirs=$(ask "$1" "TIMELINE_HISTORY $timeline") || return
         theirs=$(list_timelines "${theirs#*|}" "$timeline")
         ours=$(list_timelines "$history" $((0x${newest%????????????????})))
-        switches=$(printf '%s\n' "$theirs" "$ours" | sort | uniq -u | cut -d ' ' -f 2)
+        switches=$(list_switches "$theirs" "$ours")
         only_theirs=$(printf '%s\n' "$theirs" "$ours" "$ours" | sort | uniq -u)
         # At a start, a server that is behind may still follow us. A rewind or a reinit makes us follow it.
         if [ -n "$only_theirs" ] || [ "$occasion" != start ]; then kind=fork; else kind=behind; fi
-        for position in $(echo "$switches" | grep -Ex '[0-9A-F]+/[0-9A-F]+'); do
-            echo "$kind $(to_number "$position")"
+        for position in $(echo "$switches" | to_numbers); do
+            echo "$kind $position"
         done
         position=$(echo "$identity" | cut -d '|' -f 3 | grep -Ex '[0-9A-F]+/[0-9A-F]+')
         [ -n "$switches" ] || echo "reached $(to_number "$position")"
@@ -238,8 +263,7 @@ data:
     # Deletes the copies of earlier failovers that lost nothing, if the cluster has continued from their forks. Such a copy
     # stays until the next one, because Primacy reads it to rule out a loss.
     delete_lossless() {
-        for position in $(echo "$history" | cut -f 2 | grep -Ex '[0-9A-F]+/[0-9A-F]+'); do
-            position=$(to_number "$position")
+        for position in $(echo "$history" | cut -f 2 | to_numbers); do
             [ "$position" -lt "${fork:-${reached:-0}}" ] || continue
             for note in "$data".rescue/rescue-*/lossless; do
                 [ "$(cat "$note" 2>/dev/null)" = "$system $position" ] || continue
@@ -255,8 +279,7 @@ data:
         first='' later='' earlier=''
         for file in $segments; do
             [ "$file" != "$newest" ] || break
-            locate "$file"
-            if [ -z "$1" ] || [ $((start + segment_bytes)) -le "$1" ]; then
+            if [ -z "$1" ] || ! ends_after "$file" "$1"; then
                 earlier="$file $earlier"
             elif [ -z "$first" ]; then
                 first=$file
@@ -267,31 +290,27 @@ data:
         for file in $first $newest $later $earlier; do echo "$file"; done
     }
 
-    # Prints how many segments a rewind fetches from the server $1.
-    count_incoming() {
-        for file in $(timeout 4 "$(find_real psql)" -XAtw -d "$1" -c "SELECT pg_catalog.pg_ls_dir('pg_wal', true, false)" |
-            grep -Ex '[0-9A-F]{24}'); do
-            [ -e "$file" ] || echo "$file"
-        done | wc -l
-    }
-
     # Prints how many segments go beyond the position $1.
     count_beyond() {
         for file in $segments; do
-            locate "$file"
-            [ $((start + segment_bytes)) -le "$1" ] || echo "$file"
+            if ends_after "$file" "$1"; then echo "$file"; fi
         done | wc -l
     }
 
-    # Prints how many segments the directory $1 may have. All copies share half of the space that the server does not use,
-    # after it has got $2 more segments.
-    count_room() {
+    # Sets three sizes in KiB: $free on the volume, $used by all copies, and $present for the segments already in $out.
+    measure_space() {
+        free=$(free_kib "$out") used=$(used_kib "$data.rescue")
         present=0 kib=$((segment_bytes / 1024))
         for file in $segments; do
-            if [ -e "$1/$file" ] || [ -e "$1/$file.outdated" ]; then present=$((present + kib)); fi
+            if [ -e "$out/$file" ] || [ -e "$out/$file.outdated" ]; then present=$((present + kib)); fi
         done
-        half=$((($(free_kib "$1") - $2 * kib + present) / 2))
-        shared=$((half - ($(used_kib "$data.rescue") - present) / 2))
+    }
+
+    # Prints how many segments the copy may have. All copies share half of the space that the server does not use, after it
+    # has got $1 more segments.
+    count_room() {
+        half=$(((free - $1 * kib + present) / 2))
+        shared=$((half - (used - present) / 2))
         assured=$((half < assured_kib ? half : assured_kib))
         room=$((shared > assured ? shared : assured))
         echo $(((room > present ? room : present) / kib))
@@ -314,7 +333,8 @@ data:
             [ ! -e "$out/$file" ] || [ "$out/$file" -nt "$file" ] || mv "$out/$file" "$out/$file.outdated"
         done
         ranked=$(rank_segments "$1")
-        room=$(count_room "$out" 0) && spare=$(count_room "$out" "$incoming") || return
+        measure_space
+        room=$(count_room 0) && spare=$(count_room "$incoming") || return
         needed=$(count_beyond "${1:-0}")
         # WAL from before the fork is optional, so it takes no space that the rewind needs.
         count=$((needed < room ? needed : room))
@@ -371,7 +391,7 @@ data:
         delete_lossless
         if [ "$occasion" = start ]; then delete_replicated "$@"; fi
         incoming=0
-        if [ "$occasion" = rewind ]; then incoming=$(count_incoming "$1"); fi
+        if [ "$occasion" = rewind ]; then incoming=$(count_incoming "$1" "$(find_real psql)" 4); fi
         # Before a promotion, the fork will be near the standbys' position.
         if copy_segments "${fork:-$reached}"; then
             say "saved the WAL in $out. Primacy reads it after the rejoin, and alerts if commits were lost."

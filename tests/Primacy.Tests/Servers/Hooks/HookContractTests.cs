@@ -87,6 +87,24 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
     }
 
     [Theory]
+    [InlineData("host")]
+    [InlineData("rewind in a pod")]
+    public async Task Hook_BeforeARewindThatFillsAnotherVolume_KeepsWalFromBeforeTheFork(string hook)
+    {
+        var recycled = $"{crash.Server.DirectoryOf(2)}/pg_wal/000000020000000F";
+        var before = $"""
+            stub df 'echo volume 0 0 102400'
+            stub stat 'case "$*" in -f*) echo 104857600 ;; *%d*/data/pg_wal/) echo 0 ;; *) /bin/stat "$@" ;; esac'
+            for number in $(seq 100); do touch {recycled}$(printf %08X $number); done
+            """;
+
+        var output = await RunAsync(hook, before, after: $"rm -f {recycled}*");
+
+        var segments = Directory.GetFiles($"{_home}/data.rescue", "00000001*", SearchOption.AllDirectories);
+        Assert.True(segments.Length > Orders, output);
+    }
+
+    [Theory]
     [InlineData("", true)]
     [InlineData("absent", false)]
     public async Task Host_WhileCommitsWaitForAStandby_KeepsOnlyTheWal(string standbys, bool exports)
