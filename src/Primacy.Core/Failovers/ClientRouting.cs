@@ -97,9 +97,14 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     }
 
     /// <summary>
-    /// Checks whether the fence of the only primary was lifted after the kept one had failed, which gives that one up.
-    /// A restart may also remove a fence, but nobody has decided that.
+    /// Checks whether an operator has overruled the recommendation. For example, db2 was kept and db1 was fenced. Then
+    /// db2 failed, and the operator lifted the fence of db1, which must now get the clients. This does not apply if db1
+    /// has restarted since db2 last answered, because a restart can remove a fence without a decision.
     /// </summary>
+    /// <remarks>
+    /// The servers' state decides, and not a record of <c>plan --reopen</c>: a fence can also be lifted with SQL, and
+    /// every replica of Primacy must give load balancers the same answer.
+    /// </remarks>
     static bool IsReopened(ClusterView view, Verdict split, InstanceId kept) =>
         view.Primaries is [{ State.IsFenced: false } only]
         && split.Split?.Sides.Any(side => side.Instance == only.Id && side.IsFenced) is true

@@ -44,7 +44,10 @@ internal sealed record FenceRequest(RepairTarget Loser, ActionAvailability.Possi
     /// <summary>The members whose pods are deleted with the loser's.</summary>
     public EquatableArray<RepairTarget> Companions { get; init; }
 
-    /// <summary>The members that do not answer.</summary>
+    /// <summary>
+    /// The members that did not answer the newest poll. The plan's <see cref="LosingPods.Down"/> can be older, because
+    /// it is updated only while both primaries answer.
+    /// </summary>
     public EquatableArray<InstanceId> Silent { get; init; }
 
     /// <summary>True if a person has chosen the loser, so that a quorum does not lift the fence.</summary>

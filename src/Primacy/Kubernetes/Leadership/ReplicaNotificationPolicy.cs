@@ -5,13 +5,22 @@ using Primacy.Muting;
 namespace Primacy.Kubernetes.Leadership;
 
 /// <summary>
-/// Decides which replica notifies a receiver of an incident. The leader notifies at once. If it has not claimed a
-/// critical incident within two seconds, any replica that sees it does so, because the leader may be down or unable
-/// to reach the receiver; at once if the leader is known not to see the cluster well. The Lease grants a claim to one
-/// replica only, and all others wait for its attempt. While the Lease is unavailable, one further replica notifies
-/// besides the last leader, and the rest wait so long that the Lease should be back by then. A page may be sent twice,
-/// but is never lost.
+/// Decides which replica of Primacy sends a notification. In doubt, it is sent twice rather than not at all.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Normally, the leader claims the notification in the Lease, and sends it at once. Only one replica can hold a claim,
+/// and the other replicas wait for the result of its attempt.
+/// </para>
+/// <para>
+/// The leader may be down, so any replica may claim the first notification of a critical incident after two seconds.
+/// It does not wait if the leader is known to probe that cluster less often, or to miss one of its members.
+/// </para>
+/// <para>
+/// While the Lease is unavailable, no claim is possible. The last leader and the replica that is next in rank then both
+/// send. Each further replica waits ten minutes longer, which is usually enough for the Lease to return.
+/// </para>
+/// </remarks>
 /// <param name="delay">
 /// How long other replicas wait for the leader while the Lease is unavailable; longer than the election of a new one.
 /// </param>

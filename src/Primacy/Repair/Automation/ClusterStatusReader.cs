@@ -104,6 +104,7 @@ internal sealed class ClusterStatusReader(
     {
         if (split.ResolvedAt is null || run.State is RepairRunState.Running)
             return false;
+        // A later split that has ended without a loss is only in the journal. That needs a query, so it comes last.
         return snapshot.Incidents.Any(one => IsLater(one.Since))
             || snapshot.View.Primaries.Any(one =>
                 one.LastKnown is { RoleChanged: true } known && IsLater(known.RoleSince)

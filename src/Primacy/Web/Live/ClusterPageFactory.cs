@@ -65,7 +65,8 @@ internal sealed class ClusterPageFactory(
         if (snapshot is not null)
         {
             var (status, split, run) = states.Read(snapshot);
-            // A loss has a card of its own once it fires. Until then, its next step stands here.
+            // A loss gets its card when its alert fires, because the card offers to acknowledge that alert.
+            // Until then, the verdict's card shows the next step for the loss.
             var isLossWithoutCard = status.Action is NextAction.Recover && snapshot.Losses is [];
             if (split is null && !isLossWithoutCard)
                 status = IncidentStatus.Of(cluster, snapshot.Assessment.Headline);
