@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Bench.Repairs;
+using Primacy.Peers;
 using Primacy.Peers.Kubernetes;
 
 namespace Primacy.Bench.KubernetesStory;
@@ -80,6 +81,23 @@ internal static class StoryBench
         finally
         {
             await File.WriteAllLinesAsync(LogFile, release.Log().Select(line => line.Text));
+            await ReportExitsAsync(node);
+        }
+    }
+
+    /// <summary>Prints the exit code and the log of each service that the kubelet has restarted.</summary>
+    static async Task ReportExitsAsync(KubernetesNode node)
+    {
+        const string Columns =
+            "-o=custom-columns=POD:.metadata.name,EXIT:.status.containerStatuses[0].lastState.terminated.exitCode";
+        var pods = await node.TryRunAsync("kubectl", "--namespace=primacy", "get", "pods", "--no-headers", Columns);
+        foreach (var line in pods.StandardOutput.Split('\n'))
+        {
+            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is not [var pod, not "<none>" and var exitCode])
+                continue;
+            var log = await node.TryRunAsync("kubectl", "--namespace=primacy", "logs", "--previous", pod);
+            var report = WatchedProcess.DescribeExit(pod, exitCode, log.StandardOutput.Split('\n'));
+            await Console.Error.WriteLineAsync(report);
         }
     }
 

@@ -13,16 +13,15 @@ namespace Primacy.Bench.Merges;
 /// the hook. The service runs with the configuration that <c>init</c> has written, until this is disposed.
 /// </summary>
 /// <param name="output">The directory for the logs.</param>
-internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDisposable
+internal sealed class FailoverRoute(LabCluster lab, string output) : IDisposable
 {
     const int Old = 1;
     const int New = 2;
     const string GapAction = "repair.sequences";
 
-    readonly CancellationTokenSource _stop = new();
     readonly ServerAccount _account = ServerAccount.Choose();
     readonly string _address = $"127.0.0.1:{PeerEnvironment.Ports(1)[0]}";
-    CommandTask<CommandResult>? _service;
+    WatchedProcess? _service;
 
     /// <summary>The arguments by which a command names the cluster and reaches the service.</summary>
     public string[] Cluster => ["shop", "--url", $"http://{_address}", "--token-file", $"{Settings}/admin.token"];
@@ -55,10 +54,11 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
             throw new LabException($"'primacy init' has failed: {init.StandardError}");
         foreach (var server in lab.Instances)
             await InstallHookAsync(server);
-        _service = ExternalProgram
-            .Command(Executable, ["watch", "-c", $"{Settings}/primacy.yaml", "--listen", _address, "--state", State])
-            .WithStandardErrorPipe(PipeTarget.ToDelegate(line => File.AppendAllLines(Log, [line])))
-            .ExecuteAsync(_stop.Token);
+        _service = new(
+            "primacy",
+            new(Executable, ["watch", "-c", $"{Settings}/primacy.yaml", "--listen", _address, "--state", State]),
+            line => File.AppendAllLines(Log, [line])
+        );
         await UntilServedAsync("the service knows the primary", $"clusters/shop/primary/{lab.Instances[0].Name}", "");
     }
 
@@ -117,12 +117,7 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
         await UntilServedAsync("the service reports the loss", "api/v1/losses", old.Name);
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stop.CancelAsync();
-        await (_service?.Task ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _stop.Dispose();
-    }
+    public void Dispose() => _service?.Dispose();
 
     /// <summary>Lays out the files of <c>primacy hooks install</c>, which itself needs an HA manager.</summary>
     async Task InstallHookAsync(LabInstance server)
@@ -140,7 +135,7 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IAsyncDispo
     }
 
     async Task SignalAsync(string signal) =>
-        await new Command("kill").WithArguments([signal, $"{_service!.ProcessId}"]).ExecuteAsync();
+        await new Command("kill").WithArguments([signal, $"{_service!.Process.Id}"]).ExecuteAsync();
 
     async Task UntilServedAsync(string expected, string path, string text)
     {

@@ -37,7 +37,7 @@ internal sealed class LargeTrial(LabCluster lab, FailoverRoute route, string out
         await using var lab = await LabCluster.StartAsync(
             new() { Name = $"large-{Environment.ProcessId}", Instances = 2 }
         );
-        await using var route = new FailoverRoute(lab, output);
+        using var route = new FailoverRoute(lab, output);
         var trial = new LargeTrial(lab, route, output);
         await trial.LoseActionsAsync(seed);
         return await trial.JudgeAsync() ? 0 : 1;

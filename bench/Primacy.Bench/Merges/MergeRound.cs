@@ -103,7 +103,7 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
     {
         if (_failover is null)
             return;
-        await _failover.DisposeAsync();
+        _failover.Dispose();
         if (Directory.Exists(_failover.State))
             await SavedServer.RunAsync("cp", "-a", _failover.State, Export);
     }
@@ -181,11 +181,15 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
         ];
         using var stop = new CancellationTokenSource();
         var isExported = false;
-        var log = PipeTarget.Merge(
-            PipeTarget.ToFile($"{Output}/service.log"),
-            PipeTarget.ToDelegate(line => isExported |= line.Contains("step 4,", StringComparison.Ordinal))
+        var service = new WatchedProcess(
+            "primacy",
+            new(CampaignService.Executable, ["watch", "--config", Configuration]),
+            line =>
+            {
+                File.AppendAllLines($"{Output}/service.log", [line]);
+                isExported |= line.Contains("step 4,", StringComparison.Ordinal);
+            }
         );
-        Task service = Primacy("watch", "--config", Configuration).WithStandardErrorPipe(log).ExecuteAsync(stop.Token);
         var approval = Task.CompletedTask;
         try
         {
@@ -202,7 +206,8 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
         finally
         {
             await stop.CancelAsync();
-            await Task.WhenAll(service, approval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            service.Dispose();
+            await approval.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         var exports = Directory
             .GetDirectories($"{lab.Directory}/state/rows/shop")

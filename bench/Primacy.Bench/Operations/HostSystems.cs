@@ -3,6 +3,7 @@ using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
+using Primacy.Peers;
 using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
@@ -14,6 +15,9 @@ namespace Primacy.Bench.Operations;
 internal sealed class HostSystems(StackHosts hosts, Timeline timeline) : IAsyncDisposable
 {
     const string SearchPath = "/usr/local/bin:/usr/bin:/usr/sbin";
+
+    /// <summary>Holds the exit code of a service that has ended without being stopped.</summary>
+    const string ExitFile = "/run/primacy.exit";
 
     /// <summary>The arguments are the system, the directory of the stack, and the hosts.</summary>
     const string Mount = """
@@ -40,11 +44,19 @@ internal sealed class HostSystems(StackHosts hosts, Timeline timeline) : IAsyncD
         #!/bin/sh
         id=$(cat /run/primacy.pid 2>/dev/null)
         runs() ( [ -e "/proc/$id/exe" ] )
-        stop() ( ! runs || kill "$id"; while runs; do sleep 0.1; done; rm -f /run/primacy.pid )
+        stop() (
+            if runs; then
+                kill "$id"
+                until [ -s {ExitFile} ]; do sleep 0.1; done
+                rm {ExitFile}
+            fi
+            rm -f /run/primacy.pid
+        )
         start() (
             install -d -o primacy -g primacy -m 700 /var/lib/primacy
             cd / && umask 077
-            setsid --fork sh -c 'echo $$ >/run/primacy.pid; exec "$@"' - \
+            setsid --fork sh -c '"$@"; echo $? >{ExitFile}' - \
+                sh -c 'echo $$ >/run/primacy.pid; exec "$@"' - \
                 setpriv --reuid=primacy --regid=primacy --clear-groups --no-new-privs \
                 env -i HOME=/var/lib/primacy STATE_DIRECTORY=/var/lib/primacy PATH={SearchPath} \
                 $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/primacy.service) </dev/null >>/var/log/service 2>&1
@@ -101,6 +113,16 @@ internal sealed class HostSystems(StackHosts hosts, Timeline timeline) : IAsyncD
 
     /// <summary>Returns the path at which this process finds a file of a host.</summary>
     public string PathOf(string host, string path) => $"/proc/{_mounts?.Id}/root{hosts.Root}/systems/{host}/root{path}";
+
+    /// <summary>Prints the exit code and the log of a host's service if it has ended unexpectedly.</summary>
+    public void ReportExitOfService(string host)
+    {
+        var file = PathOf(host, ExitFile);
+        if (!File.Exists(file))
+            return;
+        var log = hosts.Read(host, "service.log").Split('\n');
+        Console.Error.WriteLine(WatchedProcess.DescribeExit("primacy", File.ReadAllText(file).Trim(), log));
+    }
 
     public void Write(string host, string path, string content) => File.WriteAllText(PathOf(host, path), content);
 

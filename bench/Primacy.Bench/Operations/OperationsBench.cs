@@ -80,6 +80,7 @@ internal static class OperationsBench
             violations.Add($"unfinished: {fault.Message}");
         }
         Save();
+        site.Systems.ReportExitOfService(Site.Watcher);
         Console.WriteLine(
             $"{name} {(violations is [] ? "passed" : "FAILED")} after {Timeline.Now - origin:0} s, with "
                 + $"{site.Shop.Receipts.Count(one => one.IsPayment)} payments; {site.Judge.Lost} commits needed a merge"

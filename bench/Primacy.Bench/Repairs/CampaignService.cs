@@ -19,7 +19,7 @@ internal sealed class CampaignService : IDisposable
     readonly ConcurrentQueue<string> _log = new();
     readonly HttpClient _http;
     readonly string _configuration;
-    Process _process = null!;
+    WatchedProcess _service = null!;
 
     public CampaignService(LabCluster lab, string[] rejoinCommand)
     {
@@ -60,15 +60,15 @@ internal sealed class CampaignService : IDisposable
 
     public async Task KillAndRestartAsync()
     {
-        _process.Kill();
-        await CampaignLab.UntilAsync(() => Task.FromResult(_process.HasExited), "Primacy has ended");
-        _process.Dispose();
+        _service.Kill(entireProcessTree: false);
+        await CampaignLab.UntilAsync(() => Task.FromResult(_service.Process.HasExited), "Primacy has ended");
+        _service.Dispose();
         Start();
     }
 
     public async Task SignalAsync(string signal)
     {
-        using var kill = Process.Start("kill", [$"-{signal}", $"{_process.Id}"]);
+        using var kill = Process.Start("kill", [$"-{signal}", $"{_service.Process.Id}"]);
         await kill.WaitForExitAsync();
     }
 
@@ -97,21 +97,15 @@ internal sealed class CampaignService : IDisposable
 
     public void Dispose()
     {
-        _process.Kill(entireProcessTree: true);
-        _process.Dispose();
+        _service.Dispose();
         _http.Dispose();
     }
 
-    void Start()
+    void Start() => _service = new("primacy", new(Executable, ["watch", "--config", _configuration]), Remember);
+
+    void Remember(string line)
     {
-        _process = Process.Start(
-            new ProcessStartInfo(Executable, ["watch", "--config", _configuration]) { RedirectStandardError = true }
-        )!;
-        _process.ErrorDataReceived += (_, line) =>
-        {
-            _log.Enqueue(line.Data ?? "");
-            OnLine(line.Data ?? "");
-        };
-        _process.BeginErrorReadLine();
+        _log.Enqueue(line);
+        OnLine(line);
     }
 }

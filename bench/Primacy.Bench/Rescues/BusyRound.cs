@@ -95,8 +95,8 @@ internal sealed class BusyRound : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _peaks.Dispose();
-        await _hosts.DisposeAsync();
         _service.Dispose();
+        await _hosts.DisposeAsync();
     }
 
     async Task StartAsync()

@@ -80,8 +80,8 @@ internal sealed class CatchUpRound : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _hosts.DisposeAsync();
         _service.Dispose();
+        await _hosts.DisposeAsync();
     }
 
     async Task<bool> RunAsync(string name, Case one)

@@ -78,8 +78,8 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _hosts.DisposeAsync();
         _service.Dispose();
+        await _hosts.DisposeAsync();
     }
 
     async Task<bool> RunAsync(int milliseconds)
@@ -163,7 +163,7 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
     /// <summary>The failed primary is started again, to name the transaction of each acknowledged mark.</summary>
     async Task<int> CountLackedByReceiverAsync()
     {
-        await _hosts.KillAsync(StackHosts.Monitor);
+        await _service.KillAsync();
         await _hosts.RunAsync(
             StackHosts.Monitor,
             """

@@ -104,8 +104,8 @@ internal sealed partial class RescueRound : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _hosts.DisposeAsync();
         _service.Dispose();
+        await _hosts.DisposeAsync();
     }
 
     async Task StartAsync()

@@ -11,7 +11,7 @@ internal static class StackDefaults
     public static async Task StartWithDefaultsAsync(this PrimacyService service, StackHosts hosts)
     {
         await service.StartAsync();
-        await hosts.KillAsync(StackHosts.Monitor);
+        await service.KillAsync();
         var lines = hosts.Read(StackHosts.Monitor, "primacy.yaml").Split('\n');
         var others = lines.Where(line => !Keys.Contains(line.Split(':')[0].Trim()));
         hosts.Write(StackHosts.Monitor, "primacy.yaml", string.Join('\n', others));

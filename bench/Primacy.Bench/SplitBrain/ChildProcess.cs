@@ -1,13 +1,13 @@
 using System.Diagnostics;
 using System.Globalization;
+using Primacy.Peers;
 
 namespace Primacy.Bench.SplitBrain;
 
 /// <summary>A child process with measurement of CPU time and memory. It is killed on disposal.</summary>
 internal sealed class ChildProcess : IDisposable
 {
-    readonly Process _process;
-    readonly Queue<string> _lastLines = new();
+    readonly WatchedProcess _watched;
 
     public ChildProcess(
         string name,
@@ -17,18 +17,10 @@ internal sealed class ChildProcess : IDisposable
     )
     {
         Name = name;
-        var start = new ProcessStartInfo(program, arguments)
-        {
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
+        var start = new ProcessStartInfo(program, arguments);
         foreach (var (key, value) in environment)
             start.Environment[key] = value;
-        _process = Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start.");
-        _process.OutputDataReceived += (_, line) => Remember(line.Data);
-        _process.ErrorDataReceived += (_, line) => Remember(line.Data);
-        _process.BeginOutputReadLine();
-        _process.BeginErrorReadLine();
+        _watched = new(name, start);
     }
 
     public string Name { get; }
@@ -39,7 +31,7 @@ internal sealed class ChildProcess : IDisposable
         get
         {
             ThrowIfGone();
-            return CpuClock.Read(_process.Id);
+            return CpuClock.Read(Process.Id);
         }
     }
 
@@ -47,8 +39,8 @@ internal sealed class ChildProcess : IDisposable
     {
         get
         {
-            _process.Refresh();
-            return _process.Threads.Count;
+            Process.Refresh();
+            return Process.Threads.Count;
         }
     }
 
@@ -56,8 +48,8 @@ internal sealed class ChildProcess : IDisposable
     {
         get
         {
-            _process.Refresh();
-            return _process.WorkingSet64;
+            Process.Refresh();
+            return Process.WorkingSet64;
         }
     }
 
@@ -67,42 +59,18 @@ internal sealed class ChildProcess : IDisposable
     /// <summary>Resident memory without pages of files, which the kernel can reclaim.</summary>
     public long AnonymousBytes => ReadMemory("Anonymous:");
 
+    Process Process => _watched.Process;
+
     long ReadMemory(string name) =>
-        File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/smaps_rollup"))
+        File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{Process.Id}/smaps_rollup"))
             .Where(line => line.StartsWith(name, StringComparison.Ordinal))
             .Sum(line => long.Parse(line[name.Length..^2], NumberStyles.Number, CultureInfo.InvariantCulture) * 1024);
 
     public void ThrowIfGone()
     {
-        if (!_process.HasExited)
-            return;
-        lock (_lastLines)
-        {
-            var output = string.Join(Environment.NewLine, _lastLines);
-            throw new InvalidOperationException(
-                string.Create(CultureInfo.InvariantCulture, $"{Name} exited with {_process.ExitCode}:\n{output}")
-            );
-        }
+        if (Process.HasExited)
+            throw new InvalidOperationException($"{Name} has ended.");
     }
 
-    public void Dispose()
-    {
-        if (!_process.HasExited)
-            _process.Kill(entireProcessTree: true);
-        // Without a limit, this also waits for the end of the output, which the current thread may have to read.
-        _process.WaitForExit(TimeSpan.FromSeconds(30));
-        _process.Dispose();
-    }
-
-    void Remember(string? line)
-    {
-        if (line is null)
-            return;
-        lock (_lastLines)
-        {
-            _lastLines.Enqueue(line);
-            if (_lastLines.Count > 20)
-                _lastLines.Dequeue();
-        }
-    }
+    public void Dispose() => _watched.Dispose();
 }

@@ -292,7 +292,7 @@ internal sealed class EventScript(StackRun run, EventResult result)
         await LaunchPrimacyAsync();
     }
 
-    Task KillPrimacyAsync() => Hosts.KillAsync(StackHosts.Monitor);
+    Task KillPrimacyAsync() => run.Primacy?.KillAsync() ?? Task.CompletedTask;
 
     async Task LaunchPrimacyAsync()
     {

@@ -16,6 +16,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(30) };
     readonly AlertReceiver _receiver = new(timeline);
     readonly List<Process> _processes = [];
+    readonly List<WatchedProcess> _services = [];
 
     /// <summary>The members that are left out of the configuration.</summary>
     string[] _retired = [];
@@ -86,7 +87,9 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     /// <summary>Starts the service, and waits until it has observed a primary.</summary>
     public Task LaunchAsync()
     {
-        var process = Run("watch", "--config", $"{Home}/primacy.yaml");
+        var service = new WatchedProcess("primacy", StartOf(["watch", "--config", $"{Home}/primacy.yaml"], []), Log);
+        _services.Add(service);
+        var process = service.Process;
         return Hosts.UntilAsync(
             async () =>
                 process.HasExited
@@ -94,6 +97,13 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
                     : (await ListInClustersAsync("primaries")).Count > 0,
             "Primacy has observed a primary"
         );
+    }
+
+    /// <summary>Kills the service and all other processes on its host.</summary>
+    public Task KillAsync()
+    {
+        _services.ForEach(service => service.Kill(entireProcessTree: false));
+        return Hosts.KillAsync(StackHosts.Monitor);
     }
 
     /// <summary>Declares all members but these, and reloads the configuration if that is a change.</summary>
@@ -228,16 +238,18 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             select $"{JsonNode.Parse(line)?["new"]?["mark"]}",
         ];
 
+    /// <summary>Call it before the hosts are removed, which would count as a crash of the service.</summary>
     public void Dispose()
     {
+        _services.ForEach(service => service.Dispose());
         _processes.ForEach(process => process.Dispose());
         _receiver.Dispose();
         _http.Dispose();
     }
 
-    void Log(object sender, DataReceivedEventArgs line)
+    void Log(string? text)
     {
-        if (line.Data is not { } text)
+        if (text is null)
             return;
         timeline.Add(LogSource, text);
         Logged?.Invoke(text);
@@ -257,6 +269,18 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
 
     Process Run(string[] arguments, Dictionary<string, string> variables)
     {
+        var process = new Process { StartInfo = StartOf(arguments, variables) };
+        _processes.Add(process);
+        process.OutputDataReceived += (_, line) => Log(line.Data);
+        process.ErrorDataReceived += (_, line) => Log(line.Data);
+        process.Start();
+        process.BeginOutputReadLine();
+        process.BeginErrorReadLine();
+        return process;
+    }
+
+    ProcessStartInfo StartOf(string[] arguments, Dictionary<string, string> variables)
+    {
         // As a service, it has a session of its own, and does not share processor time with the clients.
         var start = new ProcessStartInfo(
             "setsid",
@@ -273,14 +297,7 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
             start.Environment["DOTNET_GCHeapHardLimit"] = $"{384 << 20:X}";
         foreach (var (name, value) in variables)
             start.Environment[name] = value;
-        var process = new Process { StartInfo = start };
-        _processes.Add(process);
-        process.OutputDataReceived += Log;
-        process.ErrorDataReceived += Log;
-        process.Start();
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
-        return process;
+        return start;
     }
 
     async Task<bool> PostAsync(string path, object body)

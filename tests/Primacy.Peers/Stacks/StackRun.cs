@@ -139,8 +139,8 @@ internal sealed class StackRun : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await StopBackgroundAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Hosts.DisposeAsync();
         Primacy?.Dispose();
+        await Hosts.DisposeAsync();
     }
 
     Task StopBackgroundAsync()
@@ -215,7 +215,7 @@ internal sealed class StackRun : IAsyncDisposable
         await Operator.SettleAsync();
         await StopBackgroundAsync();
         await Hosts.UntilAsync(IsReplicatedAsync, "no server is fenced, and all have the same rows");
-        await Hosts.KillAsync(StackHosts.Monitor);
+        await (Primacy?.KillAsync() ?? Task.CompletedTask);
         var returned = _events
             .Select(one => one.FollowUp)
             .OfType<FollowUpResult>()
