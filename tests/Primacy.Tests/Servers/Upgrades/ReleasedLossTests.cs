@@ -17,7 +17,7 @@ public sealed class ReleasedLossTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(ReleaseSample.Losses), MemberType = typeof(ReleaseSample))]
+    [MemberData(nameof(ReleaseSample.LossesOnServers), MemberType = typeof(ReleaseSample))]
     public async Task Loss_OfEarlierRelease_StaysOpenAndIsMerged(string release)
     {
         var sample = new ReleaseSample(release);

@@ -15,7 +15,7 @@ public sealed class ReleasedMergeTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [MemberData(nameof(ReleaseSample.Merges), MemberType = typeof(ReleaseSample))]
+    [MemberData(nameof(ReleaseSample.MergesOnServers), MemberType = typeof(ReleaseSample))]
     public async Task Merge_OfEarlierRelease_IsRecognised_Undone_AndAppliedAgain(string release)
     {
         var sample = new ReleaseSample(release);
@@ -37,7 +37,9 @@ public sealed class ReleasedMergeTests
         await RecoverAsync(merge);
         Assert.Equal("25 rows, stock 975", await lab.RunAsync(1, "shop", ShopSql));
 
-        // The export ties all orders by their stock, so the WAL beside it is used. A complete export proves its end.
+        // Up to 0.5, an export ties all orders by their stock, so the WAL beside it is used. A later export is used
+        // itself, which the changed mark shows. A complete export proves its end.
+        var mark = release is "9a9e75f/merge" or "d6a9583/merge" ? "lost" : "exported";
         await RecoverAsync("--undo");
         File.Delete(Path.Combine(export, "not-covered.txt"));
         var script = Assert.Single(Directory.GetFiles(export, "*.sql", SearchOption.AllDirectories));
@@ -49,7 +51,7 @@ public sealed class ReleasedMergeTests
             Cancellation
         );
         Assert.Equal(0, await RecoverAsync(["--from", Path.GetDirectoryName(export)!, .. merge[2..]]));
-        Assert.Equal("20", await lab.RunAsync(1, "shop", "SELECT count(*) FROM t WHERE mark = 'lost'"));
+        Assert.Equal("20", await lab.RunAsync(1, "shop", $"SELECT count(*) FROM t WHERE mark = '{mark}'"));
 
         async Task<int> RecoverAsync(params string[] options)
         {

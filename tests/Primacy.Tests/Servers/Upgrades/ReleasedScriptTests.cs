@@ -118,9 +118,9 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
 
     static void AssertFieldsOfReleases(JsonElement report)
     {
-        foreach (var release in (string[])["9a9e75f", "d6a9583"])
+        foreach (var release in ReleaseSample.Named("merge"))
         {
-            var released = ReleaseSample.Read(new ReleaseSample($"{release}/merge")["recover.json"]);
+            var released = ReleaseSample.Read(new ReleaseSample(release)["recover.json"]);
             Assert.Empty(FindMissingFields(released, report));
         }
     }

@@ -17,7 +17,7 @@ public sealed partial class ReleasedServiceTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _servers.DisposeAsync();
 
     [Theory]
-    [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
+    [MemberData(nameof(ReleaseSample.SplitsOnServers), MemberType = typeof(ReleaseSample))]
     public async Task Service_WithConfigurationStateAndEnvironmentOfEarlierRelease_NotifiesOfASplit(string release)
     {
         var (sample, lab) = (new ReleaseSample(release), _servers.Lab);

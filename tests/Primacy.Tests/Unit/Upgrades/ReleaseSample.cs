@@ -8,16 +8,31 @@ namespace Primacy.Tests.Upgrades;
 /// <summary>The files that a release left with its users; tests/released/README.md lists them.</summary>
 sealed class ReleaseSample(string release)
 {
-    static readonly string Folder = Path.Combine(Repository.Root, "tests", "released");
+    public static readonly string Folder = Path.Combine(Repository.Root, "tests", "released");
 
-    public static TheoryData<string> All =>
-        [.. Directory.GetDirectories(Folder).Select(path => Path.GetFileName(path))];
+    /// <summary>The commits of the releases, oldest first.</summary>
+    public static readonly string[] Releases =
+    [
+        "a1a35b1",
+        "c4522c8",
+        "57a2366",
+        "2860df0",
+        "9a9e75f",
+        "d6a9583",
+        "ca17c49",
+    ];
+
+    public static TheoryData<string> All => [.. Releases];
 
     /// <summary>The second samples of releases, which have an open loss.</summary>
-    public static TheoryData<string> Losses => Named("loss");
+    public static TheoryData<string> Losses => [.. Named("loss")];
+
+    public static TheoryData<string> SplitsOnServers => ForServers(Releases);
+
+    public static TheoryData<string> LossesOnServers => ForServers(Named("loss"));
 
     /// <summary>The third samples, which have a primary with the journal of a merge.</summary>
-    public static TheoryData<string> Merges => Named("merge");
+    public static TheoryData<string> MergesOnServers => ForServers(Named("merge"));
 
     public string this[string file] => Path.Combine(Folder, release, file);
 
@@ -47,12 +62,13 @@ sealed class ReleaseSample(string release)
         Assert.Equal(0, tar.ExitCode);
     }
 
-    static TheoryData<string> Named(string name) =>
-        [
-            .. Directory
-                .GetDirectories(Folder, name, SearchOption.AllDirectories)
-                .Select(path => Path.GetRelativePath(Folder, path)),
-        ];
+    /// <summary>Returns the samples in the subfolders of a name, oldest first.</summary>
+    public static string[] Named(string name) =>
+        [.. Releases.Select(one => $"{one}/{name}").Where(path => Directory.Exists(Path.Combine(Folder, path)))];
+
+    /// <summary>Tests on servers are slow, so the samples between the oldest and the newest are repetitions.</summary>
+    static TheoryData<string> ForServers(string[] samples) =>
+        [.. samples.Where(one => Repetitions.AreWanted || one == samples[0] || one == samples[^1])];
 
     string PathOf(string name) =>
         name switch
