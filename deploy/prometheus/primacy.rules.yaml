@@ -99,7 +99,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'A former primary of {{ $labels.cluster }} is unreachable and may still accept writes.'
+          summary: 'An old primary of {{ $labels.cluster }} is unreachable and may still accept writes.'
           description: >-
             {{ $labels.cluster }} has a new primary, but there is no evidence that the former one has stopped. It may
             still accept writes in its part of the network, or as soon as it resumes.

@@ -188,7 +188,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: isolated-primary-suspected }
             exp_annotations:
-              summary: A former primary of orders is unreachable and may still accept writes.
+              summary: An old primary of orders is unreachable and may still accept writes.
               description: >-
                 orders has a new primary, but there is no evidence that the former one has stopped. It may still accept
                 writes in its part of the network, or as soon as it resumes.

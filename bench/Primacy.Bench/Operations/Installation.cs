@@ -76,7 +76,7 @@ internal sealed class Installation(Site site)
     public Task WritePasswordAsync() =>
         Systems.RunQuietlyAsync(Site.Watcher, $"umask 077; echo '*:*:*:postgres:{site.SuperuserPassword}' >~/.pgpass");
 
-    /// <summary>Follows "Upgrade" in docs/server.md, and the steps in docs/reference/releases.md.</summary>
+    /// <summary>Follows "Upgrade" in the manual, and the steps in docs/reference/releases.md.</summary>
     public async Task UpgradeServiceAsync()
     {
         _package = site.Options.Package;
@@ -96,7 +96,7 @@ internal sealed class Installation(Site site)
             await InstallOnMemberAsync(node);
     }
 
-    /// <summary>Follows "Remove everything" in docs/server.md.</summary>
+    /// <summary>Follows "Remove everything" in the manual.</summary>
     public async Task RemoveAsync()
     {
         await RunAsync("systemctl disable --now primacy");

@@ -45,7 +45,7 @@ internal static class DivergenceCommand
     {
         Description =
             "Write the changed rows to this new directory, which only you can read. A service adds the rows and WAL "
-            + "that it has saved, and requires the right to approve.",
+            + "that it has saved, and requires the privilege to approve.",
         HelpName = "DIR",
     };
 

@@ -33,7 +33,7 @@ internal sealed class InitCommand(CommandCall call)
 
     const string ModeQuestion = """
         What should Primacy do when it finds a second primary?
-          propose  alert, and stop the writes on the wrong primary when you approve (default)
+          propose  alert, and stop the writes on a second primary when you approve (default)
           observe  only alert
           protect  alert, and stop those writes by itself if it is clear which primary is wrong
         Your choice

@@ -57,7 +57,7 @@ public sealed class RealNodeTests
     static async Task ReviewAsync(KubernetesNode node)
     {
         var commands = ManualText
-            .Section("kubernetes", "Review what waits")
+            .Section("guides/kubernetes", "Review what waits")
             .Split('\n')
             .Where(line => line.StartsWith("    kubectl", StringComparison.Ordinal))
             .ToArray();
