@@ -16,7 +16,8 @@ static class Helm
     public static string Chart { get; } = Path.Combine(Repository.Root, "deploy", "helm", "primacy");
 
     /// <summary>Skips the test if helm is not available.</summary>
-    public static void Need() => Assert.SkipWhen(Directory is null, "no helm: PRIMACY_HELM names none (see eng/install/helm)");
+    public static void Need() =>
+        Assert.SkipWhen(Directory is null, "no helm: PRIMACY_HELM names none (see eng/install/helm)");
 
     public static Task<BufferedCommandResult> RunAsync(params string[] arguments) =>
         RunAsync("helm", new Dictionary<string, string?>(), "", arguments);

@@ -42,7 +42,10 @@ sealed class ControlPlane : IAsyncDisposable
     public static async Task<ControlPlane> StartAsync(string variable = ControlPlanePrograms.Variable)
     {
         var folder = Environment.GetEnvironmentVariable(variable);
-        Assert.SkipWhen(string.IsNullOrEmpty(folder), $"{variable} names no control plane (see eng/install/kubernetes)");
+        Assert.SkipWhen(
+            string.IsNullOrEmpty(folder),
+            $"{variable} names no control plane (see eng/install/kubernetes)"
+        );
         var programs = new ControlPlanePrograms(folder, new Version()) { RunsControllers = false };
         var directory = Directory.CreateTempSubdirectory("primacy-kube-").FullName;
         var cleanup = CleanupProcess.Start(directory);

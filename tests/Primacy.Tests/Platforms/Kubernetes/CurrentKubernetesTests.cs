@@ -177,7 +177,10 @@ public sealed class CurrentControlPlane : IAsyncLifetime
     {
         get
         {
-            Assert.SkipWhen(_plane is null, $"{ControlPlane.Current} names no control plane (see eng/install/kubernetes)");
+            Assert.SkipWhen(
+                _plane is null,
+                $"{ControlPlane.Current} names no control plane (see eng/install/kubernetes)"
+            );
             return _plane;
         }
     }

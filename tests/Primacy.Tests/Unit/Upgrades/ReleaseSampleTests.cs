@@ -7,7 +7,10 @@ public sealed class ReleaseSampleTests
     [Fact]
     public void Releases_AreThoseWithAFolder() =>
         Assert.Equal(
-            new DirectoryInfo(ReleaseSample.Folder).GetDirectories().Select(one => one.Name).Order(StringComparer.Ordinal),
+            new DirectoryInfo(ReleaseSample.Folder)
+                .GetDirectories()
+                .Select(one => one.Name)
+                .Order(StringComparer.Ordinal),
             ReleaseSample.Releases.Order(StringComparer.Ordinal)
         );
 

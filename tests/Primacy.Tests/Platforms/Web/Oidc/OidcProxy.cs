@@ -29,7 +29,10 @@ sealed class OidcProxy : IDisposable
     /// <summary>Skips a test if Apache or the provider is missing.</summary>
     public static void Need()
     {
-        Assert.SkipWhen(Provider is null, "no OpenID provider: PRIMACY_OIDC names none (see eng/install/oidc-provider)");
+        Assert.SkipWhen(
+            Provider is null,
+            "no OpenID provider: PRIMACY_OIDC names none (see eng/install/oidc-provider)"
+        );
         Assert.SkipUnless(
             File.Exists($"{Modules}/mod_auth_openidc.so"),
             "Apache's mod_auth_openidc is not installed (Debian: libapache2-mod-auth-openidc)"
