@@ -1,6 +1,8 @@
 namespace Primacy.Bench.Operations;
 
-/// <summary>A second database moves to a new server by logical replication, as in docs/guides/planned-work.md.</summary>
+/// <summary>
+/// A second database moves to a new server by logical replication, as in docs/guides/planned-work.md.
+/// </summary>
 internal static class BlueGreen
 {
     const string Configuration = Installation.Configuration;

@@ -24,7 +24,9 @@ internal sealed class Installation(Site site)
 
     string Login => $"'host={string.Join(',', site.Stack.Nodes)} user=postgres'";
 
-    /// <summary>Follows docs/start.md and docs/guides/catch-up.md, and gives the answers of a merge in advance.</summary>
+    /// <summary>
+    /// Follows docs/start.md and docs/guides/catch-up.md, and gives the answers of a merge in advance.
+    /// </summary>
     public async Task InstallAsync()
     {
         await InstallPackageAsync(Site.Watcher);

@@ -2,7 +2,9 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
-/// <summary>pg_upgrade into a new data directory, as in docs/guides/planned-work.md. The standbys are cloned again.</summary>
+/// <summary>
+/// pg_upgrade into a new data directory, as in docs/guides/planned-work.md. The standbys are cloned again.
+/// </summary>
 internal static class MajorUpgrade
 {
     public const int NewVersion = 17;

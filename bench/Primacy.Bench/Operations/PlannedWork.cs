@@ -2,7 +2,9 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
-/// <summary>The short steps of a DBA's work, as docs/guides/planned-work.md and docs/guides/protection.md describe them.</summary>
+/// <summary>
+/// The short steps of a DBA's work, as docs/guides/planned-work.md and docs/guides/protection.md describe them.
+/// </summary>
 internal static class PlannedWork
 {
     public static async Task SwitchOverAsync(Site site)

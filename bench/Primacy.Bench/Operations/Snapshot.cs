@@ -2,7 +2,9 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
-/// <summary>The return of the primary to a snapshot, as in docs/guides/planned-work.md. All later commits come back.</summary>
+/// <summary>
+/// The return of the primary to a snapshot, as in docs/guides/planned-work.md. All later commits come back.
+/// </summary>
 internal static class Snapshot
 {
     const string Stop = "sh ctl -m fast stop";
