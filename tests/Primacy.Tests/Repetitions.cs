@@ -1,7 +1,8 @@
 namespace Primacy.Tests;
 
 /// <summary>
-/// CI runs each behaviour once. The weekly run and a release repeat it on further versions, managers and seeds.
+/// CI runs each scenario once. The weekly run and a release repeat it on further versions, managers and seeds, and in
+/// its slow variants.
 /// </summary>
 static class Repetitions
 {

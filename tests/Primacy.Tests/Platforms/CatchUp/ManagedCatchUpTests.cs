@@ -11,7 +11,11 @@ public sealed class ManagedCatchUpTests
 
     [Theory]
     [InlineData("patroni.yml", "  pre_promote: sh -c 'echo ran >~/former' \"it's\"")]
-    [InlineData("repmgr.conf", "promote_command='echo ''ran'' >~/former && repmgr -f ~/repmgr.conf standby promote'")]
+    [InlineData(
+        "repmgr.conf",
+        "promote_command='echo ''ran'' >~/former && repmgr -f ~/repmgr.conf standby promote'",
+        Traits = ["Category", "Repetition"]
+    )]
     public async Task Manager_PromotesALaggingStandby_WithEveryCommitAndItsFormerScript(string file, string former)
     {
         var manager = file is "patroni.yml" ? PeerKind.Patroni : PeerKind.Repmgr;

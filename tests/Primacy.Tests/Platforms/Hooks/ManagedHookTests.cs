@@ -11,6 +11,7 @@ public sealed class ManagedHookTests
     public Task Patroni_RewindsACrashedPrimary_EveryCommitComesBack() => RunAsync(PeerKind.Patroni, "patroni.yml");
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public Task Repmgr_RewindsACrashedPrimary_EveryCommitComesBack() => RunAsync(PeerKind.Repmgr, "repmgr.conf");
 
     static async Task RunAsync(PeerKind manager, string file)

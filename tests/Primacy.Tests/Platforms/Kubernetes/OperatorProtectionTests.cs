@@ -66,7 +66,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
     /// <param name="checksIsolation">The default, which starts a smart shutdown before the promotion.</param>
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Repetition"])]
     public async Task CloudNativePg_PrimaryCutOff_IsFencedAndItsOrdersComeBack(bool checksIsolation)
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -101,6 +101,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public async Task CloudNativePg_RestartsThePrimary_IsOnlyNotifiedAfterAMinute()
     {
         var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());
@@ -123,7 +124,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Repetition"])]
     public async Task Cluster_HibernatedOrRemovedDuringARestart_ResolvesItsAlert(bool isHibernated)
     {
         var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());

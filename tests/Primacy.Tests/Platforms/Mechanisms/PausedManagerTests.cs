@@ -82,6 +82,7 @@ public sealed class PausedManagerTests
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public async Task M8_Former_primary_started_while_repmgr_is_paused_is_not_recommended()
     {
         Primacy.Tests.Evidence.ManagerLabs.SkipIfMissing(PeerKind.Repmgr);

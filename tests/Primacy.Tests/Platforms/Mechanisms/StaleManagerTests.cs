@@ -48,6 +48,7 @@ public sealed class StaleManagerTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.UnderPatroni), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Repetition")]
     public async Task M4_Quorum_decides_against_a_majority_with_stale_data(int major)
     {
         Primacy.Tests.Evidence.ManagerLabs.SkipIfMissing(PeerKind.Patroni);

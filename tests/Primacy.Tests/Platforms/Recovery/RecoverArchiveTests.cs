@@ -56,9 +56,9 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     [Theory]
     [InlineData("gz")]
     [InlineData("zst")]
-    [InlineData("lz4")]
-    [InlineData("bz2")]
-    [InlineData("xz")]
+    [InlineData("lz4", Traits = ["Category", "Repetition"])]
+    [InlineData("bz2", Traits = ["Category", "Repetition"])]
+    [InlineData("xz", Traits = ["Category", "Repetition"])]
     public async Task Archive_OfBothTimelines_AsPgBackRestStoresIt_YieldsTheLostRows(string suffix)
     {
         await _lab.Servers.SplitAsync(Kept);

@@ -34,6 +34,7 @@ public sealed class ManagedRejoinTests
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public async Task Patroni_RequiresLoginAndLosesItsDatabase_IsCheckedBeforeAndRejoins()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -112,6 +113,7 @@ public sealed class ManagedRejoinTests
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public async Task Repmgr_StopFailsOnceAndThePrimaryRefusesForAWhile_RejoinsWithoutAPerson()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Repmgr);

@@ -23,7 +23,7 @@ public sealed class ProtectionStateTests
 
     [Theory]
     [InlineData(LabCluster.MonitorRole, false)]
-    [InlineData("primacy_repair", true)]
+    [InlineData("primacy_repair", true, Traits = ["Category", "Repetition"])]
     public async Task Password_ChangedOnlyOnTheServers_WarnsOnceUntilItIsCorrected(string role, bool isStopped)
     {
         await using var lab = await LabCluster.StartAsync(
@@ -68,6 +68,7 @@ public sealed class ProtectionStateTests
     }
 
     [Fact]
+    [Trait("Category", "Repetition")]
     public async Task Patroni_PromotesAMemberWhoseUrlIsNotListed_OldPrimaryIsFencedAndTheAdviceRejoinsIt()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);

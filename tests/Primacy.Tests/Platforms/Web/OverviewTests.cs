@@ -42,8 +42,8 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
 
     [Theory]
     [InlineData(1180, ColorScheme.Light)]
-    [InlineData(1180, ColorScheme.Dark)]
-    [InlineData(360, ColorScheme.Dark)]
+    [InlineData(1180, ColorScheme.Dark, Traits = ["Category", "Repetition"])]
+    [InlineData(360, ColorScheme.Dark, Traits = ["Category", "Repetition"])]
     [InlineData(360, ColorScheme.Light)]
     [InlineData(2560, ColorScheme.Light)]
     public async Task Overview_UnhealthyClusters_ComeFirstAndAreAccessible(int width, ColorScheme scheme)

@@ -276,7 +276,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
     [Theory]
     [InlineData("--no-copy")]
-    [InlineData("--new-copy")]
+    [InlineData("--new-copy", Traits = ["Category", "Repetition"])]
     public async Task Rejoin_KeepsWal_ThatOpensADismissedLossAgain(string option)
     {
         await InitAsync();

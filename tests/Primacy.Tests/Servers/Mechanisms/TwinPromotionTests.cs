@@ -83,6 +83,7 @@ public sealed class TwinPromotionTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Repetition")]
     public async Task M6_Volume_snapshot_started_without_recovery_is_a_same_timeline_fork(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("M6 snapshot started without recovery", major);
@@ -121,6 +122,7 @@ public sealed class TwinPromotionTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Repetition")]
     public async Task E5_Reattached_twin_that_does_not_stream_is_reported(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("E5 twin re-attached, never streaming", major);

@@ -10,6 +10,7 @@ public sealed class UnusualPrimaryTests
 {
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Repetition")]
     public async Task M7_Empty_server_in_place_of_a_standby_is_foreign(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("M7 initdb at a member's address", major);
@@ -105,6 +106,7 @@ public sealed class UnusualPrimaryTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Repetition")]
     public async Task M12_Promotion_of_a_lagging_standby_reports_the_data_loss(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("M12 premature promotion", major);

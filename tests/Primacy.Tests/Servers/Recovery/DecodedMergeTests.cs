@@ -15,10 +15,13 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
-    /// <summary>Cases that hold work back run again, with names that suggest a cache, a secret or a sum.</summary>
+    /// <summary>
+    /// The repetitions run cases that hold work back again, with names that suggest a cache, a secret or a sum.
+    /// </summary>
     static readonly Dictionary<string, MergeCase> All = new([
         .. MergeCases.All,
         .. from one in MergeRepeatCases.All.Concat(MergeStepCases.All)
+        where Repetitions.AreWanted
         let given = one.Value
         where given is { Decisions: null, Variables: "" } && SomeHeld().IsMatch(given.Printed)
         select KeyValuePair.Create(
@@ -32,6 +35,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             }
         ),
     ]);
+
+    /// <summary>Without the repetitions, all cases are merged, and every fourth one is also undone.</summary>
+    static readonly HashSet<string> FullyRun = [.. All.Keys.Where((_, index) => index % 4 == 0)];
 
     public static TheoryData<string> Cases => [.. All.Keys];
 
@@ -60,6 +66,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         // Other texts than counts and reasons are printed by the script, so psql runs those cases.
         if (!MergeScriptTests.Representative.Contains(database) && !Counts().IsMatch(given.Printed))
             Assert.Contains(given.Printed, TextOf(merge), StringComparison.Ordinal);
+        // The further runs take most of the time.
+        if (!Repetitions.AreWanted && !FullyRun.Contains(database))
+            return;
         // What one run has applied must not hide the reason why it has held back the rest.
         if (MergeStepCases.All.ContainsKey(database) && merge.GetProperty("held").GetInt32() > 0)
         {

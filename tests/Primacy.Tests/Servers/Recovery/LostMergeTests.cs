@@ -18,7 +18,7 @@ public sealed class LostMergeTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Recover_BothCopiesInEitherOrder_BringsEachRowOnce(bool isRecorded)
     {
         await using var lab = await StartAsync();
@@ -59,7 +59,7 @@ public sealed class LostMergeTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Recover_LostUndo_IsHeldUntilItIsRepeated(bool isRecorded)
     {
         await using var lab = await StartAsync();
@@ -77,7 +77,7 @@ public sealed class LostMergeTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Recover_OntoTheServerThatTheLostMergeCameFrom_DoublesNoRow(bool isRestarted)
     {
         await using var lab = await StartAsync();
@@ -163,7 +163,7 @@ public sealed class LostMergeTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Recover_LostMergeByAReleasedScript_BringsEachRowOnce(bool isRecorded)
     {
         using var state = new TemporaryDirectory();

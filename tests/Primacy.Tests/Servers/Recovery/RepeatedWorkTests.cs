@@ -142,7 +142,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
     [Theory]
     [InlineData("serials")]
-    [InlineData("uuids")]
+    [InlineData("uuids", Traits = ["Category", "Repetition"])]
     public async Task Pairs_SomeConfirmed_StayOut_AndTheirDependantsFollow(string database)
     {
         var before = await Lab.DumpAsync(database);

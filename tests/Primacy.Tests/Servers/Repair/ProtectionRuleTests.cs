@@ -38,7 +38,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "Repetition"])]
     public async Task Primary_ReturnsAfterItsSuccessorHasRecycledTheFork_IsFencedAndMerged(bool isPrimacyDown)
     {
         await using var service = await StartAsync("vetoTime: 30s");
@@ -79,7 +79,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
 
     [Theory]
     [InlineData("on", PostgresErrorCodes.ReadOnlySqlTransaction)]
-    [InlineData("local", PostgresErrorCodes.ObjectNotInPrerequisiteState)]
+    [InlineData("local", PostgresErrorCodes.ObjectNotInPrerequisiteState, Traits = ["Category", "Repetition"])]
     public async Task Clients_GoToTheFencedPrimary_IsAnOutageUntilTheyAreRouted(string commit, string refusal)
     {
         const string Step = "take node-1 out of the routing";

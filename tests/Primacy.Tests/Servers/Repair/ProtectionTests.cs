@@ -34,7 +34,7 @@ public sealed class ProtectionTests : IAsyncLifetime
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Category", "Repetition"])]
     public async Task ReturnedPrimary_IsFencedWithItsRowsSaved_AndReopenedWhenAllFollowIt(bool bySettings)
     {
         if (!bySettings)

@@ -21,7 +21,7 @@ public sealed class LostMigrationTests
     static readonly string[] Databases = [Decoded, Queried, Early];
 
     [Theory]
-    [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
     public async Task Merge_AroundLostMigrations_AppliesEarlierRowsAtOnceAndAllAfterTheirRepetition(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));

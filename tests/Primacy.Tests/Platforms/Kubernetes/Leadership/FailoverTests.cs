@@ -23,8 +23,8 @@ public sealed class FailoverTests(ControlPlaneFixture kube, ServiceLab fixture) 
 
     [Theory]
     [InlineData(LeaderLossTests.Loss.Kill)]
-    [InlineData(LeaderLossTests.Loss.Freeze)]
-    [InlineData(LeaderLossTests.Loss.Cut)]
+    [InlineData(LeaderLossTests.Loss.Freeze, Traits = ["Category", "Repetition"])]
+    [InlineData(LeaderLossTests.Loss.Cut, Traits = ["Category", "Repetition"])]
     public async Task There_is_never_more_than_one_leader_and_a_split_is_notified_once_or_twice(
         LeaderLossTests.Loss loss
     )

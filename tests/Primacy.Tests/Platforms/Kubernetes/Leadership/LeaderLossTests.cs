@@ -21,8 +21,8 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
 
     [Theory]
     [InlineData(Loss.Kill)]
-    [InlineData(Loss.Freeze)]
-    [InlineData(Loss.Cut)]
+    [InlineData(Loss.Freeze, Traits = ["Category", "Repetition"])]
+    [InlineData(Loss.Cut, Traits = ["Category", "Repetition"])]
     public async Task After_a_failover_the_split_is_notified_once_or_twice_and_resolved_under_the_same_key(Loss loss)
     {
         var plane = await kube.StartedAsync();
@@ -62,7 +62,7 @@ public sealed class LeaderLossTests(ControlPlaneFixture kube, ServiceLab fixture
 
     [Theory]
     [InlineData(Loss.Kill)]
-    [InlineData(Loss.Freeze)]
+    [InlineData(Loss.Freeze, Traits = ["Category", "Repetition"])]
     public async Task A_notification_of_the_lost_leader_is_not_repeated_and_is_resolved_under_its_key(Loss loss)
     {
         var plane = await kube.StartedAsync();
