@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: 'An old primary of {{ $labels.cluster }} is unreachable and may still accept writes.'
           description: >-
-            {{ $labels.cluster }} has a new primary, but there is no evidence that the former one has stopped. It may
+            {{ $labels.cluster }} has a new primary, but there is no evidence that the old one has stopped. It may
             still accept writes in its part of the network, or as soon as it resumes.
           runbook_url: http://primacy:9432/docs/paged#isolated-primary-suspected
 

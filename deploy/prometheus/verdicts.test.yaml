@@ -190,7 +190,7 @@ tests:
             exp_annotations:
               summary: An old primary of orders is unreachable and may still accept writes.
               description: >-
-                orders has a new primary, but there is no evidence that the former one has stopped. It may still accept
+                orders has a new primary, but there is no evidence that the old one has stopped. It may still accept
                 writes in its part of the network, or as soon as it resumes.
               runbook_url: http://primacy:9432/docs/paged#isolated-primary-suspected
       - eval_time: 3m

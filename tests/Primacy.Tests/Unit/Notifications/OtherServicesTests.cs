@@ -124,7 +124,7 @@ public sealed class OtherServicesTests : IDisposable
     Receiver Read(string name, Uri mock)
     {
         var example = ManualText
-            .Examples("reference-receivers")
+            .Examples("reference/receivers")
             .Single(text => text.Contains($"- name: {name}\n", StringComparison.Ordinal));
         foreach (var file in new[] { "ntfy.token", "pushover.token", "incident-io.token", "rootly.token" })
             File.WriteAllText(_directory[file], $"a-secret-of-{file}\n");
