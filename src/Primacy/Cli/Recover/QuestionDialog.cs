@@ -11,11 +11,13 @@ internal sealed class QuestionDialog(CommandCall call)
     /// <summary>From this number of pairs by chance on, "all" would probably discard real work.</summary>
     const double ChanceMax = 0.5;
 
+    const string Later = "later";
+
     readonly Prompt _prompt = new(call);
     readonly QuestionOutput _output = new(call);
     readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
 
-    /// <summary>The answer to each subject that was asked; null if it was skipped.</summary>
+    /// <summary>The answer to each subject that was asked; null if it was left open.</summary>
     readonly Dictionary<string, string?> _asked = [];
 
     readonly HashSet<string> _askedItems = [];
@@ -42,7 +44,7 @@ internal sealed class QuestionDialog(CommandCall call)
         while (true)
         {
             var answer = await ReadAsync("Which proposals do you decline? [NONE/all/1,3]");
-            if (Select(proposals, answer is "" or "s" ? "none" : answer) is { } declined)
+            if (Select(proposals, answer is "" or Later ? "none" : answer) is { } declined)
                 return declined;
             _screen.Line("Type numbers of the list, or press Enter to keep all proposals.");
         }
@@ -80,12 +82,12 @@ internal sealed class QuestionDialog(CommandCall call)
         _screen.Paragraph(
             $"Answer later: hold back {HumanReadable.Count(question.Transactions, "transaction")} for now. "
                 + "'done' ends the questions.",
-            "  s) "
+            "  l) "
         );
         while (true)
         {
-            var answer = await ReadAsync($"Your answer, for all such rows [{numbers}/s]:");
-            if (answer is "s")
+            var answer = await ReadAsync($"Your answer, for all such rows [{numbers}/l]:");
+            if (answer is Later)
                 return null;
             if (
                 int.TryParse(answer.TrimEnd(')', '.'), CultureInfo.InvariantCulture, out var number)
@@ -96,7 +98,7 @@ internal sealed class QuestionDialog(CommandCall call)
                 return answer;
             if (answer is "show")
                 _output.WriteQuestion(question);
-            _screen.Line("Type the number of an answer, show for the full text, s to answer later, or q to quit.");
+            _screen.Line("Type the number of an answer, show for the full text, l to answer later, or q to quit.");
             if (IsReference(question.Subject))
                 _screen.Line("For a table that is not listed, type: reference TABLE.COLUMN PARENT.KEY");
         }
@@ -125,13 +127,13 @@ internal sealed class QuestionDialog(CommandCall call)
         var offersAll = !page.IsAboutPairs || page.Chance < ChanceMax;
         _screen.Paragraph(
             "Primacy skips those that you name as duplicates. The rest is different work. "
-                + $"Without an answer ('skip'), {QuestionOutput.DescribeDefault(page)}."
+                + $"Without an answer ('later'), {QuestionOutput.DescribeDefault(page)}."
         );
-        var words = $"{(offersAll ? "all/" : "")}none/1,3-5{(page.IsAboutPairs ? "/show" : "")}/skip/done";
+        var words = $"{(offersAll ? "all/" : "")}none/1,3-5{(page.IsAboutPairs ? "/show" : "")}/later/done";
         while (true)
         {
             var answer = await ReadAsync($"Which are the same work? [{words}]");
-            if (answer is "s")
+            if (answer is Later)
                 return null;
             if (answer is "all" && !offersAll)
                 _screen.Paragraph("Some of these may be equal by chance. Name each one that you are sure of.");
@@ -146,13 +148,14 @@ internal sealed class QuestionDialog(CommandCall call)
         }
     }
 
-    /// <summary>Returns "s" for each way of skipping, and other words in small letters.</summary>
+    /// <summary>Returns <see cref="Later"/> for each way to leave a question open, or the word.</summary>
     async Task<string> ReadAsync(string question)
     {
         var answer = RecoveryDialog.RequireAnswer(await _prompt.AskAsync(question));
         var word = IsReference(answer) ? answer : answer.ToLowerInvariant();
         _isDone |= word is "done";
-        return word is "skip" or "done" ? "s" : word;
+        // "skip" is accepted but not offered, because skipping a transaction means to discard it.
+        return word is "l" or "s" or "skip" or "done" ? Later : word;
     }
 
     static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.OrdinalIgnoreCase);
