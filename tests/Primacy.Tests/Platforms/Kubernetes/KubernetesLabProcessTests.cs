@@ -48,7 +48,7 @@ public sealed partial class KubernetesLabProcessTests
 
     static Process Start(string assets)
     {
-        var start = new ProcessStartInfo(TestedProgram.WithLab, ["lab", "kubernetes"])
+        var start = new ProcessStartInfo(TestedProgram.Path, ["lab", "kubernetes"])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

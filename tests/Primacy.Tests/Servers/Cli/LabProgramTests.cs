@@ -30,7 +30,7 @@ public sealed class LabProgramTests
     [InlineData("lab")]
     [InlineData("lab promote x")]
     public async Task Lab_HasOutputAndExitCodeOfTheSecondProgram(string arguments) =>
-        Assert.Equal(await CliRun.Of(arguments), await RunAsync(TestedProgram.WithLab, arguments));
+        Assert.Equal(await CliRun.Of(arguments), await RunAsync(TestedProgram.Path, arguments));
 
     [Fact]
     public async Task Lab_SecondProgramIsMissing_PrintsCauseAndRemedy()
@@ -53,7 +53,7 @@ public sealed class LabProgramTests
     [Fact]
     public async Task LostCommits_ToItsEnd_AlertsAndBringsEveryOrderBack()
     {
-        var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits");
+        var run = await RunAsync(TestedProgram.Path, "lab lost-commits");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Matches(
@@ -71,7 +71,7 @@ public sealed class LabProgramTests
     [Fact]
     public async Task LostCommits_WithACatchUp_LacksNoOrder()
     {
-        var run = await RunAsync(TestedProgram.WithLab, "lab lost-commits --catch-up");
+        var run = await RunAsync(TestedProgram.Path, "lab lost-commits --catch-up");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Matches(@"(?s)received ([3-9]|\d\d+) transactions.*Alice.*Bob.*Carol.*nothing to merge", run.Out);
@@ -80,7 +80,7 @@ public sealed class LabProgramTests
     [Fact]
     public async Task SplitBrain_ToItsEnd_StatesOneNumberOfOrders()
     {
-        var run = await RunAsync(TestedProgram.WithLab, "lab split-brain");
+        var run = await RunAsync(TestedProgram.Path, "lab split-brain");
 
         Assert.True(run.Exit == 0, run.Out + run.Error);
         Assert.Matches(@"(?s) FENCED .*lacks (0 orders|(\d+ orders?) .*primacy recover.*has the \2 back)", run.Out);
@@ -93,7 +93,7 @@ public sealed class LabProgramTests
     [InlineData(9, 137)]
     public async Task SplitBrain_Signalled_EndsItsService(int signal, int exit)
     {
-        var start = new ProcessStartInfo("env", ["--default-signal=INT", TestedProgram.WithLab, "lab", "split-brain"])
+        var start = new ProcessStartInfo("env", ["--default-signal=INT", TestedProgram.Path, "lab", "split-brain"])
         {
             RedirectStandardOutput = true,
             Environment = { ["PGSSLMODE"] = "verify-full" },

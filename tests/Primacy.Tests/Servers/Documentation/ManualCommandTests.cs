@@ -88,7 +88,7 @@ public sealed partial class ManualCommandTests(ServiceLab fixture) : IClassFixtu
 
     async Task<(int Exit, string Output)> RunAsync(string[] arguments)
     {
-        var start = new ProcessStartInfo(TestedProgram.WithLab, arguments)
+        var start = new ProcessStartInfo(TestedProgram.Path, arguments)
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

@@ -76,5 +76,5 @@ public sealed class LabProcessTests
     static string Base => $"/tmp/primacy-lab-{LibC.EffectiveUserId()}";
 
     static Command Primacy(params string[] arguments) =>
-        new Command(TestedProgram.WithLab).WithArguments(["lab", .. arguments]);
+        new Command(TestedProgram.Path).WithArguments(["lab", .. arguments]);
 }

@@ -55,7 +55,7 @@ public sealed class CompletionTests
             .ToList();
         if (typed.EndsWith(' '))
             words.Add("");
-        words[0] = TestedProgram.WithLab;
+        words[0] = TestedProgram.Path;
         // The completion of an argument queries a service, which must not be that of this host.
         await using var server = await WebServer.Start();
         var driver = $$"""

@@ -82,7 +82,7 @@ public sealed class HabitTests
 
         static async Task<string> StatusAsync(string variable, params string[] arguments)
         {
-            var program = TestedProgram.WithLab;
+            var program = TestedProgram.Path;
             using var process = Process.Start(
                 new ProcessStartInfo(program, ["status", .. arguments])
                 {
