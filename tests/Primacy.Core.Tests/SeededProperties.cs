@@ -14,8 +14,13 @@ static class SeededProperties
         CultureInfo.InvariantCulture
     );
 
+    /// <summary>The most values of one property. A quick run sets PRIMACY_PROPERTY_COUNT.</summary>
+    static readonly long CountMax = Environment.GetEnvironmentVariable("PRIMACY_PROPERTY_COUNT") is { } count
+        ? long.Parse(count, CultureInfo.InvariantCulture)
+        : long.MaxValue;
+
     public static void ForAll<T>(this Gen<T> values, Action<T> assert, long iter = -1, int threads = -1) =>
-        new SeededGen<T>(values).Sample(assert, iter: iter, threads: threads);
+        new SeededGen<T>(values).Sample(assert, iter: Math.Min(iter, CountMax), threads: threads);
 
     public static void ForAll<T1, T2>(
         this Gen<(T1, T2)> values,

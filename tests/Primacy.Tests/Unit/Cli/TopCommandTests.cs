@@ -10,6 +10,7 @@ using Xunit;
 namespace Primacy.Tests.Cli;
 
 /// <summary>The overview on a terminal.</summary>
+[Trait("Category", "Slow")]
 public sealed class TopCommandTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

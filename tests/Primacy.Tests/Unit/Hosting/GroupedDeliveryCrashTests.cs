@@ -6,6 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Hosting;
 
 /// <summary>Kills the real executable while it sends a notification for several incidents.</summary>
+[Trait("Category", "Slow")]
 public sealed class GroupedDeliveryCrashTests
 {
     static readonly string[] Clusters = ["a", "b", "c", "d", "e"];

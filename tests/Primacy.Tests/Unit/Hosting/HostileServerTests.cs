@@ -11,6 +11,7 @@ namespace Primacy.Tests.Hosting;
 /// characters. Output and memory use of the real executable must stay small, and the output must contain plain text
 /// only.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class HostileServerTests
 {
     /// <summary>Just below the size limit for protocol messages, so the text is received in full.</summary>

@@ -10,6 +10,7 @@ namespace Primacy.Tests.Hosting;
 /// Tests that a fault of the machine at the start never leaves the clusters unmonitored without a word: the service
 /// refuses to start with one line, or it monitors and notifies.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class StartupFaultTests : IDisposable
 {
     readonly TemporaryDirectory _directory = new();

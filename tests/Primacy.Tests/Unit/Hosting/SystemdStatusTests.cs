@@ -13,6 +13,7 @@ using Xunit;
 
 namespace Primacy.Tests.Hosting;
 
+[Trait("Category", "Slow")]
 public sealed class SystemdStatusTests
 {
     [Fact]

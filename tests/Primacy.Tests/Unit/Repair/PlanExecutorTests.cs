@@ -290,6 +290,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
     [Theory]
     [InlineData(false, "It was called.")]
     [InlineData(true, "Not now. If db1 is stopped, rejoin it by hand.")]
+    [Trait("Category", "Slow")]
     public async Task Rejoin_ThatWaits_IsGivenUpOnlyIfAnObjectionLasts(bool lasts, string outcome)
     {
         var waits = 0;

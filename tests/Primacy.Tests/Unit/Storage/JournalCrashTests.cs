@@ -8,6 +8,7 @@ using Xunit;
 
 namespace Primacy.Tests.Storage;
 
+[Trait("Category", "Slow")]
 public sealed class JournalCrashTests : IDisposable
 {
     const int Rounds = 4;

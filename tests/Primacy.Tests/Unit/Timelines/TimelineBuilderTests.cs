@@ -171,6 +171,7 @@ public sealed class TimelineBuilderTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public async Task Long_timeline_omits_observations_in_the_middle()
     {
         var night = new JournaledSplitBrain(_journal, _time);

@@ -10,6 +10,7 @@ using Xunit;
 namespace Primacy.Tests.Web;
 
 /// <summary>Commands on the service's own host.</summary>
+[Trait("Category", "Slow")]
 public sealed class LocalTokenTests : IDisposable
 {
     readonly TemporaryDirectory _state = new();

@@ -8,6 +8,7 @@ namespace Primacy.Tests.Kubernetes.Leadership;
 /// Simulates the loss of each of three replicas, and an outage of the API server, at every possible moment. At least
 /// one replica must notify, and at most two.
 /// </summary>
+[Trait("Category", "Slow")]
 public sealed class ReplicaNotificationModelTests
 {
     const int Fires = 60;

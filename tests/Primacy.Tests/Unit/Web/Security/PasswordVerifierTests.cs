@@ -3,6 +3,7 @@ using Xunit;
 
 namespace Primacy.Tests.Web.Security;
 
+[Trait("Category", "Slow")]
 public sealed class PasswordVerifierTests : IDisposable
 {
     /// <summary>"geheim", by the crypt of the GNU C library.</summary>

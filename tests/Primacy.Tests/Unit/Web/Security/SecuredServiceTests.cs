@@ -7,6 +7,7 @@ using Xunit;
 namespace Primacy.Tests.Web.Security;
 
 /// <summary>Tests TLS and passwords of the real service.</summary>
+[Trait("Category", "Slow")]
 public sealed class SecuredServiceTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
