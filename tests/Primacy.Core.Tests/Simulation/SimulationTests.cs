@@ -16,7 +16,8 @@ public sealed class SimulationTests
     [Fact]
     public void Overlapping_faults_violate_no_invariant()
     {
-        var run = Run("wild");
+        // Fewer histories contain no automatic repair.
+        var run = Run("wild", Seed, Math.Max(150, Count));
         Assert.True(run.Fired > 0 && run.Splits > 0, "No simulation led to a split.");
         Assert.True(run.Repairs > 0, "No simulation led to an automatic repair.");
     }
@@ -45,6 +46,7 @@ public sealed class SimulationTests
         Run("synchronous", Seed, Count / 16);
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Protection_reaches_every_phase_and_effect()
     {
         var inPods = Enumerable.Range(1, 3).Select(Protection.ProtectionHistory.RunTraffic);
@@ -55,6 +57,7 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Saving_violates_no_rule()
     {
         var runs = Enumerable
@@ -77,6 +80,7 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    [Trait("Category", "Slow")]
     public void Ledger_violates_no_rule()
     {
         // Fewer runs would miss one of the rare events.
