@@ -279,7 +279,9 @@ internal static class PlanOutput
             );
         else
             screen.Next(
-                "Approve this plan",
+                report.Run is { State: "running" }
+                    ? "A repair is already running, so take the manual steps above, if any. To replace that repair"
+                    : "Approve this plan",
                 $"primacy plan {ConsoleOutput.ShellQuoted(report.Cluster)}"
                     + (keep is null ? "" : $" --keep {ConsoleOutput.ShellQuoted(plan.Keep)}")
                     + $" --execute {report.Hash} --reason TEXT"

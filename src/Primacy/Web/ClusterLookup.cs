@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Configuration;
 using Primacy.Monitoring;
 
 namespace Primacy.Web;
@@ -25,6 +26,6 @@ internal sealed class ClusterLookup(SnapshotFeed feed, WatchedClusters watched)
             404,
             Names.Contains(name)
                 ? $"The first check of cluster '{name}' has not finished yet."
-                : $"There is no cluster '{name}'. /api/v1/clusters lists the monitored clusters."
+                : $"There is no cluster '{name}'.{Spelling.Suggest(name, Names)} 'primacy status' lists the clusters."
         );
 }

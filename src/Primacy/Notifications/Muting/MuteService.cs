@@ -144,7 +144,7 @@ internal sealed partial class MuteService(
             if (clusters(window.Cluster) is null)
             {
                 return new OperationResult<MaintenanceWindow>.Rejected([
-                    $"There is no cluster '{window.Cluster}'. /api/v1/clusters lists the monitored clusters.",
+                    $"There is no cluster '{window.Cluster}'. 'primacy status' lists the clusters.",
                 ]);
             }
             var now = time.GetUtcNow();

@@ -156,6 +156,7 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
         var hash = shown.Out.Split("--execute ")[1].Split(' ')[0];
         var repair = _service.PlanAsync("--execute", hash, "--reason", "test");
         await Eventually.Holds(() => _service.Run is { IsVerifying: true }, "the repair waits for the rejoin");
+        await _service.PlanShowsAsync("Next: A repair is already running");
         return repair;
     }
 

@@ -58,6 +58,10 @@ public sealed partial class PlanVerbTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Plan_MisspeltCluster_SuggestsItsName() =>
+        Assert.Contains("Did you mean 'orders'?", (await Call("ordres")).Error, StringComparison.Ordinal);
+
+    [Fact]
     public async Task Plan_WithKeep_RepeatsItInCommand()
     {
         _server.Feed.Publish(SplitSnapshots.At(TimeProvider.System.GetUtcNow(), members: 2));
