@@ -19,7 +19,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ (github.event_name == 'schedule' || inputs.repetitions) && 300 || 90 }}
+    timeout-minutes: ${{ (github.event_name == 'schedule' || inputs.repetitions) && 300 || 150 }}
     # The tests install packages of Debian 12, split networks and boot a container.
     container:
       image: debian:12
@@ -35,7 +35,7 @@ jobs:
         run: |
           git config --system --add safe.directory '*'
           # The runners have cgroup v2.
-          .ci/run --no-kubelet ${{ (github.event_name == 'schedule' || inputs.repetitions) && '--versions' || '' }}
+          .ci/run ${{ (github.event_name == 'schedule' || inputs.repetitions) && '--versions' || '--long' }} --no-kubelet
 
   operations:
     if: github.event_name == 'schedule'

@@ -16,6 +16,7 @@ public sealed class ManagedCatchUpTests
         "promote_command='echo ''ran'' >~/former && repmgr -f ~/repmgr.conf standby promote'",
         Traits = ["Category", "Repetition"]
     )]
+    [Trait("Category", "Long")]
     public async Task Manager_PromotesALaggingStandby_WithEveryCommitAndItsFormerScript(string file, string former)
     {
         var manager = file is "patroni.yml" ? PeerKind.Patroni : PeerKind.Repmgr;

@@ -93,6 +93,7 @@ public sealed class RejoinTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.WithRewind), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Rejoin_AfterSplit_KeepsOldDirectoryAndFollowsThePrimary(int? major)
     {
         await using var lab = await LabCluster.StartAsync(

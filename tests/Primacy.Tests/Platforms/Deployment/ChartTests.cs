@@ -68,6 +68,7 @@ public sealed class ChartTests
     [InlineData("repair: { mode: always }", "mode")]
     [InlineData("service: { type: Headless }", "type")]
     [InlineData("prometheusRule: { runbookBase: docs }", "runbookBase")]
+    [Trait("Category", "Long")]
     public async Task An_invalid_value_is_named_in_the_error(string values, string name)
     {
         Helm.Need();

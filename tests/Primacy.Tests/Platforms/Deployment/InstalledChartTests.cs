@@ -53,6 +53,7 @@ public sealed class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDispos
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_API_server_accepts_all_objects_of_an_installation_and_an_upgrade()
     {
         await StartAsync();
@@ -91,6 +92,7 @@ public sealed class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDispos
     [InlineData("", "pods", "services", "endpoints", "configmaps")]
     [InlineData("events: { enabled: false }", "pods", "services", "endpoints", "configmaps")]
     [InlineData("discovery: { readSecrets: true }", "pods", "services", "endpoints", "configmaps", "secrets")]
+    [Trait("Category", "Long")]
     public async Task The_service_account_can_read_what_the_values_allow_and_write_only_Events(
         string values,
         params string[] resources
@@ -125,6 +127,7 @@ public sealed class InstalledChartTests(ControlPlaneFixture kube) : IAsyncDispos
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Replicas_can_use_their_Lease_and_repairs_can_delete_pods()
     {
         await StartAsync();

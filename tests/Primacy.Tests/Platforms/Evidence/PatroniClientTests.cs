@@ -128,6 +128,7 @@ public sealed class PatroniClientTests : IClassFixture<PatroniFixture>, IAsyncDi
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Report_PromotionWithoutManager_StaysTheSame()
     {
         var primary = await _cluster.PrimaryAsync(Cancellation);

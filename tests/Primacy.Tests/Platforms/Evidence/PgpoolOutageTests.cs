@@ -13,6 +13,7 @@ public sealed class PgpoolOutageTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pgpool_HasDetachedThePrimary_IsNotifiedUntilClientsConnect()
     {
         await using var pgpools = new PgpoolServers();
@@ -38,6 +39,7 @@ public sealed class PgpoolOutageTests
 
     /// <summary>In a smart shutdown, pgpool serves its open sessions and waits for their end.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pgpool_ServesOnlyOpenSessions_IsLeftAndNotified()
     {
         await using var pgpools = new PgpoolServers();

@@ -12,6 +12,7 @@ public sealed class FailoverCauseTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Record_RepmgrEventBecomesReadable_NamesCause()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Repmgr);

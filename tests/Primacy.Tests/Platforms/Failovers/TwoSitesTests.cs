@@ -19,6 +19,7 @@ public sealed class TwoSitesTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Patroni_FirstSiteReturnsAfterThePromotion_AlertsFencesNothingAndRecoversEveryCommit()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);

@@ -15,6 +15,7 @@ public sealed class GuardHookTests
     static string Install => $"{TestedProgram.Path} hooks install --manager-config repmgr.conf";
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Guard_OldPrimaryBoots_RejoinsAndEveryCommitComesBack()
     {
         await using var hosts = CreateHosts();
@@ -43,6 +44,7 @@ public sealed class GuardHookTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Rejoin_FirstPrimaryWithDebiansName_PassesRepmgrsCheck()
     {
         await using var hosts = CreateHosts();
@@ -75,6 +77,7 @@ public sealed class GuardHookTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Guard_NeedsConsentAndALogin_AndOutlastsPrimacyUntilItIsRemoved()
     {
         await using var hosts = CreateHosts();

@@ -11,6 +11,7 @@ public sealed class ApiServerRestartTests
     const string Labels = "application=patroni,cluster-name=demo";
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Watches_resume_after_a_restart_of_the_API_server()
     {
         var cancellation = TestContext.Current.CancellationToken;

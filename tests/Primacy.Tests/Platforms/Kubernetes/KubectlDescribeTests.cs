@@ -12,6 +12,7 @@ public sealed class KubectlDescribeTests(ControlPlaneFixture kube)
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Kubectl_describe_shows_a_second_primary_on_both_pods()
     {
         Helm.Need();

@@ -11,6 +11,7 @@ namespace Primacy.Tests.Kubernetes;
 public sealed class KubectlPluginTests(ControlPlaneFixture kube)
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Kubectl_ReadsTheServiceOfTheChartThroughTheApiServer()
     {
         Helm.Need();

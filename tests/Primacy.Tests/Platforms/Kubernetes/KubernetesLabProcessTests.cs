@@ -11,6 +11,7 @@ public sealed partial class KubernetesLabProcessTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_killed_lab_leaves_no_processes_or_files()
     {
         KubernetesLabFixture.SkipIfMissing();

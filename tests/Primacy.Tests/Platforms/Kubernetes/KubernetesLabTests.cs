@@ -9,6 +9,7 @@ public sealed class KubernetesLabTests(KubernetesLabFixture fixture) : IClassFix
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pods_ListenAtTheirAddresses_AndABrokenOneFollowsAfterItsDeletion()
     {
         var lab = await fixture.StartedAsync();

@@ -15,6 +15,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
 
     /// <summary>Labelled as by PGO, whose REST API is not asked. The frozen member keeps its label.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Patroni_LeaderFrozen_IsFencedAndItsOrdersComeBack()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -125,6 +126,7 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
     [Theory]
     [InlineData(true)]
     [InlineData(false, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Cluster_HibernatedOrRemovedDuringARestart_ResolvesItsAlert(bool isHibernated)
     {
         var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());

@@ -25,6 +25,7 @@ public sealed class TokenRotationTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Leader_election_and_watches_continue_with_a_rotated_token()
     {
         await using var plane = await ControlPlane.StartAsync();
@@ -84,6 +85,7 @@ public sealed class TokenRotationTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_missing_or_invalid_token_is_retried()
     {
         await using var plane = await ControlPlane.StartAsync();

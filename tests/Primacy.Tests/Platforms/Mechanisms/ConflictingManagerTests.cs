@@ -14,6 +14,7 @@ public sealed class ConflictingManagerTests
 {
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task M9_Two_pgpools_that_route_to_different_primaries_decide_nothing(int? major)
     {
         await using var pgpools = new PgpoolServers();
@@ -64,6 +65,7 @@ public sealed class ConflictingManagerTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.UnderPatroni), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task M9_Two_Patronis_with_different_stores_have_no_quorum_vote(int major)
     {
         Primacy.Tests.Evidence.ManagerLabs.SkipIfMissing(PeerKind.Patroni);

@@ -15,6 +15,7 @@ public sealed class PausedManagerTests
 {
     [Theory]
     [MemberData(nameof(MechanismVersions.UnderPatroni), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task M8_Paused_Patroni_does_not_decide_after_a_promotion(int major)
     {
         Primacy.Tests.Evidence.ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -46,6 +47,7 @@ public sealed class PausedManagerTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.UnderPatroni), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task M8_Former_leader_started_while_Patroni_is_paused_is_not_recommended(int major)
     {
         Primacy.Tests.Evidence.ManagerLabs.SkipIfMissing(PeerKind.Patroni);

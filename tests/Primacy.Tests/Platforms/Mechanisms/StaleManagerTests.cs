@@ -14,6 +14,7 @@ public sealed class StaleManagerTests
 {
     [Theory]
     [MemberData(nameof(MechanismVersions.UnderPatroni), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task M4_Quorum_decides_if_a_frozen_Patroni_leaves_its_primary_running(int major)
     {
         Primacy.Tests.Evidence.ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -85,6 +86,7 @@ public sealed class StaleManagerTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task M4_Pgpool_that_names_the_former_primary_does_not_decide(int? major)
     {
         await using var pgpools = new PgpoolServers();

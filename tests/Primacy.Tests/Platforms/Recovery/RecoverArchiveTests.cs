@@ -59,6 +59,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     [InlineData("lz4", Traits = ["Category", "Repetition"])]
     [InlineData("bz2", Traits = ["Category", "Repetition"])]
     [InlineData("xz", Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Archive_OfBothTimelines_AsPgBackRestStoresIt_YieldsTheLostRows(string suffix)
     {
         await _lab.Servers.SplitAsync(Kept);
@@ -81,6 +82,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Archive_InTheCurrentDirectory_IsUnpackedByTheProgramInPath()
     {
         await _lab.Servers.SplitAsync(Kept);
@@ -114,6 +116,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Wal_WithoutTheFileOfTheFork_NamesThatFile()
     {
         await _lab.Servers.SplitAsync(Kept);
@@ -333,6 +336,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Wal_OfATableThatAMigrationHasRetired_AsksWhereItsRowsGo()
     {
         await _lab.Servers.SplitAsync(Kept);

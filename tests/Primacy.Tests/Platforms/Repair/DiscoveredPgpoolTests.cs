@@ -21,6 +21,7 @@ public sealed class DiscoveredPgpoolTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Report_FirstBackendReturnsBeforeItIsDetached_ShowsThatPgpoolIsStuck()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
@@ -59,6 +60,7 @@ public sealed class DiscoveredPgpoolTests
     [Theory]
     [InlineData("127.0.0.1", true)]
     [InlineData("127.0.0.9", false)]
+    [Trait("Category", "Long")]
     public async Task Fence_SparesOnlySessionsOfPgpoolThatHaveNotWritten(string pgpool, bool isSpared)
     {
         await using var server = await InitializedServer.StartAsync();

@@ -15,6 +15,7 @@ public sealed class ManagedProtectionTests
         AssertProtectedAsync(PeerKind.Repmgr, EventKind.Return);
 
     [Fact]
+    [Trait("Category", "Long")]
     public Task Patroni_LeaderIsPassedOver_IsFencedAndItsRowsAreExported() =>
         AssertProtectedAsync(PeerKind.Patroni, EventKind.KilledManager);
 

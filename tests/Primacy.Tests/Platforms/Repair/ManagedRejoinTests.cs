@@ -13,6 +13,7 @@ public sealed class ManagedRejoinTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Patroni_ClientsWroteOnLoser_ReinitializesOnlyWithConsent()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -65,6 +66,7 @@ public sealed class ManagedRejoinTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Patroni_HostIsNotInAllowlist_ReadinessNamesIt()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Patroni);
@@ -76,6 +78,7 @@ public sealed class ManagedRejoinTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Repmgr_FormerPrimaryReturns_IsStoppedAndRejoinedByCommands()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Repmgr);

@@ -87,6 +87,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Long")]
     public async Task Correct_WithoutPcp_EndsTheSessionsUnlessAScriptMayPromote(bool hasScript)
     {
         await StartAsync();

@@ -24,6 +24,7 @@ public sealed class ProtectionStateTests
     [Theory]
     [InlineData(LabCluster.MonitorRole, false)]
     [InlineData("primacy_repair", true, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Password_ChangedOnlyOnTheServers_WarnsOnceUntilItIsCorrected(string role, bool isStopped)
     {
         await using var lab = await LabCluster.StartAsync(

@@ -153,6 +153,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Rows_AccessIsMissing_NamesEachRemedy()
     {
         await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: propose");

@@ -66,6 +66,7 @@ public sealed class DecodedTypeTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Merge_TypesOfPostgres_AreEqual(int? major)
     {
         (int Since, string Values)[] all =
@@ -113,6 +114,7 @@ public sealed class DecodedTypeTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Merge_OtherEncodings_AreEqual(int? major)
     {
         (string Name, string Text)[] encodings = [("win1252", "€é"), ("euc_jp", "日本ｱ丂"), ("sql_ascii", "é日")];

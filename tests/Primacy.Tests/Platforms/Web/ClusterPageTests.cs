@@ -20,6 +20,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     [InlineData(1180, ColorScheme.Dark)]
     [InlineData(360, ColorScheme.Light)]
     [InlineData(2560, ColorScheme.Dark)]
+    [Trait("Category", "Long")]
     public async Task ClusterPage_Split_ShowsForkAdviceAndHistory(int width, ColorScheme scheme)
     {
         await using var server = await Split();

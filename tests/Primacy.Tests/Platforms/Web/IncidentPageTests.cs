@@ -20,6 +20,7 @@ public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
     [InlineData(1180, ColorScheme.Light)]
     [InlineData(1180, ColorScheme.Dark)]
     [InlineData(360, ColorScheme.Light)]
+    [Trait("Category", "Long")]
     public async Task IncidentPage_ResolvedSplit_ShowsTimelineAndPastStates(int width, ColorScheme scheme)
     {
         var time = new FakeTimeProvider(JournaledSplitBrain.Start);
@@ -97,6 +98,7 @@ public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task IncidentList_ManyIncidents_FiltersAndPages()
     {
         var time = new FakeTimeProvider(JournaledSplitBrain.Start);
@@ -127,6 +129,7 @@ public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task IncidentPage_LongTimeline_SplitsIntoPagesBelow100KB()
     {
         var time = new FakeTimeProvider(JournaledSplitBrain.Start);

@@ -68,6 +68,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pages_FailoverLosesCommits_LeadToTheDownloadAndShowEachMerge()
     {
         var page = await browser.Open($"{_service.Address}");
@@ -112,6 +113,7 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pages_UserWhoMayOnlyMute_DismissesALossButGetsNoRows()
     {
         var page = await browser.Open($"{_service.Address}clusters/shop");

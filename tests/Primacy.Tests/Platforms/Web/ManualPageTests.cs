@@ -67,6 +67,7 @@ public sealed class ManualPageTests(Browser browser) : IClassFixture<Browser>
     [InlineData("paged", 360)]
     [InlineData("reference", 360)]
     [InlineData("", 360)]
+    [Trait("Category", "Long")]
     public async Task Page_WithoutScript_FitsTheWindowAndIsAccessible(string page, int width)
     {
         await using var server = await WebServer.Start();

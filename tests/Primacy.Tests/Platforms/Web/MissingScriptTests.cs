@@ -15,6 +15,7 @@ public sealed class MissingScriptTests(Browser browser) : IClassFixture<Browser>
     [InlineData("")]
     [InlineData("clusters/stock")]
     [InlineData("incidents/KEY")]
+    [Trait("Category", "Long")]
     public async Task Page_ScriptDoesNotLoad_WarnsUntilItIsReloaded(string path)
     {
         await using var server = await WebServer.Start(_time, "orders", "stock");

@@ -181,6 +181,7 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
     [Theory]
     [InlineData(ColorScheme.Light)]
     [InlineData(ColorScheme.Dark)]
+    [Trait("Category", "Long")]
     public async Task Forms_SignedIn_AreAccessible(ColorScheme scheme)
     {
         await using var server = await Start();

@@ -46,6 +46,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     [InlineData(360, ColorScheme.Dark, Traits = ["Category", "Repetition"])]
     [InlineData(360, ColorScheme.Light)]
     [InlineData(2560, ColorScheme.Light)]
+    [Trait("Category", "Long")]
     public async Task Overview_UnhealthyClusters_ComeFirstAndAreAccessible(int width, ColorScheme scheme)
     {
         await using var server = await WebServer.Start(Clock, "later");
@@ -75,6 +76,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Search_2000Clusters_FiltersByNameAndLabelWhileTyping()
     {
         await using var server = await WebServer.Start(Clock);
@@ -169,6 +171,7 @@ public sealed class OverviewTests(Browser browser) : IClassFixture<Browser>
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pages_Loaded_FetchNothingFromOtherHosts()
     {
         await using var server = await WebServer.Start(Clock, "orders");

@@ -18,6 +18,7 @@ public sealed class RealSplitPageTests(Browser browser, ServiceLab fixture)
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pages_RealSplit_ShowForkAndBothPrimaries()
     {
         using var state = new TemporaryDirectory();

@@ -68,6 +68,7 @@ public sealed class ReportPageTests(Browser browser) : IClassFixture<Browser>, I
     [Theory]
     [InlineData(ColorScheme.Light, 1280, "rgb(244, 245, 248)")]
     [InlineData(ColorScheme.Dark, 360, "rgb(18, 20, 27)")]
+    [Trait("Category", "Long")]
     public async Task Report_IsAccessible_AndFitsTheWindow(ColorScheme scheme, int width, string ground)
     {
         var page = await OpenAsync(Orders(6, 3) with { Omitted = "public.logs" }, scheme);

@@ -54,6 +54,7 @@ public sealed class SplitPageTests(Browser browser) : IClassFixture<Browser>, IA
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Plan_WhileThePageUpdates_IsApprovedEveryTime()
     {
         var page = await OpenAsync();

@@ -63,6 +63,7 @@ public sealed class UntrustedTextTests(Browser browser, ServiceLab fixture)
     [Theory]
     [InlineData(4000)]
     [InlineData(10_000_000)]
+    [Trait("Category", "Long")]
     public async Task Pages_HostileTextEverywhere_ShowTextAndStaySmall(int length)
     {
         var evil = Hostile.Of(length);

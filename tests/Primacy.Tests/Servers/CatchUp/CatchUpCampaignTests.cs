@@ -15,6 +15,7 @@ public sealed class CatchUpCampaignTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Standby_AfterEachFault_HasAPrefixOfThePrimarysCommits(int? major)
     {
         var seed = int.Parse(

@@ -129,6 +129,7 @@ public sealed class CatchUpNeighbourTests
     [Theory]
     [InlineData(10)]
     [InlineData(0)]
+    [Trait("Category", "Long")]
     public async Task OtherStandby_WithOrWithoutAFreeSlot_FollowsAfterACheckpoint(int slots)
     {
         await using var lab = await StartAsync(null, instances: 3, segmentMebibytes: 1);

@@ -22,6 +22,7 @@ public sealed class CatchUpTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Tested), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Failover_WithACatchUp_IsReportedAndRestoresFromTheArchive(int? major)
     {
         await using var lab = await StartAsync(major, instances: 3, segmentMebibytes: 16);
@@ -68,6 +69,7 @@ public sealed class CatchUpTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Hook_WithoutTrustOrOnAStandbyThatStaysBehind_ChangesNothing()
     {
         await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
@@ -111,6 +113,7 @@ public sealed class CatchUpTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Hook_WaitsForASlowAnswer_ButNotForAnUnreachableHost()
     {
         await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);

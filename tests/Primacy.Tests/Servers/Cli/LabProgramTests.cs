@@ -51,6 +51,7 @@ public sealed class LabProgramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task LostCommits_ToItsEnd_AlertsAndBringsEveryOrderBack()
     {
         var run = await RunAsync(TestedProgram.Path, "lab lost-commits");
@@ -78,6 +79,7 @@ public sealed class LabProgramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task SplitBrain_ToItsEnd_StatesOneNumberOfOrders()
     {
         var run = await RunAsync(TestedProgram.Path, "lab split-brain");
@@ -91,6 +93,7 @@ public sealed class LabProgramTests
     [Theory]
     [InlineData(2, 130)]
     [InlineData(9, 137)]
+    [Trait("Category", "Long")]
     public async Task SplitBrain_Signalled_EndsItsService(int signal, int exit)
     {
         var start = new ProcessStartInfo("env", ["--default-signal=INT", TestedProgram.Path, "lab", "split-brain"])

@@ -19,6 +19,7 @@ public sealed class RejoinInPlaceTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.WithRewind), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Rejoin_CrashedWithEveryKindOfChange_CanBeUndoneAndEndsWithThePrimarysTables(int? major)
     {
         await using var lab = await RejoinedServer.StartLabAsync(major: major);

@@ -14,6 +14,7 @@ public sealed class RescueFallbackTests
     [Theory]
     [InlineData("ALTER TABLE orders ADD paid bool; LOCK fresh", 1)]
     [InlineData("SAVEPOINT s; INSERT INTO fresh VALUES (2); RELEASE s;", 80)]
+    [Trait("Category", "Long")]
     public async Task Rescue_RanAsAStandbyWithAnOpenTransaction_ExportsAllAndLeavesItRewindable(string sql, int count)
     {
         await using var failover = await LossyFailover.StartAsync();

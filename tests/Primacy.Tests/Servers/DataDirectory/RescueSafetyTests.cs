@@ -12,6 +12,7 @@ public sealed class RescueSafetyTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Rescue_CopySharesFilesWithTheOriginal_IsRefusedAndChangesNothing()
     {
         const string Copy = "cp -a node-1 copy";
@@ -138,6 +139,7 @@ public sealed class RescueSafetyTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Long")]
     public async Task Rejoin_WithUrlAndToken_ReportsItsExport(bool isByGuard)
     {
         await using var failover = await LossyFailover.StartAsync();

@@ -148,6 +148,7 @@ public sealed class RescueTests
     [Theory]
     [InlineData("CREATE VIEW late AS SELECT 1", "No merge has run in postgres")]
     [InlineData("ALTER ROLE primacy VALID UNTIL 'infinity'", "The merge has brought back 3 transactions")]
+    [Trait("Category", "Long")]
     public async Task Merge_OfOneDatabase_ClosesTheLossOnlyIfNoOtherWasChanged(string statement, string result)
     {
         await using var failover = await LossyFailover.StartAsync();
@@ -289,6 +290,7 @@ public sealed class RescueTests
     [Theory]
     [InlineData($"ALTER ROLE {LabCluster.SuperuserRole} NOLOGIN")]
     [InlineData("ALTER DATABASE shop SET session_preload_libraries = missing")]
+    [Trait("Category", "Long")]
     public async Task Rejoin_RowsCannotBeExported_RewindsOnlyIfTheLossIsAccepted(string obstacle)
     {
         await using var failover = await LossyFailover.StartAsync();

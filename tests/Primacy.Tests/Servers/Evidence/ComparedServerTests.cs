@@ -62,6 +62,7 @@ public sealed class ComparedServerTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Read_SlowerThanWalSenderTimeout_Continues()
     {
         await using var servers = await WalEvidenceLab.StartAsync(instances: 1);

@@ -60,6 +60,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recover_BeforeTheFetchHasEnded_WaitsForIt()
     {
         await ArchiveAsync();
@@ -370,6 +371,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task KeptWal_SinceTheCheckpoint_ExceedsTheBudget_IsReadOnTheMember()
     {
         await InitAsync();

@@ -43,6 +43,7 @@ public sealed class LedgerServiceTests
     [Theory]
     [InlineData("node-1", "node-2")]
     [InlineData("node-2", "node-1")]
+    [Trait("Category", "Long")]
     public async Task Merge_LostInAnotherFailover_OpensItsLossAgain_AndBothAreMergedWithOneRow(
         string first,
         string second

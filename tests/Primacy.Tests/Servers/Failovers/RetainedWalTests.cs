@@ -55,6 +55,7 @@ public sealed class RetainedWalTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Category", "Long")]
     public async Task Update_WhosePageImageOnlyTheStandbyHas_ComesBack_AndTheSlotEndsAtItsLimit(bool seemsToStream)
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);

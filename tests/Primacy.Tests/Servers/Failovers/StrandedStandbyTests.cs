@@ -36,6 +36,7 @@ public sealed class StrandedStandbyTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Category", "Long")]
     public async Task Promotion_RewoundWhileTheServiceIsDown_IsALoss(bool isWalKept)
     {
         await using var lab = await RejoinedServer.StartLabAsync();

@@ -34,6 +34,7 @@ public sealed class HarmlessCopyTests : IAsyncLifetime
     [InlineData("is down", true)]
     [InlineData("is promoted", true)]
     [InlineData("follows a clone", true)]
+    [Trait("Category", "Long")]
     public async Task CopyOfARestart_IsDeleted_OnlyIfEveryStandbyHasPassedIt(string standby, bool stays)
     {
         var data = Server.DirectoryOf(1);
@@ -67,6 +68,7 @@ public sealed class HarmlessCopyTests : IAsyncLifetime
     [InlineData("never", 1)]
     [InlineData("before the crash", 2)]
     [InlineData("after a restart", 2)]
+    [Trait("Category", "Long")]
     public async Task CopyOfAFailover_IsDeletedForTheNext_OnlyIfNothingWasLost(string commits, int copies)
     {
         await _lab.KillAsync(3, Cancellation);

@@ -13,6 +13,7 @@ public sealed class WatcherCrashTests(ServiceLab fixture) : IClassFixture<Servic
     static int Rounds => Repetitions.AreWanted ? 10 : 3;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_incident_keeps_its_key_when_the_watcher_is_killed()
     {
         await using var receiver = await RecordingReceiver.Start();

@@ -23,6 +23,7 @@ public sealed class PostgresDownloadTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Get_FromCondaForge_HasTimeZonesAndCollations()
     {
         var failures = new List<string>();

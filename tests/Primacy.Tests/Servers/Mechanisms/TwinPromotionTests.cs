@@ -97,6 +97,7 @@ public sealed class TwinPromotionTests
 
     [Theory]
     [MemberData(nameof(MechanismVersions.Tested), MemberType = typeof(MechanismVersions))]
+    [Trait("Category", "Long")]
     public async Task E5_Reattached_twin_that_streams_without_lag_is_reported(int? major)
     {
         await using var cluster = await MonitoredCluster.StartAsync("E5 twin re-attached, streaming", major);

@@ -37,6 +37,7 @@ public sealed class PromiseTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Category", "Long")]
     public async Task RandomCluster_KeepsEveryPromise(int seed)
     {
         var random = new Random(seed);
@@ -94,6 +95,7 @@ public sealed class PromiseTests
     [InlineData("frozen-receiver", "replication-broken: *NotReady*")]
     [InlineData("replay-blocked", "healthy: *AtRisk [replay-behind]*End the query*did: failover")]
     [InlineData("warm", "healthy: *")]
+    [Trait("Category", "Long")]
     public async Task StandbyWithFault_IsReportedWithSafeAdvice(string fault, string expected)
     {
         await using var cluster = await PromiseCluster.StartAsync(null, 2);
@@ -125,6 +127,7 @@ public sealed class PromiseTests
     [Theory]
     [InlineData(false, "standby-on-losing-branch: *NotReady*")]
     [InlineData(true, "replication-broken: * has replayed WAL that node-2 does not have*NotReady*")]
+    [Trait("Category", "Long")]
     public async Task StandbyOfRestoredPrimary_IsNeitherHealthyNorCandidate(bool isSnapshot, string expected)
     {
         await using var cluster = await PromiseCluster.StartAsync(null, 3);

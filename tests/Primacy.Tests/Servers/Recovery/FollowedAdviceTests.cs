@@ -48,6 +48,7 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recover_InAFencedPartition_MergesOnce_AndTheResolutionMissesNothing()
     {
         Expect(await RunAsync(["recover", "--yes"]), 1, "end the split first");
@@ -68,6 +69,7 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Reminder_AfterAMergeBehindTheFence_StatesThatNothingIsLeft()
     {
         _service.Configure(
@@ -89,6 +91,7 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Status_AfterASecondSplitWithoutAPlan_OmitsTheOutcomeOfTheFirst()
     {
         const string State = "/api/v1/clusters/orders";
@@ -110,6 +113,7 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Dismissal_OfSavedCommits_IsConfirmed_AndIsTakenBack()
     {
         var repair = await FenceAsync();
@@ -132,6 +136,7 @@ public sealed class FollowedAdviceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Reopen_OfAnOutdatedPrimary_NamesTheBetterCopy_AndAsks()
     {
         var repair = await FenceAsync();

@@ -19,6 +19,7 @@ public sealed class LostMergeTests
     [Theory]
     [InlineData(false)]
     [InlineData(true, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Recover_BothCopiesInEitherOrder_BringsEachRowOnce(bool isRecorded)
     {
         await using var lab = await StartAsync();
@@ -60,6 +61,7 @@ public sealed class LostMergeTests
     [Theory]
     [InlineData(false)]
     [InlineData(true, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Recover_LostUndo_IsHeldUntilItIsRepeated(bool isRecorded)
     {
         await using var lab = await StartAsync();
@@ -97,6 +99,7 @@ public sealed class LostMergeTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recover_EditAfterALostMerge_FollowsOnlyTheSameKey()
     {
         await using var lab = await StartAsync();
@@ -144,6 +147,7 @@ public sealed class LostMergeTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recover_SeveralLostMergesAndAnUndo_BringsEachRowOnce()
     {
         await using var lab = await StartAsync();
@@ -164,6 +168,7 @@ public sealed class LostMergeTests
     [Theory]
     [InlineData(false)]
     [InlineData(true, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Recover_LostMergeByAReleasedScript_BringsEachRowOnce(bool isRecorded)
     {
         using var state = new TemporaryDirectory();

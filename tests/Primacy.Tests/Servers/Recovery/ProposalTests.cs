@@ -100,6 +100,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Proposals_ThatAreDeclined_LeaveTheirWorkWaiting()
     {
         Expect(await RecoverAsync("declined", [], "decide", "2,3", "done", "y"), 3, "6 transactions are held back");
@@ -109,6 +110,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pairs_ThatARunWithoutRowsHasLeftOut_CanBeOpenedAgain()
     {
         Expect(await RecoverAsync("reopened", [], "y"), 0, "3 transactions are skipped");
@@ -143,6 +145,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Answer_BesideASum_CoversOnlyTheRowsThatItHasLeftOpen()
     {
         Expect(
@@ -170,6 +173,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Answer_AboutTheWinner_IsKeptOnlyAfterAMerge_AndOnlyForItsLoss()
     {
         const string Database = "scope";

@@ -55,6 +55,7 @@ public sealed class RandomDeploymentTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Failovers))]
+    [Trait("Category", "Long")]
     public async Task Recover_AfterALostDeployment_RestoresEachTableOrNamesIt(int major, int[] seeds)
     {
         var deployments = seeds.Select(seed => new RandomDeployment(seed)).ToList();

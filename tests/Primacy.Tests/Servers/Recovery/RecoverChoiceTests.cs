@@ -59,6 +59,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Transactions_AreListed_AndThoseThatAreSkippedStayOut()
     {
         await Servers.SplitAsync(Kept);
@@ -108,6 +109,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Restore_IsMergedOnlyAfterAChoice_WhichClosesItsLoss()
     {
         await using var service = await ConfiguredRepairService.StartAsync(Servers.Lab, "mode: protect");
@@ -171,6 +173,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Restore_AConflictIsLeftOutInOneDatabase_StillAsksForTheMistakeInTheNext()
     {
         const string Stock = "UPDATE products SET stock = 30";
@@ -195,6 +198,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task DryRun_AfterARestore_IsAppliedOnlyIfNothingHasChangedSince()
     {
         const string Order = """INSERT INTO public."Orders" DEFAULT VALUES""";

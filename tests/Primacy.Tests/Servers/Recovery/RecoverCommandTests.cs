@@ -50,6 +50,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Decisions_FromStandardInput_AreKeptOrApplied_ButNeverEmpty()
     {
         const string Decision = "[store]\nadd products.stock\n";
@@ -116,6 +117,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Yes_TwoDatabases_AcceptsNoGuess_AndUndoSparesWhatWasBuiltOn()
     {
         await _lab.RunAsync(Lost, "postgres", "INSERT INTO t SELECT generate_series(1, 20000)");
@@ -135,6 +137,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Confirmation_CoversOnlyWhatWasShown()
     {
         await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer, note) VALUES ('bob', 'a namesake')");
@@ -174,6 +177,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Mistakes_NameTheirCause_AndChangeNothing()
     {
         await _lab.ExportAsync();
@@ -263,6 +267,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task WalBesideAnExport_BringsLaterCommits_AndTheirHeldUndoDoesNotBlockAnEarlierOne()
     {
         await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer) VALUES ('cy')");

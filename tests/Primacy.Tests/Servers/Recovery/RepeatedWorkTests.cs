@@ -143,6 +143,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Theory]
     [InlineData("serials")]
     [InlineData("uuids", Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Pairs_SomeConfirmed_StayOut_AndTheirDependantsFollow(string database)
     {
         var before = await Lab.DumpAsync(database);
@@ -160,6 +161,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pairs_WithoutAnAnswer_AreListed_AndCanBeReviewedAsAFile()
     {
         const string Database = "unanswered";
@@ -259,6 +261,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Theory]
     [InlineData("revoked")]
     [InlineData("cleaned")]
+    [Trait("Category", "Long")]
     public async Task Repetition_OfALaterStep_DoesNotReleaseAnEarlierOne(string database)
     {
         const string Commits = "SELECT id || ' at ' || exact_time(committed) FROM merge_transactions ORDER BY id";

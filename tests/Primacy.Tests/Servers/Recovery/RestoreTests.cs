@@ -64,6 +64,7 @@ public sealed class RestoreTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Restore_ToAListedTarget_BetweenTwoPromotions_LosesOnlyTheMistakes()
     {
         await RunAsync(Lost, Shop, Order);

@@ -100,6 +100,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     public void Dispose() => _home.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pairs_OfAnEarlierRun_ShowTheirChangedTwins_AndAreOpenAgainAfterAnUndo()
     {
         _database = "pairs";
@@ -126,6 +127,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Pairs_ThatAreStaleOrUndecided_KeepWaitingWithoutAuto()
     {
         await ReportAsync("unmerged");
@@ -144,6 +146,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Conflicts_OfOneColumn_AreDecidedRowByRow()
     {
         await ReportAsync("counters");

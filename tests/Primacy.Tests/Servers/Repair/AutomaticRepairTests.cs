@@ -29,6 +29,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _servers.DisposeAsync();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Automation_AfterShadowAndVeto_RejoinsOnce()
     {
         string[] program = [TestedProgram.Path];
@@ -89,6 +90,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     [Theory]
     [InlineData("mode: rejoin, vetoTime: 0s")]
     [InlineData("mode: protect, vetoTime: 1s, routerTime: 1s")]
+    [Trait("Category", "Long")]
     public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome(string settings)
     {
         string[] program = [TestedProgram.Path];

@@ -80,6 +80,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
     [Theory]
     [InlineData("on", PostgresErrorCodes.ReadOnlySqlTransaction)]
     [InlineData("local", PostgresErrorCodes.ObjectNotInPrerequisiteState, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task Clients_GoToTheFencedPrimary_IsAnOutageUntilTheyAreRouted(string commit, string refusal)
     {
         const string Step = "take node-1 out of the routing";
@@ -246,6 +247,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
 
     /// <summary>A superuser cannot be kept out of the database of the probe.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Fence_ThatLeaks_ShowsInTheState_AndItsServerIsStoppedUnlessVetoed()
     {
         const string Insist = "SET synchronous_commit = local; BEGIN READ WRITE; INSERT INTO notes VALUES (''); COMMIT";

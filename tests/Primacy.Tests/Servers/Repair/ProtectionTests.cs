@@ -67,6 +67,7 @@ public sealed class ProtectionTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task FrozenPrimary_WakesWhilePrimacyIsDown_IsFencedWithItsRowsSaved()
     {
         await _servers.CaughtUpAsync(3);
@@ -121,6 +122,7 @@ public sealed class ProtectionTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task ApprovedPlan_ExportsRows_AndTheReportNamesThem()
     {
         await using var service = await ConfiguredRepairService.StartAsync(Lab, "mode: propose");
@@ -161,6 +163,7 @@ public sealed class ProtectionTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Fence_ThatAClientOverrides_IsTightened_AndLiftedByTheButton()
     {
         const string Insist =
@@ -196,6 +199,7 @@ public sealed class ProtectionTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Bookkeeping_IsNoClientWork_AndTheNewPrimaryIsFencedWhenClientsStay()
     {
         const string Settings = "mode: protect, vetoTime: 0s, bookkeeping: [shop.public.beat, shop.repmgr.events]";

@@ -32,6 +32,7 @@ public sealed class SecondFailureTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _servers.DisposeAsync();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task OperatorsChoice_OutlastsARestart_AndASecondReturnedPrimaryIsFenced()
     {
         await using var service = await StartAsync();

@@ -125,6 +125,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     [InlineData("earlier grants")]
     [InlineData("superuser")]
     [InlineData("hook")]
+    [Trait("Category", "Long")]
     public async Task Gap_OfPrimacyOrTheManual_FitsTheColumnsAndCommitsNothing(string way)
     {
         if (way is not "function")

@@ -43,6 +43,7 @@ public sealed class SequenceProtectionTests
     [Theory]
     [InlineData(0, 1, 101)]
     [InlineData(5000, 5002, 5003)]
+    [Trait("Category", "Long")]
     public async Task NewPrimary_AfterTheGapOrTheFence_SkipsTheLosersKeys(int gap, int afterPromotion, int afterFence)
     {
         await using var servers = new ServiceLab();

@@ -18,6 +18,7 @@ public sealed class SqlFenceRepairTests(ServiceLab fixture) : IClassFixture<Serv
     public void Dispose() => _state.Dispose();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Repair_BySql_BlocksLoserAndRecordsBranch()
     {
         var lab = fixture.Lab;

@@ -22,6 +22,7 @@ public sealed class LostMigrationTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Merge_AroundLostMigrations_AppliesEarlierRowsAtOnceAndAllAfterTheirRepetition(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
@@ -115,6 +116,7 @@ public sealed class LostMigrationTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_RemovalIsSkippedOrRepetitionIsUncertain_AppliesOrHoldsEachRow()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
@@ -177,6 +179,7 @@ public sealed class LostMigrationTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_MigrationUpdatesRows_ChangesEachRowOnceOrNamesIt()
     {
         const string Fork =

@@ -56,6 +56,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _lab.DisposeAsync();
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merges_OfEachKind_ReachEveryRoutineAndEveryHoldCode()
     {
         await LoseTwiceAsync();

@@ -206,6 +206,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
 
     /// <summary>The second export has the value of the fork from WAL, where an interval is spelled out.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_LongerExportWritesAValueDifferently_ContinuesItsRow()
     {
         await Lab.MergeAsync("continued");

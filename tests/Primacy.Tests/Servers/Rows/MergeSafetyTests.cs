@@ -45,6 +45,7 @@ public sealed partial class MergeSafetyTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task MergeHistory_ShowsOnlyRealRunsOfItsBranchThatASuperuserRecorded(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
@@ -117,6 +118,7 @@ public sealed partial class MergeSafetyTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_ClientStallsBeforeTheCommit_IsRolledBackAndLetsWritersPass()
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
@@ -184,6 +186,7 @@ public sealed partial class MergeSafetyTests
     [Theory]
     [InlineData("released", "rows")]
     [InlineData("rows", "released")]
+    [Trait("Category", "Long")]
     public async Task Merge_WithAReleasedScript_SharesTransactionsAndKeys(string first, string second)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());

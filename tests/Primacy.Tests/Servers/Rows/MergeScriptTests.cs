@@ -39,6 +39,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(Cases))]
+    [Trait("Category", "Long")]
     public async Task Merge_LeavesTheExpectedRows_AndItsUndoTheFormerOnes(string database)
     {
         var given = MergeCases.All[database];
@@ -100,6 +101,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Merge_SecondExport_CarriesTheRestWithTheKeysOfTheFirst()
     {
         const string Database = "exported_again";

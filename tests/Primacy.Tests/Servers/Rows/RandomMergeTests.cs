@@ -76,10 +76,12 @@ public sealed class RandomMergeTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public Task Merge_RandomTransactions_KeepsTheInvariants(int? major) => CheckAsync(major, isRecorded: false);
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public Task Merge_RecordedRandomTransactions_KeepsTheInvariants(int? major) => CheckAsync(major, isRecorded: true);
 
     static async Task CheckAsync(int? major, bool isRecorded)

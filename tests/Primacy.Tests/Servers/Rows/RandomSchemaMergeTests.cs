@@ -36,6 +36,7 @@ public sealed class RandomSchemaMergeTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Merges_OfLongerExports_CarryEverythingAndAreUndoneInTurn(int? major)
     {
         var random = new Random(100 * (int)SeededProperties.Seed + (major ?? 0));

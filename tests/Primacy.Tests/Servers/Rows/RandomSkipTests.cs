@@ -43,6 +43,7 @@ public sealed class RandomSkipTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Merge_WithRandomSkips_EqualsRunningOnlyTheOthers(int? major)
     {
         var random = new Random(100 * (int)SeededProperties.Seed + (major ?? 0));

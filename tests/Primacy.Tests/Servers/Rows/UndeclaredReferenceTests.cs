@@ -26,6 +26,7 @@ public sealed class UndeclaredReferenceTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    [Trait("Category", "Long")]
     public async Task Merge_RandomSchema_AttachesNoRowToAnotherParent(int? major)
     {
         var random = new Random(100 * (int)SeededProperties.Seed + (major ?? 0));

@@ -20,6 +20,7 @@ public sealed class ApiServerOutageTests(ServiceLab fixture) : IClassFixture<Ser
     [Theory]
     [InlineData(false, 2)]
     [InlineData(true, 1, Traits = ["Category", "Repetition"])]
+    [Trait("Category", "Long")]
     public async Task During_an_outage_the_last_leader_and_one_more_replica_notify(bool isKilled, int expected)
     {
         await using var plane = await ControlPlane.StartAsync();

@@ -38,6 +38,7 @@ public sealed class LeaderElectorTests(ControlPlaneFixture kube) : IAsyncDisposa
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task There_is_never_more_than_one_leader_when_replicas_are_disconnected()
     {
         var plane = await kube.StartedAsync();
@@ -86,6 +87,7 @@ public sealed class LeaderElectorTests(ControlPlaneFixture kube) : IAsyncDisposa
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Changed_is_raised_at_the_beginning_and_the_end_of_an_outage()
     {
         var plane = await kube.StartedAsync();

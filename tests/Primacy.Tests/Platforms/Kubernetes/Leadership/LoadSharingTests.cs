@@ -28,6 +28,7 @@ public sealed class LoadSharingTests(ControlPlaneFixture kube, ServiceLab fixtur
     ];
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Added_replicas_take_over_probes_and_the_clusters_of_a_lost_one_stay_watched()
     {
         var (plane, ns) = (await kube.StartedAsync(), await kube.NamespaceAsync());

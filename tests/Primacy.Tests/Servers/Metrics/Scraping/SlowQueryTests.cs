@@ -12,6 +12,7 @@ public sealed class SlowQueryTests(SharedServers servers) : IClassFixture<Shared
     [Theory]
     [InlineData(null)]
     [InlineData("-c statement_timeout=0")]
+    [Trait("Category", "Long")]
     public async Task Query_that_times_out_runs_last_in_the_next_scrape(string? sessionOptions)
     {
         await using var lab = ScrapedLab.Of(servers.Lab);

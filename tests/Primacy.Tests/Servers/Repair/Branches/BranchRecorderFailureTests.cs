@@ -21,6 +21,7 @@ public sealed class BranchRecorderFailureTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Recording_ProcessKilled_FilesStayReadable()
     {
         await using var fixture = await BranchRecorderLab.StartAsync(WalDump.Exists ? WalDump.Major : null);
