@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Primacy.Configuration;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;

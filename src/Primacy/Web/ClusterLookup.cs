@@ -1,5 +1,4 @@
 using Primacy.Analysis;
-using Primacy.Configuration;
 using Primacy.Monitoring;
 
 namespace Primacy.Web;

@@ -1,4 +1,4 @@
-namespace Primacy.Configuration;
+namespace Primacy;
 
 /// <summary>Suggests known words for misspelt ones.</summary>
 internal static class Spelling
