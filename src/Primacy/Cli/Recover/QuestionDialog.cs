@@ -80,13 +80,13 @@ internal sealed class QuestionDialog(CommandCall call)
             _screen.Paragraph(choice.Label, $"  {choice.Number}) ");
         var numbers = string.Join('/', question.Choices.Select(choice => choice.Number));
         _screen.Paragraph(
-            $"Answer later: hold back {HumanReadable.Count(question.Transactions, "transaction")} for now. "
+            $"Hold back {HumanReadable.Count(question.Transactions, "transaction")} for now. "
                 + "'done' ends the questions.",
-            "  l) "
+            "  later) "
         );
         while (true)
         {
-            var answer = await ReadAsync($"Your answer, for all such rows [{numbers}/l]:");
+            var answer = await ReadAsync($"Your answer, for all such rows [{numbers}/later]:");
             if (answer is Later)
                 return null;
             if (
@@ -98,7 +98,7 @@ internal sealed class QuestionDialog(CommandCall call)
                 return answer;
             if (answer is "show")
                 _output.WriteQuestion(question);
-            _screen.Line("Type the number of an answer, show for the full text, l to answer later, or q to quit.");
+            _screen.Line("Type the number of an answer, show for the full text, later, or q to quit.");
             if (IsReference(question.Subject))
                 _screen.Line("For a table that is not listed, type: reference TABLE.COLUMN PARENT.KEY");
         }

@@ -296,7 +296,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task UniqueReference_OfATwin_IsNotOfferedAsAParent()
     {
-        Expect(await RecoverAsync("inferred", [], "all", "1", "y"), 0, "[1/6/l]");
+        Expect(await RecoverAsync("inferred", [], "all", "1", "y"), 0, "[1/6/later]");
 
         Assert.Equal(
             "(Hello)",
@@ -325,7 +325,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     {
         var run = await RecoverAsync("conflicts", [], "1", "5", "l", "y");
 
-        Expect(run, 3, "[2/3/5/l]", "payer=payer of c", "1 transaction is held back", "3 transactions are skipped");
+        Expect(run, 3, "[2/3/5/later]", "payer=payer of c", "1 transaction is held back", "3 transactions are skipped");
         Assert.Equal("", await Lab.ListAsync(Kept, "conflicts", "TABLE payment"));
     }
 
