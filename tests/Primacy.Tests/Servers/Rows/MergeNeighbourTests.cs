@@ -327,8 +327,9 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     {
         const string Database = "overlapping";
 
-        Expect(await RecoverAsync(Database, [], "none", "3", "y"), 0, "2 transactions are back", " skipped.");
+        var run = await RecoverAsync(Database, [], "none", "3", "y");
 
+        Expect(run, 0, "2 transactions are back", "1 transaction is skipped");
         Assert.Equal("(a) (a) (b) (b) (payment)", await Lab.ListAsync(Kept, Database, "TABLE log"));
     }
 
