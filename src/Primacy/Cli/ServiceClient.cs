@@ -72,7 +72,8 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
         catch (HttpRequestException e) when (e.InnerException is SocketException refused)
         {
             error.WriteLine(
-                $"primacy: cannot connect to {service}: {refused.Message}. Start a service with 'primacy watch', or set --url."
+                $"primacy: cannot connect to {service}: {refused.Message}. Start the service with "
+                    + "'systemctl start primacy' or 'primacy watch', or set --url."
             );
         }
         catch (HttpRequestException e)
