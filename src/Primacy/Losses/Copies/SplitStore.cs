@@ -58,8 +58,8 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// <summary>Returns the losses of all clusters. The last copy of an open one is never deleted.</summary>
     public Func<IEnumerable<Loss>> FindLosses { get; init; } = () => [];
 
-    /// <summary>The directories that were deleted for space although they may have been the only copy.</summary>
-    public ConcurrentQueue<string> Displaced { get; } = new();
+    /// <summary>The directories that were deleted for space, with merged rows or with the only copy of rows.</summary>
+    public ConcurrentQueue<(string Path, EntryState State)> Displaced { get; } = new();
 
     /// <summary>The recordings and exports of all clusters, without those of repairs.</summary>
     public IEnumerable<string> Entries => ListEntries(Root);
@@ -359,8 +359,8 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             DeleteWal(entry.Path);
         else
             Directory.Delete(entry.Path, recursive: true);
-        if (state is EntryState.Unmerged)
-            Displaced.Enqueue(entry.Path);
+        if (state is not EntryState.Spare)
+            Displaced.Enqueue((entry.Path, state));
         return true;
     }
 }

@@ -79,10 +79,15 @@ internal sealed partial class WalRecorder(
     public void ReportDisplaced()
     {
         var deleted = new List<string>();
-        while (store.Displaced.TryDequeue(out var directory))
+        while (store.Displaced.TryDequeue(out var entry))
         {
-            LogDisplaced(directory);
-            deleted.Add(directory);
+            if (entry.State is EntryState.Merged)
+            {
+                LogMergedDeleted(entry.Path);
+                continue;
+            }
+            LogDisplaced(entry.Path);
+            deleted.Add(entry.Path);
         }
         if (deleted.Count > 0 && _latest is { } split)
             Notify(split, $"Old data of earlier incidents was deleted for space: {string.Join(", ", deleted)}.");
@@ -128,4 +133,10 @@ internal sealed partial class WalRecorder(
         Message = "{Directory} was deleted, because a newer split needs its space"
     )]
     partial void LogDisplaced(string directory);
+
+    [LoggerMessage(
+        Level = LogLevel.Information,
+        Message = "{Directory} was deleted, because its rows are merged and its space is needed"
+    )]
+    partial void LogMergedDeleted(string directory);
 }

@@ -126,7 +126,7 @@ public sealed class SplitStoreTests : IDisposable
         _time.Advance(TimeSpan.FromDays(6));
         Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000));
         _store.EnsureSpace(9_000, SpacePriority.Split);
-        Assert.Equal([loser], _store.Displaced);
+        Assert.Equal([(loser, EntryState.Unmerged)], _store.Displaced);
         Assert.Equal(["rows"], SavedRows);
     }
 
@@ -143,6 +143,7 @@ public sealed class SplitStoreTests : IDisposable
         new ExportSummary(default, [new("db1", "0/10", 5, [])], []) { Merged = true }.Write(rows);
         _store.EnsureSpace(5_000);
         Assert.False(Directory.Exists(rows));
+        Assert.Equal([(rows, EntryState.Merged)], _store.Displaced);
     }
 
     [Theory]
