@@ -14,6 +14,9 @@ internal sealed record LossCount
     /// <summary>Set while <see cref="Commits"/> may include transactions that have changed no row.</summary>
     public LossEstimate? Estimate { get; init; }
 
+    /// <summary>The position up to which a complete export has found no work of a client; null if none has.</summary>
+    public Lsn? WithoutClientsTo { get; init; }
+
     /// <summary>The end of the last commit record in its recordings; null if none is known.</summary>
     public Lsn? LastCommit { get; init; }
 

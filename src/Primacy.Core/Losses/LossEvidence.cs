@@ -3,7 +3,7 @@ using Primacy.Topology;
 
 namespace Primacy.Losses;
 
-/// <summary>Adds evidence to a loss, and derives its outcome. Only an estimated amount can shrink.</summary>
+/// <summary>Adds evidence to a loss, and derives its outcome. Only a complete export lowers an amount.</summary>
 internal static class LossEvidence
 {
     /// <summary>
@@ -84,6 +84,7 @@ internal static class LossEvidence
             {
                 ReachesEnd = loss.Count.ReachesEnd && !hasContinued,
                 LastCommit = Later(loss.Count.LastCommit, other.Count.LastCommit),
+                WithoutClientsTo = Later(loss.Count.WithoutClientsTo, other.Count.WithoutClientsTo),
             },
             Copies = loss.Copies with
             {
@@ -117,7 +118,13 @@ internal static class LossEvidence
             commits = Math.Max(commits, known + 1);
         var estimate = commits > known ? new(lastCommit, loss.Count.Estimate?.Confirmed ?? known) : loss.Count.Estimate;
         var raised = Raise(loss, commits, isExact, to);
-        return raised with { Count = raised.Count with { Estimate = estimate } };
+        return RefutedCount.Remove(
+            raised with
+            {
+                Count = raised.Count with { Estimate = estimate },
+            },
+            loss.Count.ReachesEnd
+        );
     }
 
     /// <param name="isExact">True if the count has reached the end of the branch.</param>
@@ -147,7 +154,10 @@ internal static class LossEvidence
                 },
             };
         }
-        return Raise(loss, commits, isExact, to, tables, databases);
+        return RefutedCount.Remove(
+            Raise(loss, commits, isExact, to, tables, databases),
+            isExact || loss.Count.ReachesEnd
+        );
     }
 
     /// <summary>
@@ -252,7 +262,14 @@ internal static class LossEvidence
             && !loss.HasUncountedCommit
         )
             return loss;
-        loss = loss with { Count = loss.Count with { Period = CommitPeriod.Covering(loss.Count.Period, copy.Period) } };
+        loss = loss with
+        {
+            Count = loss.Count with
+            {
+                Period = CommitPeriod.Covering(loss.Count.Period, copy.Period),
+                WithoutClientsTo = Later(loss.Count.WithoutClientsTo, copy.RulesOutClients ? copy.To : null),
+            },
+        };
         var isExact = copy.ReachesEnd && copy.Instance == loss.Instance && copy.To >= loss.Branch.Reached;
         return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To)
             .WithBookkeeping(copy.Bookkeeping, copy.Commits);

@@ -57,7 +57,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsFetchRefused = false,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsWriterGone = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? HeldTo = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? WithoutClientsTo = null
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);

@@ -65,6 +65,8 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             Applicable = side.Applicable,
             Period = side.Period,
             MayHaveOptions = side is { WorkWithoutRows: true, OnlyRows: false },
+            RulesOutClients =
+                side is { Commits: 0, Applicable: 0, Databases: [], OnlyRows: true, WorkWithoutRows: false },
             Bookkeeping = side.Commits > 0 ? side.Bookkeeping : 0,
             Tables = [.. side.Tables],
             Databases = [.. side.Databases ?? []],
@@ -160,8 +162,9 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     public bool OnlyRows { get; init; }
 
     /// <inheritdoc cref="DivergedSide.HasWorkWithoutRows"/>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public bool WorkWithoutRows { get; init; }
+    /// <remarks>Null if it is unknown: version 0.5 has not stored it, and 0.6 only if it was true.</remarks>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public bool? WorkWithoutRows { get; init; }
 
     /// <inheritdoc cref="LossCount.Bookkeeping"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
@@ -230,7 +233,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
         {
             Tables = tables,
             HasOmittedTables = tables.Length < Tables.Length,
-            Commits = OnlyRows && !WorkWithoutRows && Tables.Length > 0 && tables is [] ? 0 : Commits,
+            Commits = OnlyRows && WorkWithoutRows is not true && Tables.Length > 0 && tables is [] ? 0 : Commits,
         };
     }
 
