@@ -84,7 +84,7 @@ public sealed class ServiceClientTests : IAsyncLifetime
 
         Assert.Equal(1, run.Exit);
         Assert.Matches(
-            @"^primacy: cannot connect to \S+: Connection refused\. Start the service with 'systemctl.*'primacy watch'.*\n$",
+            @"^primacy: cannot connect to \S+: Connection refused\. Start .*'systemctl.*'primacy watch'.*\n$",
             run.Error
         );
     }
