@@ -1,9 +1,6 @@
-using Microsoft.Extensions.DependencyInjection;
 using Primacy.Lab;
-using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
-using Primacy.Monitoring;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
@@ -18,7 +15,7 @@ public sealed class LedgerServiceTests
     const string Losses = "/api/v1/losses";
     const string Events = "CREATE SCHEMA repmgr; CREATE TABLE repmgr.events (event text)";
     const string Event = "INSERT INTO repmgr.events VALUES ('child_node_disconnect')";
-    const string JobLog = "CREATE SCHEMA cron; CREATE TABLE cron.job_run_details (runid int8 PRIMARY KEY)";
+    internal const string JobLog = "CREATE SCHEMA cron; CREATE TABLE cron.job_run_details (runid int8 PRIMARY KEY)";
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -207,46 +204,6 @@ public sealed class LedgerServiceTests
         await servers.Lab.RejoinAsync(1, 2, cancellationToken: Cancellation);
 
         await RecoverAsync(servers, service, "altered the setting work_mem of role postgres");
-    }
-
-    [Theory]
-    [InlineData("SELECT", false)]
-    [InlineData("INSERT INTO outbox VALUES (1); DELETE FROM outbox", true)]
-    [InlineData("SELECT pg_logical_emit_message(true, 'shop', 'paid')", true)]
-    public async Task Split_BookkeepingWasCountedWhileUnreadable_IsALossOnlyWithOtherWork(string work, bool isLoss)
-    {
-        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
-        await servers.RunAsync(1, "CREATE DATABASE jobs");
-        await using var scheduler = await servers.ConnectAsync(1, "jobs");
-        await WalEvidenceLab.RunAsync(scheduler, $"{JobLog}; CREATE TABLE outbox (id int PRIMARY KEY)");
-        await servers.RunAsync(1, "ALTER DATABASE jobs ALLOW_CONNECTIONS false", "CHECKPOINT");
-        await using var service = await ConfiguredRepairService.StartAsync(
-            servers.Lab.Instances.Select(one => one.Port),
-            servers.Lab.Password,
-            "mode: propose",
-            "\nsplits: { exportRows: true }"
-        );
-        await servers.CatchUpAsync(1, 2);
-        await servers.Lab.PromoteAsync(2, Cancellation);
-        await WalEvidenceLab.RunAsync(scheduler, "INSERT INTO cron.job_run_details VALUES (1)");
-        await service.PageShowsAsync("/metrics", "client_commits{cluster=\"orders\",server=\"node-1\"} 1");
-        await WalEvidenceLab.RunAsync(scheduler, work);
-        var segment = await servers.QueryAsync(1, "SELECT pg_walfile_name(pg_switch_wal())");
-        await Eventually.Holds(() => service.HasRecorded(segment), "the WAL is recorded");
-        await servers.RunAsync(2, "ALTER DATABASE jobs ALLOW_CONNECTIONS true");
-
-        await servers.Lab.StopAsync(1, Cancellation);
-        await servers.Lab.RejoinAsync(1, 2, cancellationToken: Cancellation);
-
-        var catalog = service.Services.GetRequiredService<CopyCatalog>();
-        await Eventually.Holds(
-            () => catalog.Synchronize("orders").Any(one => one is { Kind: not CopyKind.Wal, Lineage: not null }),
-            "the recording is decoded"
-        );
-        var losses = service.Services.GetRequiredService<LossRegistry>();
-        await Eventually.Holds(() => losses.LedgerOf("orders").Losses is [_], "the split is in the ledger");
-        catalog.Synchronize("orders");
-        Assert.Equal(isLoss ? null : LossEnding.NothingLost, losses.LedgerOf("orders").Losses[0].Outcome?.Kind);
     }
 
     [Fact]
