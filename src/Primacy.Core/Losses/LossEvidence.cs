@@ -116,7 +116,12 @@ internal static class LossEvidence
             commits = Math.Min(commits, known);
         if (LacksCommit(loss, loss.Count.To, lastCommit) && !(loss.Count.Estimate?.LastCommit >= lastCommit))
             commits = Math.Max(commits, known + 1);
-        var estimate = commits > known ? new(lastCommit, loss.Count.Estimate?.Confirmed ?? known) : loss.Count.Estimate;
+        // Counts arrive in any order, as from other replicas, and the higher one need not have the later commit.
+        var estimate = loss.Count.Estimate switch
+        {
+            { } former => former with { LastCommit = Lsn.Max(former.LastCommit, lastCommit) },
+            null => commits > known ? new LossEstimate(lastCommit, known) : null,
+        };
         var raised = Raise(loss, commits, isExact, to);
         return RefutedCount.Remove(
             raised with

@@ -36,6 +36,26 @@ public sealed class RefutedCountTests
         RulesOutClients = false,
     };
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public void CommitAfterTheExport_BesideAnOlderAndHigherCount_StaysMissing(bool isOlderFirst, bool hasOlderAnEnd)
+    {
+        var split = Split with { Branch = Split.Branch with { Reached = new(0x5400) } };
+
+        var loss = (isOlderFirst ? AddNewer(AddOlder(split)) : AddOlder(AddNewer(split))).WithCopies([Export]);
+
+        Assert.Null(loss.FindOutcome());
+        Assert.True(loss.Missing > 0);
+
+        Loss AddOlder(Loss known) =>
+            known.WithEstimate(5, new(0x5100), isExact: false, to: hasOlderAnEnd ? new(0x5100) : null);
+
+        static Loss AddNewer(Loss known) => known.WithEstimate(1, new(0x5400), isExact: true, to: new(0x5400));
+    }
+
     [Fact]
     public void ExportWithoutClients_InAnyOrderAndAtEachReplica_RulesOutTheLoss()
     {

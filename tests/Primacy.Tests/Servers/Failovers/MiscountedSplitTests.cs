@@ -61,6 +61,8 @@ public sealed class MiscountedSplitTests
             "the split has ended, so that its entry takes copies"
         );
         catalog.Synchronize("orders");
-        Assert.Equal(isLoss ? null : LossEnding.NothingLost, losses.LedgerOf("orders").Losses[0].Outcome?.Kind);
+        var entry = Assert.Single(losses.LedgerOf("orders").Losses);
+        Assert.Equal(isLoss ? null : LossEnding.NothingLost, entry.Outcome?.Kind);
+        Assert.Equal(isLoss, entry.Missing > 0);
     }
 }
