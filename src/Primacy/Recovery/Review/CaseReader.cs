@@ -22,7 +22,10 @@ internal sealed class CaseReader(MergeSession session)
         var rows = new CaseRows(columns, await ReadPresentAsync(drafts.SelectMany(one => one.Rows)));
         var systems = await session.ListAsync("SELECT system FROM merge_source", row => row[0]);
         var lines = new CaseLines(columns, systems[0]);
-        var seen = drafts.SelectMany(draft => draft.Choices.Select(choice => lines.ListSeen(draft, choice)));
+        var seen =
+            from draft in drafts
+            from choice in draft.Choices.Append(draft.Default).OfType<ChoiceDraft>()
+            select lines.ListSeen(draft, choice);
         var texts = SqlText.ArrayOf(seen.Select(one => one.ToJsonString()).Distinct(), "text");
         var fingerprints = await GroupAsync($"SELECT s, fingerprint(s::jsonb) FROM unnest({texts}) s", row => row[1]);
         return drafts.ConvertAll(draft =>
@@ -30,6 +33,7 @@ internal sealed class CaseReader(MergeSession session)
             {
                 Rows = rows.Show(draft),
                 Choices = [.. draft.Choices.Select(choice => Complete(draft, choice))],
+                OpenLines = draft.Default is { } open ? Complete(draft, open).Lines : [],
             }
         );
 

@@ -39,7 +39,11 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
             "pair",
             rows,
             ListChoices("same", "distinct", facts)
-        );
+        )
+        {
+            // The search of the merge may not find the pair again, because the newer rows can change until then.
+            Default = new("wait", "", "", facts),
+        };
     }
 
     CaseDraft OfStep(QuestionItem item)

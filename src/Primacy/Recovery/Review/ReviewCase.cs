@@ -25,6 +25,9 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
     public IReadOnlyList<string> Notes { get; init; } = [];
 
     public IReadOnlyList<ReviewChoice> Choices { get; init; } = [];
+
+    /// <summary>The lines for the file of decisions if the reader makes no choice.</summary>
+    public IReadOnlyList<string> OpenLines { get; init; } = [];
 }
 
 /// <summary>A lost row beside the primary's.</summary>

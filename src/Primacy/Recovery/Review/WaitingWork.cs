@@ -77,6 +77,9 @@ internal sealed record CaseDraft(ReviewCase Case, string Subject, WaitingRow[] R
 {
     /// <summary>The columns of a conflict, which is in the first row.</summary>
     public string[] Disputed { get; init; } = [];
+
+    /// <summary>What applies without a choice; null if the merge holds the work back by itself.</summary>
+    public ChoiceDraft? Default { get; init; }
 }
 
 /// <param name="Verb">The choice in its line, as Reviews.sql reads it.</param>

@@ -75,19 +75,12 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
         Assert.Equal($"{Decided}, cem desk, dora vase, gus rug, gus sofa", await servers.QueryAsync(2, Purchases));
         Assert.Equal("Lost Road, Newest Road", await servers.QueryAsync(2, Streets));
 
-        async Task RecoverAsync(int exit, params string[] options)
-        {
-            var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";
-            string[] cluster = ["orders", "--url", $"{service.Address}", "--token-file", token];
-            Terminal.Expect(await terminal.RecoverAsync([.. cluster, .. options]), exit);
-        }
+        Task RecoverAsync(int exit, params string[] options) => RunRecoverAsync(terminal, service, exit, options);
 
         async Task OpenReportAsync()
         {
             await RecoverAsync(3, "--dry-run", "--output", "html");
-            Assert.DoesNotContain("sesame", terminal.Output, StringComparison.Ordinal);
-            await File.WriteAllTextAsync(_directory["report.html"], terminal.Output, Cancellation);
-            await page.GotoAsync($"file://{_directory["report.html"]}");
+            await ShowAsync(page, terminal.Output);
             await page.GetByRole(AriaRole.Searchbox).FillAsync("dora@example.org");
             await page.GetByRole(AriaRole.Button, new() { Name = "Show 1 transaction" }).ClickAsync();
             await Expect(page.Locator("#detail")).ToContainTextAsync("It is back in the database");
@@ -95,7 +88,57 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
         }
     }
 
-    static async Task FailOverAsync(WalEvidenceLab servers, ConfiguredRepairService service)
+    [Fact]
+    public async Task FileOfAReport_BeforeAnyMerge_AppliesNeitherOpenPairsNorSkippedWork()
+    {
+        var page = await browser.Open("about:blank");
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await servers.RunAsync(1, Schema, "CHECKPOINT");
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });
+        var vase = await FailOverAsync(servers, service);
+
+        await RunRecoverAsync(terminal, service, 3, "--skip", vase, "--dry-run", "--output", "html");
+        await ShowAsync(page, terminal.Output);
+        await DecideAsync(page, "bob", "distinct");
+        // No search can find this pair any more.
+        await servers.RunAsync(2, "UPDATE purchases SET article = 'table' WHERE article = 'desk'");
+        await RunRecoverAsync(terminal, service, 3, "--yes", "--decisions", await SaveAsync(page));
+
+        const string Decided = "ann lamp, bob chair, bob chair";
+        Assert.Equal($"{Decided}, cem table", await servers.QueryAsync(2, Purchases));
+        await RunRecoverAsync(terminal, service, 3, "--yes");
+        Assert.Equal($"{Decided}, cem table", await servers.QueryAsync(2, Purchases));
+
+        await RunRecoverAsync(terminal, service, 3, "--dry-run", "--output", "html");
+        await ShowAsync(page, terminal.Output);
+        await DecideAsync(page, "cem", "distinct");
+        await Expect(page.Locator(".differs strong")).ToContainTextAsync(["desk", "table"]);
+        await RunRecoverAsync(terminal, service, 3, "--yes", "--decisions", await SaveAsync(page));
+        Assert.Equal($"{Decided}, cem desk, cem table", await servers.QueryAsync(2, Purchases));
+    }
+
+    static async Task RunRecoverAsync(
+        Terminal terminal,
+        ConfiguredRepairService service,
+        int exit,
+        params string[] options
+    )
+    {
+        var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";
+        string[] cluster = ["orders", "--url", $"{service.Address}", "--token-file", token];
+        Terminal.Expect(await terminal.RecoverAsync([.. cluster, .. options]), exit);
+    }
+
+    async Task ShowAsync(IPage page, string report)
+    {
+        Assert.DoesNotContain("sesame", report, StringComparison.Ordinal);
+        await File.WriteAllTextAsync(_directory["report.html"], report, Cancellation);
+        await page.GotoAsync($"file://{_directory["report.html"]}");
+    }
+
+    /// <summary>Returns the ID of the transaction in which Dora has bought a vase.</summary>
+    static async Task<string> FailOverAsync(WalEvidenceLab servers, ConfiguredRepairService service)
     {
         string[] onBoth = [Buy("ann", "lamp"), Buy("bob", "chair"), Buy("cem", "desk")];
         await FailoverRecordingTests.DetachAsync(servers);
@@ -108,12 +151,14 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
             "INSERT INTO parcels (purchase_id, carrier) SELECT id, 'post' FROM purchases WHERE article = 'lamp'",
             "UPDATE customers SET api_token = 'new sesame' WHERE email = 'gus@example.org'"
         );
+        var vase = await servers.QueryAsync(1, "SELECT xmin::text FROM purchases WHERE article = 'vase'");
         var last = await servers.QueryAsync(1, "SELECT pg_walfile_name(pg_switch_wal())");
         await Eventually.Holds(() => service.HasRecorded(last), "the WAL is recorded");
         await servers.Lab.KillAsync(1, Cancellation);
         await servers.Lab.PromoteAsync(2, Cancellation);
         await servers.RunAsync(2, [.. onBoth, Move("eva", "Newer Road"), Move("finn", "Newer Road")]);
         await service.NotifiedAsync("primacy recover orders");
+        return vase;
     }
 
     static async Task DecideAsync(IPage page, string customer, string choice)

@@ -94,7 +94,13 @@ internal sealed class ReportContent
 
     sealed record Source(MergeResult Result)
     {
-        public ReportDatabase Target { get; } = new(Result.Database, $"[{ExportDirectory.Escape(Result.Database)}]");
+        /// <summary>A dry run stores no skip, so the file of decisions has to repeat those that it shows.</summary>
+        public ReportDatabase Target { get; } =
+            new(
+                Result.Database,
+                $"[{ExportDirectory.Escape(Result.Database)}]",
+                Result is { ChangesChoice: true, SkipLine: not "" } ? [Result.SkipLine] : []
+            );
 
         public Dictionary<long, LostTransaction> Remaining { get; } =
             Result.Transactions.DistinctBy(one => one.Id).ToDictionary(one => one.Id);

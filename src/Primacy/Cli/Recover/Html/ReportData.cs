@@ -24,7 +24,8 @@ internal sealed record ReportChart(
 
 /// <summary>One loss in one database.</summary>
 /// <param name="Heading">Its line in a file of decisions.</param>
-internal sealed record ReportDatabase(string Name, string Heading)
+/// <param name="Lines">What that file must contain besides the reader's choices.</param>
+internal sealed record ReportDatabase(string Name, string Heading, IReadOnlyList<string> Lines)
 {
     public List<ReportTransaction> Transactions { get; } = [];
 

@@ -12,8 +12,9 @@
  * @typedef {{ table: string, hasBefore: boolean, hasLost: boolean, hasNow: boolean, cells: Cell[] }} ComparedRow
  * @typedef {{ code: string, label: string, result: string, lines: string[] }} Choice
  * @typedef {{ kind: string, table: string, question: string, transactions: number[], dependents: number[],
- *     rows: ComparedRow[], notes: string[], choices: Choice[] }} StoredCase
- * @typedef {{ name: string, heading: string, transactions: StoredTransaction[], cases: StoredCase[] }} Database
+ *     rows: ComparedRow[], notes: string[], choices: Choice[], openLines: string[] }} StoredCase
+ * @typedef {{ name: string, heading: string, lines: string[], transactions: StoredTransaction[],
+ *     cases: StoredCase[] }} Database
  * @typedef {{ first?: string, last?: string, totals: Record<string, number>, bars: Record<string, number>[] }} Chart
  * @typedef {StoredTransaction & { database: Database, cases: Case[] }} Transaction
  * @typedef {StoredCase & { database: Database, committed?: string, own: Transaction[], later: Transaction[] }} Case

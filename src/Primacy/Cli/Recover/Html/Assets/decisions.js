@@ -32,17 +32,30 @@ function hasUnsavedChoices() {
 }
 
 function decisionText() {
-    const lines = [
+    let lines = [
         `# Decisions for ${report.name}, from the report of ${report.created}: ${chosen.size} of ${cases.length}.`,
         `# To preview and apply them: ${report.command} --decisions FILE`,
     ];
     for (const database of report.databases) {
-        const decided = cases.filter(one => one.database === database && chosen.has(one));
-        if (decided.length > 0) lines.push("", database.heading);
-        for (const one of decided) lines.push(`# ${one.table}: ${chosen.get(one).label}`, ...chosen.get(one).lines);
+        const section = [
+            ...commented("Skipped when the report was made", database.lines),
+            ...cases.filter(one => one.database === database).flatMap(linesOf),
+        ];
+        if (section.length > 0) lines = lines.concat("", database.heading, section);
     }
     // A name with a line break must not begin a decision of its own.
     return lines.map(line => `${line.replace(/[\p{Cc}\p{Zl}\p{Zp}]/gu, " ")}\n`).join("");
+}
+
+/** @param {Case} one */
+function linesOf(one) {
+    const { label, lines } = chosen.get(one) ?? { label: "Left open", lines: one.openLines };
+    return commented(`${one.table}: ${label}`, lines);
+}
+
+/** @param {string} comment @param {string[]} lines */
+function commented(comment, lines) {
+    return lines.length > 0 ? [`# ${comment}`, ...lines] : [];
 }
 
 function saveDecisions() {

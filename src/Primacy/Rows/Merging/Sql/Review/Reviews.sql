@@ -5,7 +5,7 @@
 -- The facts are JSON, in which a secret key is replaced by its hash:
 --   case                   the same in all choices of one case
 --   seen, fingerprint      rows of this server, each as [table, key, columns], and the hash of these values
---   timeline, twins, rows  for "same" and "distinct": the pair (Twins.sql)
+--   timeline, twins, rows  for "same", "distinct" and "wait", which is a pair that was left open: the pair (Twins.sql)
 --   step, columns          for "loser", "kept" and "add": the disputed values of one row, by a name of name_steps
 --   line                   for "answer": any other decision, which parse_line has returned
 
@@ -24,13 +24,16 @@ CREATE TEMP TABLE merge_row_answers (staged text, col name, r int, verb text);
 CREATE TEMP VIEW merge_new_reviews AS
 SELECT * FROM merge_reviews WHERE is_given AND NOT is_settled AND (problem IS NULL OR facts ? 'twins');
 
+CREATE TEMP VIEW merge_refused_reviews AS
+SELECT * FROM merge_reviews WHERE is_given AND problem IS NOT NULL AND choice <> 'wait';
+
 CREATE FUNCTION parse_review(l merge_lines, line text, words text[]) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
 DECLARE
     last int := cardinality(words);
     facts jsonb;
 BEGIN
     facts := words[last];
-    IF (words[2] = ANY ('{same,distinct,redone,unrelated,skip,loser,kept,add,answer}') AND words[last - 2] = 'at'
+    IF (words[2] = ANY ('{same,distinct,wait,redone,unrelated,skip,loser,kept,add,answer}') AND words[last - 2] = 'at'
         AND last > 5 AND facts ?& '{case,fingerprint}' AND jsonb_typeof(facts -> 'seen') = 'array') IS NOT TRUE THEN
         RAISE data_exception;
     END IF;
@@ -127,6 +130,8 @@ BEGIN
                WHEN differs THEN 'an earlier run has decided otherwise'
                WHEN leaves_out AND NOT (is_given OR j.is_settled) THEN 'it was opened again' END
       FROM judged AS j WHERE j.place = v.place AND problem IS NULL;
+    -- Such a pair waits like one whose choice is refused, whatever has become of its rows.
+    UPDATE merge_reviews SET problem = 'it was left open' WHERE choice = 'wait';
     PERFORM reveal_secrets(c) FROM merge_columns AS c WHERE hint = 'secret';
     stale := ARRAY(SELECT find_stale_reviews());
     UPDATE merge_reviews SET problem = 'a row has changed since the report was made' WHERE place = ANY (stale);
@@ -141,10 +146,12 @@ BEGIN
               USING ERRCODE = 'config_file_error', HINT = 'Remove that line, or decide in a new report.';
     END LOOP;
     FOR refused IN SELECT problem, count(*), excerpt(string_agg(array_to_string(ids, ', '), ', '), 1) AS ids
-                     FROM merge_reviews WHERE is_given AND problem IS NOT NULL GROUP BY 1 LOOP
+                     FROM merge_refused_reviews GROUP BY 1 LOOP
         RAISE WARNING '%: % not applied, because % (transaction %)', (SELECT file FROM merge_options),
               concat(refused.count, CASE refused.count WHEN 1 THEN ' decision is' ELSE ' decisions are' END),
-              refused.problem, refused.ids USING HINT = 'A new report shows what still waits.';
+              refused.problem, refused.ids USING HINT = CASE refused.problem
+                  WHEN 'the report is about another loss' THEN 'If that loss is open, too, its own merge uses them.'
+                  ELSE 'A new report shows what still waits.' END;
     END LOOP;
 END $$;
 
@@ -205,6 +212,6 @@ BEGIN
     END IF;
     INSERT INTO merge_held
     SELECT g, 'its decision is not applied, because ' || problem, 'unconfirmed'
-      FROM merge_reviews, unnest(ids) AS u (id) JOIN merge_transactions USING (id)
-     WHERE is_given AND NOT is_settled AND problem IS NOT NULL ON CONFLICT DO NOTHING;
+      FROM merge_refused_reviews, unnest(ids) AS u (id) JOIN merge_transactions USING (id)
+     WHERE NOT is_settled ON CONFLICT DO NOTHING;
 END $$;
