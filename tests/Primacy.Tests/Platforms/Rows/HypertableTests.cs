@@ -1,5 +1,6 @@
 using Primacy.Lab.Binaries;
 using Primacy.Lab.Servers;
+using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
 using Xunit;
@@ -8,7 +9,8 @@ using static Primacy.Tests.Rows.MergeLab;
 namespace Primacy.Tests.Rows;
 
 /// <summary>TimescaleDB from Debian 13, which lacks compression, continuous aggregates and policies.</summary>
-public sealed class HypertableTests
+[Trait("Category", "Repetition")]
+public sealed class HypertableTests : IDisposable
 {
     const string Database = "postgres";
 
@@ -22,20 +24,25 @@ public sealed class HypertableTests
 
     const string Rows = "SELECT day, name, note FROM readings JOIN devices ON id = device";
 
+    const string Readings = """
+        CREATE TABLE readings (day int, note text); SELECT create_hypertable('readings', by_range('day', 10))
+        """;
+
+    const string Recreation = $"DROP TABLE readings; {Readings}";
+
+    const string Notes = "SELECT note FROM readings";
+
+    readonly TemporaryDirectory _home = new();
+
+    public void Dispose() => _home.Dispose();
+
     [Theory]
-    [Trait("Category", "Repetition")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Recover_BothSidesCreatedChunks_WritesThroughTheHypertable_AndHoldsTheRest(bool isDecoded)
     {
         await using var lab = await StartAsync();
-        using var home = new TemporaryDirectory();
-        var terminal = new Terminal(
-            new() { ["XDG_STATE_HOME"] = home.Path, ["PGPASSWORD"] = lab.Servers.Lab.Password }
-        );
-        await DivergenceReaderTests.ConfigureAsync(lab.Servers, ["shared_preload_libraries = timescaledb"], Kept, Lost);
-        await lab.RunAsync(Lost, Database, "CREATE EXTENSION timescaledb", Schema);
-        await lab.Servers.SplitAsync(Kept);
+        await SplitAsync(lab, Schema);
         await lab.RunAsync(
             Lost,
             Database,
@@ -58,7 +65,7 @@ public sealed class HypertableTests
         await (isDecoded ? (Task)lab.ExportRecordingAsync() : lab.ExportAsync());
         var before = await lab.ListAsync(Kept, Database, Rows);
 
-        var run = await terminal.RecoverAsync([.. lab.ListRecoverOptions(Database), "--yes"]);
+        var run = await RecoverAsync(lab);
 
         Terminal.Expect(run, 3, "created view public.notes", "chunks of TimescaleDB", "belongs to another row");
         Assert.DoesNotMatch(@"(created|dropped|truncated) \w+ _timescaledb", run.Out);
@@ -70,6 +77,67 @@ public sealed class HypertableTests
         Assert.Equal("5 done, 0 held", await lab.UndoAsync(Database));
         Assert.Equal(before, await lab.ListAsync(Kept, Database, Rows));
         await lab.RunAsync(Kept, Database, "INSERT INTO readings VALUES (60, 1, 'next')");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Advice_ForALostConversionOfAFilledTable_LeavesEachRowOnce(bool isDecoded)
+    {
+        const string Conversion = "SELECT create_hypertable('readings', by_range('day', 10), migrate_data => true)";
+        await using var lab = await StartAsync();
+        await SplitAsync(lab, "CREATE TABLE readings (day int, note text); INSERT INTO readings VALUES (0, 'fork')");
+        await lab.RunAsync(Lost, Database, "INSERT INTO readings VALUES (1, 'before')");
+        var id = await lab.RunAsync(Lost, Database, $"SELECT txid_current() FROM ({Conversion}) AS c");
+        await lab.RunAsync(Lost, Database, "INSERT INTO readings VALUES (2, 'after')");
+        await (isDecoded ? (Task)lab.ExportRecordingAsync() : lab.ExportAsync());
+
+        var first = await RecoverAsync(lab);
+        await lab.RunAsync(Kept, Database, Conversion);
+        var second = await RecoverAsync(lab, "--definitions-applied");
+
+        Assert.Equal(1, (await lab.ListAsync(Kept, Database, Notes)).Split(' ').Count(note => note is "(fork)"));
+        foreach (var run in new[] { first, second })
+        {
+            Terminal.Expect(run, 3, $"--skip={id}");
+            Assert.DoesNotContain("truncate", run.Out, StringComparison.OrdinalIgnoreCase);
+        }
+        // A decoded copy counts as incomplete, because it lacks a row of the extension's catalog.
+        Terminal.Expect(await RecoverAsync(lab, "--skip", id), isDecoded ? 3 : 0, "1 transaction is skipped");
+        Assert.Equal("(after) (before) (fork)", await lab.ListAsync(Kept, Database, Notes));
+    }
+
+    [Theory]
+    [InlineData("TRUNCATE readings", true)]
+    [InlineData("TRUNCATE readings", false)]
+    [InlineData(Recreation, true)]
+    public async Task Rows_AfterALostRemovalOfTheirHypertable_WaitForIt(string removal, bool isRepeated)
+    {
+        await using var lab = await StartAsync();
+        await SplitAsync(lab, $"{Readings}; INSERT INTO readings VALUES (0, 'fork')");
+        await lab.RunAsync(Lost, Database, "INSERT INTO readings VALUES (1, 'before')");
+        var id = await lab.RunAsync(Lost, Database, "SELECT txid_current() + 1");
+        await lab.RunAsync(Lost, Database, removal, "INSERT INTO readings VALUES (0, 'after')");
+        await lab.ExportRecordingAsync();
+
+        Terminal.Expect(await RecoverAsync(lab, "--dry-run"), 3, $"after transaction {id} had");
+        if (isRepeated)
+            await lab.RunAsync(Kept, Database, removal);
+        await RecoverAsync(lab, isRepeated ? ["--definitions-applied"] : ["--skip", id]);
+
+        Assert.Equal(isRepeated ? "(after)" : "(after) (before) (fork)", await lab.ListAsync(Kept, Database, Notes));
+    }
+
+    Task<CliRun> RecoverAsync(MergeLab lab, params string[] options) =>
+        new Terminal(
+            new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = lab.Servers.Lab.Password }
+        ).RecoverAsync([.. lab.ListRecoverOptions(Database), "--yes", .. options]);
+
+    static async Task SplitAsync(MergeLab lab, string schema)
+    {
+        await DivergenceReaderTests.ConfigureAsync(lab.Servers, ["shared_preload_libraries = timescaledb"], Kept, Lost);
+        await lab.RunAsync(Lost, Database, "CREATE EXTENSION timescaledb", schema);
+        await lab.Servers.SplitAsync(Kept);
     }
 
     static async Task<MergeLab> StartAsync()

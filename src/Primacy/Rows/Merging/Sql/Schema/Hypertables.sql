@@ -47,6 +47,29 @@ BEGIN
     END LOOP;
 END $$;
 
+-- With migrate_data, create_hypertable copies the rows of a table into chunks, and truncates the table itself. The rows
+-- live on, so no row waits for that TRUNCATE, and repeating it would empty the hypertable.
+CREATE PROCEDURE follow_conversions() LANGUAGE plpgsql AS $$
+DECLARE
+    lost text := (SELECT staged FROM merge_tables WHERE name = '_timescaledb_catalog.hypertable');
+BEGIN
+    IF lost IS NULL THEN
+        RETURN;
+    END IF;
+    EXECUTE format($query$
+        WITH converted AS (
+            SELECT "#transaction" AS id, schema_name::text AS schema, table_name::text AS name FROM %I
+             WHERE "#change" = 'i'),
+        truncations AS (
+            DELETE FROM merge_generations AS g USING converted JOIN catalog_tables USING (schema, name)
+                                                               JOIN merge_tables USING (rel)
+             WHERE (g.staged, ended_by) = (merge_tables.staged, id))
+        INSERT INTO merge_internal_changes
+        SELECT change FROM merge_unapplied JOIN converted ON transaction = id
+         WHERE starts_with(change, format('truncated table %%s.%%s ', schema, name))
+        $query$, lost);
+END $$;
+
 -- Jobs, and the progress of continuous aggregates, are merged like an application's rows.
 CREATE PROCEDURE omit_extension_tables() LANGUAGE plpgsql AS $$
 DECLARE
@@ -74,24 +97,26 @@ CREATE PROCEDURE map_hypertables() LANGUAGE sql AS $$
     INSERT INTO merge_extension_work
     SELECT ended_by, 'removed' FROM removals
     UNION SELECT transaction, 'removed' FROM merge_unapplied WHERE is_managed AND change ~ '^(dropped table|truncated)';
+    CALL follow_conversions();
     CALL map_new_chunks();
     CALL omit_extension_tables();
 $$;
 
+-- A definition stays held back after it was repeated. The repetition has written its rows, too, as create_hypertable
+-- does with migrate_data, and no search finds their twins in a hypertable.
+-- The decoder lacks some types of the extension's catalog, which is not the reason that a person needs.
 CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
-    INSERT INTO merge_held
-    SELECT g, CASE kind
-                  WHEN 'compressed' THEN 'compressed chunks of TimescaleDB or changed compressed rows, which cannot be '
-                                         'merged; enter any other work of it by hand, then skip it with '
-                                         || spell_option('skip', id::text)
-                  WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; enter any '
-                                      'other work of it by hand, then skip it with '
-                                      || spell_option('skip', id::text)
-                  ELSE 'changed definitions of TimescaleDB, as create_hypertable does; repeat that call, then use '
-                       || spell_option('definitions_applied', '1') END, 'extension'
-      FROM merge_options, merge_extension_work JOIN merge_transactions USING (id)
-     WHERE kind <> 'defined' OR kind = 'defined' AND NOT definitions_applied
-     ORDER BY kind = 'defined', kind ON CONFLICT DO NOTHING;
+    INSERT INTO merge_held AS h
+    SELECT DISTINCT ON (g) g, CASE kind
+               WHEN 'compressed' THEN 'compressed chunks of TimescaleDB or changed compressed rows, which cannot be '
+                                      'merged; enter any other work of it by hand'
+               WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; enter any '
+                                   'other work of it by hand'
+               ELSE 'changed definitions of TimescaleDB, as create_hypertable does; repeat all of it'
+           END || ', then skip it with ' || spell_option('skip', id::text), 'extension'
+      FROM merge_extension_work JOIN merge_transactions USING (id) WHERE kind IS NOT NULL
+     ORDER BY g, kind = 'defined', kind
+        ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code WHERE h.code = 'export';
     -- A chunk does not show what was done to the columns of its hypertable before it was created.
     SELECT hold(format('SELECT "#group" FROM %I WHERE %s', staged, is_after(transaction)),
                 format('wrote to a new chunk of %s after transaction %s had changed its columns; %s', rel, transaction,
@@ -101,4 +126,13 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
         ON change ~ '^(altered|dropped|renamed) column ' AND strpos(change, format(' of %s.%s ', schema, name)) > 0
      WHERE transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied;
+    -- Nor does it show that its hypertable was emptied or replaced. Repeating that would remove the merged rows.
+    SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" = %s OR %s',
+                       staged, transaction, is_after(transaction)),
+                format('wrote to %s after transaction %s had emptied or replaced it; repeat that and use %s, or skip '
+                       'it with %s', rel, transaction, spell_option('definitions_applied', '1'),
+                       spell_option('skip', transaction::text)), 'definitions', rel)
+      FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
+        ON change ~ '^(truncated|dropped|renamed) table ' AND strpos(change, format(' table %s.%s ', schema, name)) > 0
+     WHERE transaction IS NOT NULL AND NOT definitions_applied AND change NOT IN (TABLE merge_unwanted_changes);
 $$;

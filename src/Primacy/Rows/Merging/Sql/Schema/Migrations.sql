@@ -88,10 +88,13 @@ END $$;
 
 CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
 
+-- What TimescaleDB has done to an application's table as a step of its own work (Hypertables.sql).
+CREATE TEMP TABLE merge_internal_changes (change text);
+
 -- The changes that nobody may repeat. An older script shows that only if all changes of definitions are skipped.
 CREATE TEMP VIEW merge_unwanted_changes AS
 SELECT change FROM merge_unapplied
- WHERE is_managed OR transaction IN (TABLE merge_left_out)
+ WHERE is_managed OR change IN (TABLE merge_internal_changes) OR transaction IN (TABLE merge_left_out)
     OR transaction IS NULL AND change ~ '^\w+ (or rewrote )?(table|column|default|constraint|index|sequence|view) '
        AND (SELECT bool_and(id IN (TABLE merge_left_out)) FROM merge_transactions WHERE changes_definitions);
 

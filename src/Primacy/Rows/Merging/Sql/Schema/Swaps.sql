@@ -53,10 +53,13 @@ DECLARE
     groups int[];
 BEGIN
     CALL find_swapped_roots();
-    -- A trigger of the migration may have written each row to both tables.
+    -- A trigger of the migration may have written each row to both tables. But a table that has become a hypertable
+    -- had its earlier rows itself, and has the later ones in its chunks.
     PERFORM hold(format('SELECT "#group" FROM %I', staged), format('two lost tables would both go to %s', rel),
                  'swapped')
-       FROM merge_tables WHERE rel IN (SELECT rel FROM merge_tables GROUP BY rel HAVING count(*) > 1);
+       FROM merge_tables
+      WHERE rel IN (SELECT t.rel FROM merge_tables AS t LEFT JOIN merge_hypertables AS h USING (staged)
+                     GROUP BY t.rel, h.rel HAVING count(*) > 1);
     FOR s IN SELECT * FROM merge_swaps WHERE staged IN (SELECT staged FROM merge_tables) LOOP
         EXECUTE format('SELECT array_agg(DISTINCT "#group") FROM %I WHERE "#group" NOT IN '
                        '(SELECT g FROM merge_held WHERE state = ''earlier'')', s.staged) INTO groups;
