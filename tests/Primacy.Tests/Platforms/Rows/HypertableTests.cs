@@ -28,6 +28,8 @@ public sealed class HypertableTests : IDisposable
         CREATE TABLE readings (day int, note text); SELECT create_hypertable('readings', by_range('day', 10))
         """;
 
+    const string Conversion = "SELECT create_hypertable('readings', by_range('day', 10), migrate_data => true)";
+
     const string Recreation = $"DROP TABLE readings; {Readings}";
 
     const string Notes = "SELECT note FROM readings";
@@ -84,7 +86,6 @@ public sealed class HypertableTests : IDisposable
     [InlineData(false)]
     public async Task Advice_ForALostConversionOfAFilledTable_LeavesEachRowOnce(bool isDecoded)
     {
-        const string Conversion = "SELECT create_hypertable('readings', by_range('day', 10), migrate_data => true)";
         await using var lab = await StartAsync();
         await SplitAsync(lab, "CREATE TABLE readings (day int, note text); INSERT INTO readings VALUES (0, 'fork')");
         await lab.RunAsync(Lost, Database, "INSERT INTO readings VALUES (1, 'before')");
@@ -105,6 +106,39 @@ public sealed class HypertableTests : IDisposable
         // A decoded copy counts as incomplete, because it lacks a row of the extension's catalog.
         Terminal.Expect(await RecoverAsync(lab, "--skip", id), isDecoded ? 3 : 0, "1 transaction is skipped");
         Assert.Equal("(after) (before) (fork)", await lab.ListAsync(Kept, Database, Notes));
+    }
+
+    [Fact]
+    public async Task Conversion_ThatIsRepeatedBeforeTheMerge_GetsTheInserts_AndHoldsEarlierChanges()
+    {
+        await using var lab = await StartAsync();
+        await SplitAsync(
+            lab,
+            "CREATE TABLE readings (day int PRIMARY KEY, note text); "
+                + "INSERT INTO readings VALUES (0, 'fork'), (1, 'deleted')"
+        );
+        await lab.RunAsync(
+            Lost,
+            Database,
+            "DELETE FROM readings WHERE day = 1",
+            "INSERT INTO readings VALUES (2, 'before')",
+            "INSERT INTO readings VALUES (3, 'clash')"
+        );
+        var id = await lab.RunAsync(
+            Lost,
+            Database,
+            $"ALTER TABLE readings ALTER note SET NOT NULL; SELECT txid_current() FROM ({Conversion}) AS c"
+        );
+        await lab.RunAsync(Lost, Database, "INSERT INTO readings VALUES (4, 'after')");
+        await lab.ExportRecordingAsync();
+        await lab.RunAsync(Kept, Database, Conversion, "INSERT INTO readings VALUES (3, 'taken')");
+
+        var run = await RecoverAsync(lab, "--skip", id);
+
+        Assert.Equal("(after) (before) (deleted) (fork) (taken)", await lab.ListAsync(Kept, Database, Notes));
+        Terminal.Expect(run, 3, "has since become a hypertable", "2 transactions are held back");
+        Assert.Equal("2 done, 0 held", await lab.UndoAsync(Database));
+        Assert.Equal("(deleted) (fork) (taken)", await lab.ListAsync(Kept, Database, Notes));
     }
 
     [Theory]

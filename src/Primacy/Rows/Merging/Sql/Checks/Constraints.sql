@@ -59,7 +59,7 @@ CREATE FUNCTION check_index(t merge_tables, i merge_indexes) RETURNS void LANGUA
 DECLARE
     selected text := list('%s AS "#%s"', i.expressions);
     -- A hypertable has its rows in its chunks, and compressed ones have no ctid.
-    present text := CASE WHEN t.staged IN (SELECT staged FROM merge_hypertables)
+    present text := CASE WHEN is_hypertable(t)
                          THEN format('(SELECT %s FROM %s WHERE %s)', selected, t.rel, i.condition)
                          ELSE kept(t.rel, selected, i.condition) END;
     rows int[] := ARRAY(SELECT ask_owner(t.rel, format(

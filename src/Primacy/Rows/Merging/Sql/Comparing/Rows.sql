@@ -95,8 +95,10 @@ DECLARE
 BEGIN
     -- The rows of a hypertable are in its chunks, so a missing one may still exist.
     PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE %s', t.staged, is_missing),
-                 'changed a row that an earlier merge wrote to a new chunk; undo that merge, and merge again',
-                 'extension', t.root) FROM merge_hypertables WHERE staged = t.staged;
+                 CASE WHEN t.staged IN (SELECT staged FROM merge_hypertables)
+                      THEN 'changed a row that an earlier merge wrote to a new chunk; undo that merge, and merge again'
+                      ELSE format('changed a row of %s, which has since become a hypertable; enter that by hand',
+                                  t.name) END, 'extension', t.root) WHERE is_hypertable(t);
     PERFORM hold(format('SELECT "#group" FROM %I AS b WHERE "#change" = %L AND %s', t.staged, change, is_missing),
                  format('%s a row of %s that this server has %s', verb, t.name,
                         CASE WHEN keys IS NULL THEN 'changed or deleted; the table has no key' ELSE 'deleted' END),

@@ -11,6 +11,13 @@ SELECT t, staged, hypertable::int, staged IN (SELECT staged FROM merge_layouts W
   FROM merge_tables AS t, substring(name FROM '[. "]_hyper_(\d{1,9})_\d+_chunk"?$') AS hypertable
  WHERE hypertable IS NOT NULL;
 
+-- A table that was an ordinary one at the fork may have become a hypertable here.
+CREATE FUNCTION is_hypertable(t merge_tables) RETURNS bool LANGUAGE sql AS $$
+    SELECT t.staged IN (SELECT staged FROM merge_hypertables)
+        OR EXISTS (SELECT FROM pg_inherits JOIN pg_class ON oid = inhrelid
+                    WHERE inhparent = t.rel AND relname ~ '^_hyper_\d+_\d+_chunk$')
+$$;
+
 -- The two sides may have given the number of a new hypertable to different tables.
 CREATE FUNCTION find_hypertable(number int) RETURNS regclass LANGUAGE plpgsql AS $$
 DECLARE
@@ -56,18 +63,11 @@ BEGIN
     IF lost IS NULL THEN
         RETURN;
     END IF;
-    EXECUTE format($query$
-        WITH converted AS (
-            SELECT "#transaction" AS id, schema_name::text AS schema, table_name::text AS name FROM %I
-             WHERE "#change" = 'i'),
-        truncations AS (
-            DELETE FROM merge_generations AS g USING converted JOIN catalog_tables USING (schema, name)
-                                                               JOIN merge_tables USING (rel)
-             WHERE (g.staged, ended_by) = (merge_tables.staged, id))
-        INSERT INTO merge_internal_changes
-        SELECT change FROM merge_unapplied JOIN converted ON transaction = id
-         WHERE starts_with(change, format('truncated table %%s.%%s ', schema, name))
-        $query$, lost);
+    EXECUTE format('INSERT INTO merge_new_hypertables SELECT "#transaction", schema_name::text, table_name::text '
+                   'FROM %I WHERE "#change" = ''i''', lost);
+    DELETE FROM merge_generations WHERE (staged, ended_by) IN (
+        SELECT staged, id FROM merge_new_hypertables JOIN catalog_tables USING (schema, name)
+          JOIN merge_tables USING (rel));
 END $$;
 
 -- Jobs, and the progress of continuous aggregates, are merged like an application's rows.
@@ -117,7 +117,8 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
       FROM merge_extension_work JOIN merge_transactions USING (id) WHERE kind IS NOT NULL
      ORDER BY g, kind = 'defined', kind
         ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code WHERE h.code = 'export';
-    -- A chunk does not show what was done to the columns of its hypertable before it was created.
+    -- A chunk does not show what was done to the columns of its hypertable before it was created. The
+    -- transaction that has made it a hypertable is an exception: if it is one here, that was repeated.
     SELECT hold(format('SELECT "#group" FROM %I WHERE %s', staged, is_after(transaction)),
                 format('wrote to a new chunk of %s after transaction %s had changed its columns; %s', rel, transaction,
                        CASE WHEN transaction IN (TABLE merge_left_out) THEN 'enter its rows by hand'
@@ -125,7 +126,8 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
                 'definitions', rel)
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
         ON change ~ '^(altered|dropped|renamed) column ' AND strpos(change, format(' of %s.%s ', schema, name)) > 0
-     WHERE transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied;
+     WHERE (transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied)
+       AND (transaction, schema::text, name::text) NOT IN (TABLE merge_new_hypertables);
     -- Nor does it show that its hypertable was emptied or replaced. Repeating that would remove the merged rows.
     SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" = %s OR %s',
                        staged, transaction, is_after(transaction)),

@@ -88,13 +88,15 @@ END $$;
 
 CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
 
--- What TimescaleDB has done to an application's table as a step of its own work (Hypertables.sql).
-CREATE TEMP TABLE merge_internal_changes (change text);
+-- The tables that a lost transaction has made hypertables. It may have truncated them for that (Hypertables.sql).
+CREATE TEMP TABLE merge_new_hypertables (id int8, schema text, name text);
 
 -- The changes that nobody may repeat. An older script shows that only if all changes of definitions are skipped.
 CREATE TEMP VIEW merge_unwanted_changes AS
 SELECT change FROM merge_unapplied
- WHERE is_managed OR change IN (TABLE merge_internal_changes) OR transaction IN (TABLE merge_left_out)
+ WHERE is_managed OR transaction IN (TABLE merge_left_out)
+    OR transaction IN (SELECT id FROM merge_new_hypertables
+                        WHERE starts_with(change, format('truncated table %s.%s ', schema, name)))
     OR transaction IS NULL AND change ~ '^\w+ (or rewrote )?(table|column|default|constraint|index|sequence|view) '
        AND (SELECT bool_and(id IN (TABLE merge_left_out)) FROM merge_transactions WHERE changes_definitions);
 

@@ -41,7 +41,7 @@ DECLARE
     chosen text := (SELECT string_agg(format(', %I = %s', name, untyped(c, format('a.%I', name))), '')
                       FROM columns_of(t) AS c WHERE name <> ALL (given));
 BEGIN
-    IF chosen IS NOT NULL OR t.rel <> t.root OR t.staged IN (SELECT staged FROM merge_hypertables) THEN
+    IF chosen IS NOT NULL OR t.rel <> t.root OR is_hypertable(t) THEN
         statement := format($query$
             WITH written AS (%s ORDER BY "#row" RETURNING tableoid, *)
             UPDATE %I AS b SET "#partition" = a.tableoid %s
