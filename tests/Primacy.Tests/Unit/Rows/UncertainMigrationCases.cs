@@ -80,6 +80,13 @@ internal static class UncertainMigrationCases
             {
                 Decisions = "verbatim t.n",
             },
+            ["replaced_column_is_erased"] = new(
+                Filled,
+                "-ALTER TABLE t DROP n, ADD n int8 | UPDATE t SET n = NULL",
+                Widen,
+                "(1,1)",
+                "where they set it to NULL"
+            ),
             ["replaced_column_is_renamed"] = new(
                 $"{Filled}; {Insert}; INSERT INTO t VALUES (4, 4)",
                 "-ALTER TABLE t DROP n, ADD m int; UPDATE t SET m = 0 | UPDATE t SET m = 10 WHERE id = 1 | "

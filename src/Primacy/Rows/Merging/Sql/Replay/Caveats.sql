@@ -2,6 +2,7 @@
 --
 --   unfinished  Held transactions have changed a row after applied ones, so it comes back in an earlier state.
 --   tainted     Applied transactions have written a row after a skipped one, and may have read its mistake.
+--               Or they may have erased a value that a skipped migration had erased already (Replacements.sql).
 --   doubled     A repeated migration may have inserted the rows of an earlier run again (Migrations.sql).
 --   unmigrated  This server has run a migration without these rows (Conversions.sql).
 
@@ -31,6 +32,12 @@ SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transaction
            END, root)) AS caveat
   FROM merge_caveats JOIN merge_steps USING (r) JOIN merge_tables USING (staged)
  WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root
+UNION ALL
+SELECT 'tainted', root::text, array_agg(DISTINCT transaction),
+       printable(format('updated rows of %s after a skipped migration had replaced the column %I; where they set it to '
+                        'NULL or its default, the WAL shows no change, so the former value is back', root, col))
+  FROM merge_possible_erasures JOIN merge_transactions ON id = transaction
+ WHERE g NOT IN (SELECT g FROM merge_held WHERE state <> 'earlier') GROUP BY root, col
 UNION ALL
 SELECT 'unmigrated', root::text, array_agg(DISTINCT transaction),
        printable(format(CASE WHEN is_record THEN 'wrote rows that a new migration in %s may have missed'

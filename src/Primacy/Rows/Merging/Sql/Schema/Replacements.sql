@@ -3,6 +3,8 @@
 
 -- The columns of the fork that get the later values of an added one, by their places in the export.
 CREATE TEMP TABLE merge_replaced_columns (staged text, place int, added_place int, dropped_by int8, added_by int8);
+-- The later updates that show no change of such a column. They may have set the value that the migration had left.
+CREATE TEMP TABLE merge_possible_erasures (root regclass, col name, transaction int8);
 -- The tables that get the rows of a new one, with the groups of those rows.
 CREATE TEMP TABLE merge_replaced_tables (staged text, created_by int8, groups int[]);
 
@@ -58,6 +60,10 @@ END $$;
 -- begins with the last value that a transaction has set.
 CREATE FUNCTION move_values(t merge_tables, r merge_replaced_columns) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
+    EXECUTE format($query$
+        INSERT INTO merge_possible_erasures
+        SELECT DISTINCT $1, $2, "#transaction" FROM %I WHERE "#change" = 'u' AND %s <> ALL ("#columns") AND %s
+        $query$, t.staged, r.added_place, is_after(r.added_by)) USING t.root, t.columns[r.added_place];
     EXECUTE format($query$
         UPDATE %1$I SET "#columns" = array_remove("#columns", %4$s)
          WHERE %6$s OR "#change" = 'b' AND %5$s = ANY ("#columns");
