@@ -23,7 +23,7 @@ internal static class RecoverOptions
     public static readonly Option<bool> Yes = new("--yes", "-y")
     {
         Description =
-            "Ask nothing. Transactions that need an answer are held back. Possible duplicates are only listed.",
+            "Ask nothing. Open questions hold work back, but without --auto, possible duplicates are applied.",
     };
 
     public static readonly Option<bool> Auto = Flag(
