@@ -2,6 +2,7 @@ using Primacy.Analysis;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.RowComparison;
+using Primacy.Rows.Decoding;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;
@@ -67,6 +68,7 @@ internal sealed class CopyMerge(
             IsOpenEnded = copy is { Wal: not null, IsProvenComplete: false } && RecoverOptions.HasFrom(call),
             Side = copy.Side,
             Gaps = copy.IsProvenComplete ? [] : ExportedCopy.ReadGaps(copy.Directory),
+            HasLackedRoom = RecordedBranch.HasLackedRoom(copy.Directory),
             HasOnlyUnknownEnd = copy.Saved.Gaps is [{ Kind: GapKind.UnknownEnd }],
             // A script that was copied alone has only its own list.
             NotApplied = copy.ListUnapplied(call.GetValue(RecoverOptions.Database)) is [_, ..] listed

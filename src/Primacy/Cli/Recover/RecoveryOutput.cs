@@ -224,7 +224,13 @@ internal sealed class RecoveryOutput(CommandCall call)
 
     static IEnumerable<string> DescribeEndOfWal(RecoveryReport report)
     {
-        if (report.Copies is [.., { IsOpenEnded: true }] && report.Databases.Max(one => one.LastCommit) is { } last)
+        if (report.Copies is [.., { HasLackedRoom: true }])
+            yield return "Some transactions are still missing, because there was no room to decode them. Repeat this "
+                + "with more memory, or with more space in TMPDIR, which is /tmp by default.";
+        else if (
+            report.Copies is [.., { IsOpenEnded: true }]
+            && report.Databases.Max(one => one.LastCommit) is { } last
+        )
             yield return $"The last commit that was read is from {HumanReadable.Utc(last)}. "
                 + "If your application wrote later, add the missing WAL with a further --from.";
         if (report.HasUnusedWal)

@@ -114,6 +114,10 @@ internal sealed record CopyReport
     [JsonIgnore]
     public bool IsOpenEnded { get; init; }
 
+    /// <summary>True if it was decoded with too little memory or disk space for all of its WAL.</summary>
+    [JsonIgnore]
+    public bool HasLackedRoom { get; init; }
+
     /// <summary>True if its one gap is that the server may have committed after its end.</summary>
     [JsonIgnore]
     public bool HasOnlyUnknownEnd { get; init; }

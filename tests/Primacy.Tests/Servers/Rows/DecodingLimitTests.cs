@@ -1,4 +1,5 @@
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Recovery;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;
 
@@ -41,8 +42,14 @@ public sealed class DecodingLimitTests
 
         var gaps = await lab.ExportRecordingAsync(new(Memory, Space));
         var files = new DirectoryInfo(lab.FindFile(Database, "")).GetFiles();
+        using var home = new TemporaryDirectory();
+        var terminal = new Terminal(
+            new() { ["XDG_STATE_HOME"] = home.Path, ["PGPASSWORD"] = lab.Servers.Lab.Password }
+        );
+        var dryRun = await terminal.RecoverAsync([.. lab.ListRecoverOptions(Database), "--dry-run"]);
         await lab.MergeAsync(Database, "plain=*.*");
 
+        Terminal.Expect(dryRun, 3, "still missing, because there was no room to decode them");
         Assert.Contains("There was no room for the rows of 1 large transaction.", gaps);
         Assert.InRange(files.Sum(file => file.Length), 0, Space);
         Assert.Equal("(after) (before)", await lab.ListAsync(Kept, Database, "SELECT name FROM orders"));
