@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Postgres;
+using Primacy.Topology;
 using Primacy.Wal;
 
 namespace Primacy.Evidence;
@@ -18,7 +19,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
     /// <summary>Any owner of a database can create a schema of that name, but not the extension.</summary>
     const string IsOfRepmgr = "n.oid IN (SELECT extnamespace FROM pg_extension WHERE extname = 'repmgr')";
 
-    /// <summary>True if the last result may lack files because a server was slow.</summary>
+    /// <summary>True if a result may lack files because a server was slow.</summary>
     public bool HasTimedOut { get; private set; }
 
     /// <summary>True if a result may lack files for any reason.</summary>
@@ -39,7 +40,7 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
             return Known;
         using var deadline = new Deadline(Timeout, time, cancellation);
         var sides = await Task.WhenAll(servers.Select(server => ReadAsync(server, deadline.Token)));
-        HasTimedOut = deadline.HasExpired;
+        HasTimedOut |= deadline.HasExpired;
         return sides.Aggregate(Known ?? sides[0], Enumerable.Intersect).ToHashSet();
     }
 
@@ -115,6 +116,9 @@ internal sealed class BookkeepingReader(EquatableArray<TablePattern> tables, Tim
         catch (Exception fault) when (ReplicationErrors.IsExpected(fault))
         {
             HasFailed = true;
+            // The server has the same limit, and its error can arrive before the deadline's timer has fired.
+            if (ProbeFailureClassifier.Classify(fault, "").Failure is ProbeFailure.TimedOut)
+                HasTimedOut = true;
             return [];
         }
     }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Primacy.Evidence;
 using Primacy.Kubernetes.Presets;
 using Primacy.Topology;
@@ -138,8 +139,11 @@ public sealed class WalTransactionCountTests
         Assert.Equal(script.Length + work.Length, without.OtherWrote?.ClientCommits);
     }
 
-    [Fact]
-    public async Task Compare_BookkeepingWasNotReadInTime_CountsAgain()
+    /// <summary>The reader and the server have the same time limit, and either can reach it first.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Compare_BookkeepingWasNotReadInTime_CountsAgain(bool isServerFirst)
     {
         await using var servers = await WalEvidenceLab.StartAsync();
         await servers.SplitAsync(2);
@@ -148,7 +152,8 @@ public sealed class WalTransactionCountTests
         var settings = Enumerable
             .Range(1, 2)
             .ToDictionary(WalEvidenceLab.Id, number => WalEvidenceLab.Settings(servers.Lab, number));
-        var reader = new WalEvidenceReader(settings, TimeProvider.System) { Bookkeeping = [new(null, "public", "t")] };
+        var time = isServerFirst ? new FakeTimeProvider() : TimeProvider.System;
+        var reader = new WalEvidenceReader(settings, time) { Bookkeeping = [new(null, "public", "t")] };
         EvidenceRequest.CompareWal pair = new(
             WalEvidenceLab.Id(1),
             WalEvidenceLab.Id(2),
