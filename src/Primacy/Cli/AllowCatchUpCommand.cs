@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Primacy.CatchUp;
@@ -13,6 +14,9 @@ namespace Primacy.Cli;
 /// <summary><c>primacy hooks allow-catch-up</c> sets up the service, and writes the file for the members.</summary>
 internal static class AllowCatchUpCommand
 {
+    static readonly TimeSpan ServiceTimeout = TimeSpan.FromSeconds(30);
+    static readonly TimeSpan ConnectPause = TimeSpan.FromMilliseconds(50);
+
     static readonly Option<string> Config = new("--config", "-c")
     {
         Description = "Change this configuration.",
@@ -68,9 +72,14 @@ internal static class AllowCatchUpCommand
                 await SetupFiles.ReplaceAsync(path, before, after);
                 call.Output.WriteLine($"Changed {path}: members of {name} may fetch WAL at {listener.Listen}");
             }
-            call.Output.WriteLine(
-                await TryReloadAsync(call, options) ? "Reloaded the service." : "Now run: systemctl reload primacy"
-            );
+            if (!await TryReloadAsync(call, options))
+                call.Output.WriteLine("Now run: systemctl reload primacy");
+            else if (await WaitForListenerAsync(call, listener.Listen))
+                call.Output.WriteLine("Reloaded the service.");
+            else
+                call.Output.WriteLine(
+                    $"Reloaded the service, but it does not listen at {listener.Listen} yet. Its log has the reason."
+                );
             var file = listener.CredentialFileOf(name);
             call.Output.WriteLine($"Copy {file} to each member, and run there:");
             call.Output.WriteLine($"  primacy hooks install --catch-up --token-file {Path.GetFileName(file)}");
@@ -127,13 +136,10 @@ internal static class AllowCatchUpCommand
     {
         if (options is not { Listen: { } listen } || options.Web?.Options.Tls is not null)
             return false;
-        var url = new Uri($"http://{(IsWildcard(listen) ? new(IPAddress.Loopback, listen.Port) : listen)}/-/reload");
+        var url = new Uri($"http://{LocalAddressOf(listen)}/-/reload");
         if (LocalToken.FindNewest([options.StateDirectory, DefaultStateDirectory.OfSystem], url) is not { } token)
             return false;
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false })
-        {
-            Timeout = TimeSpan.FromSeconds(30),
-        };
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = ServiceTimeout };
         http.DefaultRequestHeaders.Authorization = new("Bearer", token);
         try
         {
@@ -145,6 +151,29 @@ internal static class AllowCatchUpCommand
             return false;
         }
     }
+
+    /// <summary>The listener starts after the reload has answered, which takes seconds on a busy host.</summary>
+    static async Task<bool> WaitForListenerAsync(CommandCall call, IPEndPoint listen)
+    {
+        using var deadline = new Deadline(ServiceTimeout, call.Time, call.Cancellation);
+        while (!deadline.Token.IsCancellationRequested)
+        {
+            try
+            {
+                using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+                await socket.ConnectAsync(LocalAddressOf(listen), deadline.Token);
+                return true;
+            }
+            catch (Exception fault) when (fault is SocketException or OperationCanceledException)
+            {
+                await Task.Delay(ConnectPause, call.Time, call.Cancellation);
+            }
+        }
+        return false;
+    }
+
+    static IPEndPoint LocalAddressOf(IPEndPoint listen) =>
+        IsWildcard(listen) ? new(IPAddress.Loopback, listen.Port) : listen;
 
     static bool IsWildcard(IPEndPoint listen) =>
         listen.Address.Equals(IPAddress.Any) || listen.Address.Equals(IPAddress.IPv6Any);

@@ -1,4 +1,6 @@
+using System.Net;
 using System.Net.Http.Json;
+using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using CliWrap;
 using CliWrap.Buffered;
@@ -236,6 +238,9 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
             result.StandardOutput.Contains("Reloaded", StringComparison.Ordinal),
             result.StandardOutput + result.StandardError
         );
+        // A script goes on at once with the members.
+        using var member = new TcpClient();
+        await member.ConnectAsync(IPAddress.Loopback, _ports[1], Cancellation);
     }
 
     public string[] FindRecorded(string segment) =>
