@@ -108,7 +108,9 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
             "--listen",
             address,
         ];
-        Check(await demo.Service.RunCommandAsync(Lab, command, demo.Cancellation));
+        var output = Check(await demo.Service.RunCommandAsync(Lab, command, demo.Cancellation));
+        if (!output.Contains("Reloaded the service.", StringComparison.Ordinal))
+            throw new LabException($"the demonstration failed: {output}");
         var token = await File.ReadAllTextAsync($"{directory}/{Lab.Name}-catch-up.token", demo.Cancellation);
         ServerAccount.Choose().WriteFile(Path.Combine(Lab.Directory, "member.token"), token);
     }
@@ -139,9 +141,17 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         var end = await Lab.QueryScalarAsync<string>(Primary, "SELECT pg_current_wal_lsn()::text", demo.Cancellation);
         var sql = $"SELECT 'level' WHERE pg_last_wal_replay_lsn() >= '{end}'";
         await demo.UntilAsync(stop => Lab.QueryScalarAsync<string>(Promoted, sql, stop), _ => true, "replication");
-        await Lab.DetachAsync(Standby, demo.Cancellation);
-        await Lab.DetachAsync(Promoted, demo.Cancellation);
+        await DetachAsync(Standby);
+        await DetachAsync(Promoted);
         Output.WriteEvent("lag", "yellow", "The standbys fall behind. Replication is asynchronous, so commits go on.");
+    }
+
+    /// <summary>A standby receives WAL until it has acted on its changed configuration.</summary>
+    async Task DetachAsync(int standby)
+    {
+        const string Sql = "SELECT 'detached' WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
+        await Lab.DetachAsync(standby, demo.Cancellation);
+        await demo.UntilAsync(stop => Lab.QueryScalarAsync<string>(standby, Sql, stop), _ => true, "no replication");
     }
 
     /// <summary>Saves the rows where the hook does, so that the service fetches them after the rejoin.</summary>
