@@ -175,12 +175,12 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         var left = Now;
         await UntilAsync(() => MovePgpoolAsync("leave"), "pgpool leaves the old primary");
         await UntilAsync(() => _application.HasServedAll(left), "the clients use the new primary");
-        // Otherwise the fence would usually come before pgpool's return.
+        // Otherwise the fence would usually come before pgpool's return. The server must be unreachable: if it refused
+        // connections, Primacy would take it for stopped, and move pgpool away again before any client has written.
         var (primacy, hidden) = (await FindPrimacyAddressAsync(), await KubectlAsync("get", "pod", former, Addresses));
-        await AddRulesAsync("hide", $"ip saddr {primacy} ip daddr {hidden} meta l4proto tcp reject with tcp reset");
+        await AddRulesAsync("hide", $"ip saddr {primacy} ip daddr {hidden} reject with icmp host-unreachable");
         ReleaseHold();
-        await UntilAsync(() => MovePgpoolAsync("return"), "pgpool returns to the old primary");
-        await UntilAsync(async () => await FindLastCommitAsync() > left, "a commit on the old primary");
+        await UntilAsync(TryReturnAsync, "pgpool returns to the old primary, and a client commits there");
         await node.RunAsync("nft", "delete table ip hide");
         await UntilAsync(() => Find(Split, start) is not null, "a split");
         await node.RunAsync("nft", "delete table ip split");
@@ -190,6 +190,16 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         return _application.Commits(start).Any(one => one.At > fenced && one.At < deleted)
             ? round
             : throw Failure("No client has committed between the fence and the deletion of the pod.");
+
+        // An accepted request proves nothing: pgpool chooses again if its probe attaches a standby or restarts it.
+        async Task<bool> TryReturnAsync()
+        {
+            if (!await MovePgpoolAsync("return"))
+                return false;
+            var returned = Now;
+            await UntilAsync(() => _application.Commits(returned) is not [], "a commit after pgpool's return");
+            return await FindLastCommitAsync() > returned;
+        }
 
         async Task<bool> MovePgpoolAsync(string verb)
         {
