@@ -83,6 +83,10 @@ internal sealed partial record DecisionText(string Text)
             .SelectMany(line => line.Words[1..^2])
             .Select(id => long.Parse(id, CultureInfo.InvariantCulture));
 
+    /// <summary>Returns the lines "skip" that a dry run has used.</summary>
+    public string[] ListSkipLines(MergeResult result) =>
+        [.. Parse().Where(line => line.AppliesTo(result.Database) && line.IsSkipOf(result)).Select(line => line.Text)];
+
     public DecisionText Add(string database, string decision)
     {
         var lines = Parse().ToList();
@@ -106,7 +110,7 @@ internal sealed partial record DecisionText(string Text)
     /// <summary>Replaces the transactions of a copy that stay out by those of a dry run.</summary>
     public DecisionText WithSkipsOf(MergeResult result)
     {
-        var rest = Join(Parse().Where(line => !line.IsSkip || !result.SkipAnchors.Contains(line.Anchor)));
+        var rest = Join(Parse().Where(line => !line.IsSkipOf(result)));
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
 
@@ -169,6 +173,8 @@ internal sealed partial record DecisionText(string Text)
 
         /// <summary>The time or the fork by which a line names its loss.</summary>
         public string? Anchor => Words.SkipWhile(word => word is not "at").ElementAtOrDefault(1);
+
+        public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
 
         public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);
 

@@ -133,10 +133,16 @@ internal sealed class DatabaseMerge(
             await KeepSkipsAsync();
     }
 
-    public Task KeepSkipsAsync() =>
-        Skips is not null && Result is { Error: null, ChangesChoice: true }
-            ? kept.KeepSkipsAsync(Result)
-            : Task.CompletedTask;
+    /// <summary>Keeps the skips of the command line, of the dialogue, or of a file of decisions.</summary>
+    public async Task KeepSkipsAsync()
+    {
+        if (Result is not { Error: null, ChangesChoice: true })
+            return;
+        if (Skips is not null)
+            await kept.KeepSkipsAsync(Result);
+        else if (kept.File is not null && kept.Current.ListSkipLines(Result) is [_, ..] lines)
+            await kept.KeepLinesAsync(script.Database, lines);
+    }
 
     /// <summary>Only a merge that applies something saves the waiting pairs, and the choices from a report.</summary>
     public async Task KeepWaitsAsync()
