@@ -6,6 +6,10 @@ namespace Primacy.Recovery;
 /// <param name="volume">The directory to use instead of /tmp, which is small in a pod; null for /tmp.</param>
 internal sealed class ScratchDirectory(string? volume) : IDisposable
 {
+    /// <summary>The explanation for an operator who has to provide more space.</summary>
+    public const string Location =
+        "Temporary files go to TMPDIR, which is /tmp by default. In Primacy's pod, they go to its volume instead.";
+
     const string Prefix = "primacy-recover-";
     const string Rows = "rows";
 

@@ -226,7 +226,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     {
         if (report.Copies is [.., { HasLackedRoom: true }])
             yield return "Some transactions are still missing, because there was no room to decode them. Repeat this "
-                + "with more memory, or with more space in TMPDIR, which is /tmp by default.";
+                + $"with more memory or more disk space. {ScratchDirectory.Location}";
         else if (
             report.Copies is [.., { IsOpenEnded: true }]
             && report.Databases.Max(one => one.LastCommit) is { } last

@@ -174,7 +174,8 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
             catch (IOException fault) when (fault.HResult is NoSpace)
             {
                 throw new BranchStorageException(
-                    $"the disk of {directory} is full. Free some space there or set TMPDIR, and repeat this command.",
+                    $"the disk of {directory} is full. Free some space there, and repeat this command. "
+                        + ScratchDirectory.Location,
                     fault
                 );
             }
