@@ -66,7 +66,7 @@ internal sealed class PrimaryFinder(
                 .Distinct()
                 .Select(user => server.ApplyTo(own) with { User = user });
             var name = server.Name ?? $"{server.Host}:{server.Port}";
-            if (await TryAsync(name, [.. logins], dialog.MayAsk) is { } login)
+            if (await TryAsync(name, [.. logins], dialog.MayAskPassword) is { } login)
                 found.Add(login);
             else
                 _others.Add((name, server.ApplyTo(own)));

@@ -14,10 +14,13 @@ internal sealed class RecoveryDialog(CommandCall call)
 
     public StepProgress Progress { get; } = new(call.Time);
 
-    public bool MayAsk =>
-        call.Services.ReadLine is not null
-        && !call.GetValue(RecoverOptions.Yes)
-        && call.GetValue(SharedOptions.OutputWithCsv) == "text";
+    public bool MayAsk => IsAttended && call.GetValue(SharedOptions.OutputWithCsv) == "text";
+
+    /// <summary>This question goes to standard error, so it also works while the output is a file.</summary>
+    public bool MayAskPassword =>
+        MayAsk || (IsAttended && RecoverOptions.WritesFile(call) && !Console.IsErrorRedirected);
+
+    bool IsAttended => call.Services.ReadLine is not null && !call.GetValue(RecoverOptions.Yes);
 
     /// <summary>The confirmation accepts them, and the report shows that. Without --auto, --yes gets none.</summary>
     public bool AcceptsProposals =>
