@@ -188,7 +188,10 @@ internal sealed class CopyFinder(
         var isBeforeRestore = RestoreTargets is [_, ..] && !_hasUndecodedBranch;
         if (copies is [] && !isBeforeRestore)
         {
-            var lacking = recordings is [] ? "no merge script and no saved WAL" : "no rows to merge";
+            var finding =
+                recordings is [] ? "has no merge script and no saved WAL"
+                : unused is [] ? "has no rows to merge"
+                : "could not be merged";
             string[] reasons =
             [
                 .. paths.SelectMany(ExportedCopy.ReadGaps),
@@ -196,7 +199,7 @@ internal sealed class CopyFinder(
                 .. unused,
                 .. proofs,
             ];
-            throw new RecoveryException($"{name} has {lacking}. {string.Join(' ', reasons.Distinct())}");
+            throw new RecoveryException($"{name} {finding}. {string.Join(' ', reasons.Distinct())}");
         }
         unused.ForEach(dialog.Warn);
         HasUnusedWal |= unused.Count > 0;

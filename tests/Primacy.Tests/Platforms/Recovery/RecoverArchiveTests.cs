@@ -206,7 +206,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
 
         var run = await RecoverAsync(_home["archive"]);
 
-        Expect(run, 1, "may have lost rows", "damaged or cut off");
+        Expect(run, 1, "could not be merged", "may have lost rows", "damaged or cut off");
     }
 
     [Fact]
