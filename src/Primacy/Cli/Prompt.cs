@@ -1,3 +1,5 @@
+using Microsoft.Win32.SafeHandles;
+
 namespace Primacy.Cli;
 
 /// <summary>Reads answers from the terminal.</summary>
@@ -5,6 +7,20 @@ internal sealed class Prompt(CommandCall call)
 {
     /// <summary>True in a terminal, unless the output is for a program.</summary>
     public bool MayAsk => call.Services.ReadLine is not null && !call.IsJson;
+
+    /// <summary>
+    /// Checks that standard error is the terminal, and that the output goes there or to a file. A pipe may lead to a
+    /// pager, which reads the same keys.
+    /// </summary>
+    public static bool HasTerminalToItself()
+    {
+        const int StandardOutput = 1;
+        if (Console.IsErrorRedirected || OperatingSystem.IsWindows())
+            return false;
+        using var handle = new SafeFileHandle(StandardOutput, ownsHandle: false);
+        using var output = new FileStream(handle, FileAccess.Write);
+        return !Console.IsOutputRedirected || output.CanSeek;
+    }
 
     /// <summary>Returns null without a terminal, and at the end of the input.</summary>
     public async Task<string?> AskAsync(string question)

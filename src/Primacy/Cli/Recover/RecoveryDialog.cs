@@ -18,7 +18,7 @@ internal sealed class RecoveryDialog(CommandCall call)
 
     /// <summary>This question goes to standard error, so it also works while the output is a file.</summary>
     public bool MayAskPassword =>
-        MayAsk || (IsAttended && RecoverOptions.WritesFile(call) && !Console.IsErrorRedirected);
+        MayAsk || (IsAttended && RecoverOptions.WritesFile(call) && Prompt.HasTerminalToItself());
 
     bool IsAttended => call.Services.ReadLine is not null && !call.GetValue(RecoverOptions.Yes);
 

@@ -42,7 +42,15 @@ public sealed class PasswordPromptTests
             Assert.DoesNotContain(password, screen + file, StringComparison.Ordinal);
         }
 
-        foreach (var script in (string[])["json --dry-run", "csv --dry-run --yes", "csv </dev/null", "csv 2>&1 | cat"])
+        string[] scripts =
+        [
+            "json --dry-run",
+            "csv --dry-run --yes",
+            "csv </dev/null",
+            "csv 2>log; cat log",
+            "csv | cat",
+        ];
+        foreach (var script in scripts)
         {
             var (_, screen) = await RunAsync($"{recover} --output {script}", home.Path, password);
 
