@@ -99,9 +99,11 @@ internal sealed class CopyMerge(
     /// <summary>Returns false if the operator has declined a result that has changed since the dry run.</summary>
     async Task<bool> ApplyAsync(List<DatabaseMerge> merges)
     {
+        // If the merge of one database is interrupted, the next run must know the skips in the others.
+        foreach (var merge in merges)
+            await merge.KeepSkipsAsync();
         foreach (var merge in merges)
         {
-            await merge.KeepSkipsAsync();
             await merge.KeepWaitsAsync();
             if (!IsWorthApplying(merge.Result))
                 continue;
