@@ -103,7 +103,7 @@ internal sealed partial record DecisionText(string Text)
     public DecisionText WithSkipsOf(DecisionText other) =>
         other
             .Parse()
-            .Where(line => line is { Words: ["skip" or "wait", ..], Database: not null })
+            .Where(line => line.Database is not null && (line.IsSkip || line.Words is ["wait", ..]))
             .GroupBy(line => line.Database!, line => line.Text)
             .Aggregate(this, (all, lines) => all.Add(lines.Key, string.Join('\n', lines)));
 
@@ -163,7 +163,7 @@ internal sealed partial record DecisionText(string Text)
         public static Line HeadingOf(string database) =>
             new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
 
-        public bool IsSkip => Text.StartsWith("skip ", StringComparison.Ordinal);
+        public bool IsSkip => Words is [var verb, _, ..] && verb.Equals("skip", StringComparison.OrdinalIgnoreCase);
 
         public bool IsReview => Words is ["review", ..];
 
@@ -172,7 +172,11 @@ internal sealed partial record DecisionText(string Text)
         public bool IsAboutTransactions => Words is [var verb, ..] && DecisionText.IsAboutTransactions(verb);
 
         /// <summary>The time or the fork by which a line names its loss.</summary>
-        public string? Anchor => Words.SkipWhile(word => word is not "at").ElementAtOrDefault(1);
+        public string? Anchor =>
+            Words
+                .SkipWhile(word => !word.Equals("at", StringComparison.OrdinalIgnoreCase))
+                .ElementAtOrDefault(1)
+                ?.Trim('\'');
 
         public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
 

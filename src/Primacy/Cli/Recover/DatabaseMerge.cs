@@ -136,9 +136,10 @@ internal sealed class DatabaseMerge(
     /// <summary>Keeps the skips of the command line, of the dialogue, or of a file of decisions.</summary>
     public async Task KeepSkipsAsync()
     {
-        if (Result is not { Error: null, ChangesChoice: true })
+        if (Result.Error is not null)
             return;
-        if (Skips is not null)
+        // After a lost merge, only the kept answers have the skips that "--skip none" cancels.
+        if (Skips is not null && (Result.ChangesChoice || Skips.Replaces))
             await kept.KeepSkipsAsync(Result);
         else if (kept.File is not null && kept.Current.ListSkipLines(Result) is [_, ..] lines)
             await kept.KeepLinesAsync(script.Database, lines);

@@ -106,7 +106,10 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     {
         try
         {
-            await write(change(await read()));
+            var before = await read();
+            var after = change(before);
+            if (after != before)
+                await write(after);
         }
         catch (Exception fault) when (fault is RecoveryException or IOException or UnauthorizedAccessException)
         {

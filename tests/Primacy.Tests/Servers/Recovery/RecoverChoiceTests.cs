@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.RegularExpressions;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
@@ -107,31 +106,6 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
             $@"^\[postgres\]\sskip {deletion} at [\d.]+\s$",
             (await _terminal.RecoverAsync([.. Target[^2..], "--answers"])).Out
         );
-    }
-
-    [Fact]
-    public async Task Skip_FromTheFileOfAReport_OutlastsTheLossOfItsMerge()
-    {
-        await Servers.SplitAsync(Kept);
-        await CommitAsync("""INSERT INTO "Orders" VALUES (1)""");
-        var deletion = await CommitAsync("DELETE FROM customers");
-        await _lab.ExportAsync();
-        var report = await RunAsync("--skip", deletion, "--output", "html");
-        var line = Assert.Single(Regex.Matches(report.Out, $@"skip {deletion} at [\d.]+")).Value;
-        var file = _home["decisions"];
-        await File.WriteAllTextAsync(file, $"[postgres]\n{line}\n", Cancellation);
-
-        Expect(await _terminal.RecoverAsync([.. Target, "--decisions", file], "n"), 1);
-        var answers = await _terminal.RecoverAsync([.. Target[^2..], "--answers"]);
-        Assert.DoesNotContain(line, answers.Out, StringComparison.Ordinal);
-        Expect(await RunAsync("--yes", "--decisions", file), 0, "1 transaction is skipped");
-        // A failover that loses the merge leaves the primary like this.
-        await Servers.RunAsync(Kept, """DROP SCHEMA primacy_merge CASCADE; DELETE FROM "Orders" """);
-
-        Expect(await RunAsync("--yes"), 0);
-        Assert.Equal("5 40 1", await Servers.QueryAsync(Kept, Content));
-        Expect(await RunAsync("--yes", "--skip", "none"), 0);
-        Assert.Equal("0 40 1", await Servers.QueryAsync(Kept, Content));
     }
 
     [Fact]

@@ -74,7 +74,13 @@ BEGIN
         result.kind_value := 'otherwise';
         last := last - 1;
     END IF;
-    IF known.anchor = 'time' AND result.verb <> 'skip' AND result.prefix IS NULL THEN
+    -- A line that matches no transaction belongs to another loss. So a mistyped skip would let its transaction apply.
+    IF result.verb = 'skip'
+       AND (result.prefix ~ '^\d{14}\.\d{6}$' AND array_to_string(words[2:last], ' ') ~ '^[\d ]+$') IS NOT TRUE THEN
+        RAISE '%: skip needs IDs and a commit time, as in: skip 740 745 at 20260301030002.500000', place
+              USING ERRCODE = 'config_file_error',
+                    HINT = format('Remove the line, and use %s.', spell_option('skip', 'ID,...'));
+    ELSIF known.anchor = 'time' AND result.prefix IS NULL THEN
         RAISE '%: % lacks the time of its transaction', place, result.verb
               USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
     END IF;

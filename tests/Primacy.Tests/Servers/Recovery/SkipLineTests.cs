@@ -1,0 +1,98 @@
+using System.Text.RegularExpressions;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Rows;
+using Xunit;
+using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Rows.MergeLab;
+
+namespace Primacy.Tests.Recovery;
+
+/// <summary>The line "skip" in a file of decisions. The loss has an order, and a deletion of all customers.</summary>
+public sealed class SkipLineTests : IAsyncLifetime
+{
+    const string Database = "postgres";
+
+    const string Shop = """
+        CREATE TABLE customers (id int PRIMARY KEY);
+        CREATE TABLE orders (id int PRIMARY KEY);
+        INSERT INTO customers SELECT generate_series(1, 5)
+        """;
+
+    readonly TemporaryDirectory _home = new();
+    MergeLab _lab = null!;
+    Terminal _terminal = null!;
+    string _deletion = "";
+    string _time = "";
+
+    public async ValueTask InitializeAsync()
+    {
+        _lab = new(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        _terminal = new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = _lab.Servers.Lab.Password });
+        await _lab.Servers.RunAsync(Lost, Shop, "CHECKPOINT");
+        await _lab.Servers.SplitAsync(Kept);
+        await _lab.Servers.RunAsync(Lost, "INSERT INTO orders VALUES (1)");
+        _deletion = await _lab.RunAsync(Lost, Database, "SELECT txid_current(); DELETE FROM customers");
+        await _lab.ExportAsync();
+        var report = await RunAsync(["--skip", _deletion, "--output", "html"]);
+        _time = Assert.Single(Regex.Matches(report.Out, $@"skip {_deletion} at ([\d.]+)")).Groups[1].Value;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _lab.DisposeAsync();
+        _home.Dispose();
+    }
+
+    [Theory]
+    [InlineData("skip ID at TIME")]
+    [InlineData("Skip\tID AT 'TIME' # the mistake")]
+    public async Task Skip_OutlastsTheLossOfItsMerge_UntilItIsCancelled(string line)
+    {
+        Expect(await RunAsync([.. Decide(line), "--yes"]), 0, "1 transaction is skipped");
+        await LoseMergeAsync();
+        Expect(await RunAsync(["--yes"]), 0);
+        Assert.Equal("5 customers, 1 orders", await CountAsync());
+
+        await LoseMergeAsync();
+        Expect(await RunAsync(["--yes", "--skip", "none"]), 0);
+        Expect(await RunAsync(["--yes", "--undo"]), 0);
+        Expect(await RunAsync(["--yes"]), 0);
+        Assert.Equal("0 customers, 1 orders", await CountAsync());
+    }
+
+    [Fact]
+    public async Task Skip_ThatIsMalformedOrDeclined_ChangesNothing()
+    {
+        string[] malformed = ["skip ID", "skip ID at 03:00", "skip 1,ID at TIME", "skip 1-ID at TIME"];
+        foreach (var line in malformed)
+            Expect(await RunAsync([.. Decide(line), "--yes"]), 1, "decisions, line 2: skip", "--skip");
+        Expect(await RunAsync(Decide("skip ID at TIME"), "n"), 1);
+        Assert.Equal("5 customers, 0 orders", await CountAsync());
+
+        Expect(await RunAsync(["--yes"]), 0);
+        Assert.Equal("0 customers, 1 orders", await CountAsync());
+    }
+
+    /// <summary>Writes a file with this line, and returns the option that names it.</summary>
+    string[] Decide(string line)
+    {
+        var filled = line.Replace("ID", _deletion, StringComparison.Ordinal)
+            .Replace("TIME", _time, StringComparison.Ordinal);
+        File.WriteAllLines(_home["decisions"], [$"[{Database}]", filled]);
+        return ["--decisions", _home["decisions"]];
+    }
+
+    /// <summary>Leaves the primary as a failover does that loses the merge.</summary>
+    Task LoseMergeAsync() => _lab.Servers.RunAsync(Kept, "DROP SCHEMA primacy_merge CASCADE; DELETE FROM orders");
+
+    Task<string> CountAsync() =>
+        _lab.RunAsync(
+            Kept,
+            Database,
+            "SELECT format('%s customers, %s orders', count(*), (SELECT count(*) FROM orders)) FROM customers"
+        );
+
+    Task<CliRun> RunAsync(string[] options, params string[] answers) =>
+        _terminal.RecoverAsync([.. _lab.ListRecoverOptions(Database), .. options], answers);
+}
