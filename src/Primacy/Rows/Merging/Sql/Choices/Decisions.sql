@@ -79,7 +79,9 @@ BEGIN
        AND (result.prefix ~ '^\d{14}\.\d{6}$' AND array_to_string(words[2:last], ' ') ~ '^[\d ]+$') IS NOT TRUE THEN
         RAISE '%: skip needs IDs and a commit time, as in: skip 740 745 at 20260301030002.500000', place
               USING ERRCODE = 'config_file_error',
-                    HINT = format('Remove the line, and use %s.', spell_option('skip', 'ID,...'));
+                    HINT = format('Remove the line, and use %s instead. If it is among the kept answers, save the '
+                                  'output of --answers, correct it, and store it with --answers --decisions FILE.',
+                                  spell_option('skip', 'ID,...'));
     ELSIF known.anchor = 'time' AND result.prefix IS NULL THEN
         RAISE '%: % lacks the time of its transaction', place, result.verb
               USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
