@@ -80,12 +80,17 @@ internal sealed partial record DecisionText(string Text)
     public IEnumerable<long> ListSkipped() =>
         Parse()
             .Where(line => line.IsSkip)
-            .SelectMany(line => line.Words[1..^2])
+            .SelectMany(line => line.Ids)
             .Select(id => long.Parse(id, CultureInfo.InvariantCulture));
 
-    /// <summary>Returns the lines "skip" that a dry run has used.</summary>
+    /// <summary>Returns the lines "skip" by which a dry run has left a transaction out.</summary>
     public string[] ListSkipLines(MergeResult result) =>
-        [.. Parse().Where(line => line.AppliesTo(result.Database) && line.IsSkipOf(result)).Select(line => line.Text)];
+        [
+            .. Parse()
+                .Where(line => line.AppliesTo(result.Database) && line.IsSkipOf(result))
+                .Where(line => line.Ids.Intersect(Line.SkipOf(result).Ids).Any())
+                .Select(line => line.Text),
+        ];
 
     public DecisionText Add(string database, string decision)
     {
@@ -100,17 +105,23 @@ internal sealed partial record DecisionText(string Text)
     }
 
     /// <summary>Adds the lines of another text that skip transactions, or let them wait.</summary>
-    public DecisionText WithSkipsOf(DecisionText other) =>
+    public DecisionText WithSkipsOf(DecisionText other, IReadOnlyList<string> databases) =>
         other
             .Parse()
-            .Where(line => line.Database is not null && (line.IsSkip || line.Words is ["wait", ..]))
-            .GroupBy(line => line.Database!, line => line.Text)
+            .Where(line => line.IsSkip || line.Words is ["wait", ..])
+            .SelectMany(line => databases.Where(line.AppliesTo), (line, database) => (database, line.Text))
+            .GroupBy(one => one.database, one => one.Text)
             .Aggregate(this, (all, lines) => all.Add(lines.Key, string.Join('\n', lines)));
 
-    /// <summary>Replaces the transactions of a copy that stay out by those of a dry run.</summary>
-    public DecisionText WithSkipsOf(MergeResult result)
+    /// <summary>
+    /// Adds the skips of a dry run, in place of the lines that they repeat. Other lines stay, because they can name
+    /// transactions that only a longer copy has.
+    /// </summary>
+    /// <param name="replaces">True to remove all earlier skips of this loss.</param>
+    public DecisionText WithSkipsOf(MergeResult result, bool replaces)
     {
-        var rest = Join(Parse().Where(line => !line.IsSkipOf(result)));
+        var skipped = Line.SkipOf(result).Ids;
+        var rest = Join(Parse().Where(line => !line.IsSkipOf(result) || (!replaces && line.Ids.Except(skipped).Any())));
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
 
@@ -163,6 +174,8 @@ internal sealed partial record DecisionText(string Text)
         public static Line HeadingOf(string database) =>
             new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
 
+        public static Line SkipOf(MergeResult result) => new(result.SkipLine, result.Database, IsHeading: false);
+
         public bool IsSkip => Words is [var verb, _, ..] && verb.Equals("skip", StringComparison.OrdinalIgnoreCase);
 
         public bool IsReview => Words is ["review", ..];
@@ -172,11 +185,10 @@ internal sealed partial record DecisionText(string Text)
         public bool IsAboutTransactions => Words is [var verb, ..] && DecisionText.IsAboutTransactions(verb);
 
         /// <summary>The time or the fork by which a line names its loss.</summary>
-        public string? Anchor =>
-            Words
-                .SkipWhile(word => !word.Equals("at", StringComparison.OrdinalIgnoreCase))
-                .ElementAtOrDefault(1)
-                ?.Trim('\'');
+        public string? Anchor => Words.SkipWhile(IsNotAt).ElementAtOrDefault(1)?.Trim('\'');
+
+        /// <summary>The transactions that a line "skip" names.</summary>
+        public string[] Ids => [.. Words.Skip(1).TakeWhile(IsNotAt).Select(word => word.Trim('\''))];
 
         public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
 
@@ -193,5 +205,7 @@ internal sealed partial record DecisionText(string Text)
 
             static string Bare(string typed) => typed.TrimEnd(',', ';').Replace("\"", "", StringComparison.Ordinal);
         }
+
+        static bool IsNotAt(string word) => !word.Equals("at", StringComparison.OrdinalIgnoreCase);
     }
 }

@@ -49,7 +49,7 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
         await LoadAsync();
         CorrectHeadings(databases);
         var kept = File is null ? Current : await read();
-        Current = File is null ? kept.WithoutReviews() : Current.WithSkipsOf(kept);
+        Current = File is null ? kept.WithoutReviews() : Current.WithSkipsOf(kept.SpelledAs(databases), databases);
         Further = Current.HasReviews() ? kept.SpelledAs(databases) : kept.OnlyReviews();
     }
 
@@ -79,10 +79,10 @@ internal sealed class KeptAnswers(CommandCall call, Func<Task<DecisionText>> rea
     }
 
     /// <summary>Keeps the choice of a dry run outside of the database, where a failover can lose it.</summary>
-    public Task KeepSkipsAsync(MergeResult result)
+    public Task KeepSkipsAsync(MergeResult result, bool replaces)
     {
-        Current = Current.WithSkipsOf(result);
-        return TryKeepAsync(kept => kept.WithSkipsOf(result));
+        Current = Current.WithSkipsOf(result, replaces);
+        return TryKeepAsync(kept => kept.WithSkipsOf(result, replaces));
     }
 
     /// <summary>An answer about the rows that a proposal has left open must not cover those of tomorrow.</summary>

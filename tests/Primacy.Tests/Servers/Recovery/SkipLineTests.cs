@@ -22,6 +22,7 @@ public sealed class SkipLineTests : IAsyncLifetime
     readonly TemporaryDirectory _home = new();
     MergeLab _lab = null!;
     Terminal _terminal = null!;
+    string _order = "";
     string _deletion = "";
     string _time = "";
 
@@ -31,7 +32,7 @@ public sealed class SkipLineTests : IAsyncLifetime
         _terminal = new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = _lab.Servers.Lab.Password });
         await _lab.Servers.RunAsync(Lost, Shop, "CHECKPOINT");
         await _lab.Servers.SplitAsync(Kept);
-        await _lab.Servers.RunAsync(Lost, "INSERT INTO orders VALUES (1)");
+        _order = await _lab.RunAsync(Lost, Database, "SELECT txid_current(); INSERT INTO orders VALUES (1)");
         _deletion = await _lab.RunAsync(Lost, Database, "SELECT txid_current(); DELETE FROM customers");
         await _lab.ExportAsync();
         var report = await RunAsync(["--skip", _deletion, "--output", "html"]);
@@ -64,7 +65,14 @@ public sealed class SkipLineTests : IAsyncLifetime
     [Fact]
     public async Task Skip_ThatIsMalformedOrDeclined_ChangesNothing()
     {
-        string[] malformed = ["skip ID", "skip ID at 03:00", "skip 1,ID at TIME", "skip 1-ID at TIME"];
+        string[] malformed =
+        [
+            "skip ID",
+            "skip ID at 03:00",
+            "skip 1,ID at TIME",
+            "skip 1-ID at TIME",
+            "skip '1 ID' at TIME",
+        ];
         foreach (var line in malformed)
             Expect(await RunAsync([.. Decide(line), "--yes"]), 1, "decisions, line 2: skip", "--skip");
         Expect(await RunAsync(Decide("skip ID at TIME"), "n"), 1);
@@ -74,12 +82,50 @@ public sealed class SkipLineTests : IAsyncLifetime
         Assert.Equal("0 customers, 1 orders", await CountAsync());
     }
 
+    [Fact]
+    public async Task Skip_OfATransactionThatOnlyALongerCopyHas_OutlastsAFurtherSkipInTheShorterOne()
+    {
+        var later = await _lab.RunAsync(Lost, Database, "SELECT txid_current(); INSERT INTO orders VALUES (2)");
+        await _lab.RunAsync(Lost, Database, "INSERT INTO customers VALUES (6)");
+        Expect(await RunAsync([.. Decide($"skip ID {later} at TIME"), "--skip", _order, "--yes"]), 0);
+
+        Directory.Delete(_lab.FindFile("", ""), recursive: true);
+        await _lab.ExportAsync();
+        Expect(await RunAsync(["--yes"]), 0);
+
+        Assert.Equal("6 customers, 0 orders", await CountAsync());
+    }
+
+    [Fact]
+    public async Task Skip_OfATransactionThatIsAlreadyBack_IsReportedAndNotKept()
+    {
+        Expect(await RunAsync(["--yes"]), 0);
+
+        Expect(await RunAsync([.. Decide("skip ID at TIME"), "--yes"]), 0, $"has applied transaction {_deletion}");
+
+        Expect(await RunAsync(["--yes", "--undo"]), 0);
+        Assert.Equal("5 customers, 0 orders", await CountAsync());
+        Expect(await RunAsync(["--yes"]), 0);
+        Assert.Equal("0 customers, 1 orders", await CountAsync());
+    }
+
+    [Fact]
+    public async Task Skip_ThatIsKeptWithoutAHeading_CountsBesideAFile()
+    {
+        string[] primary = [.. _lab.ListRecoverOptions(Database).SkipWhile(word => word is not "--primary").Take(2)];
+        Expect(await _terminal.RecoverAsync([.. primary, "--answers", .. Decide("skip ID at TIME", heading: "")]), 0);
+
+        Expect(await RunAsync([.. Decide("plain orders.id"), "--yes"]), 0);
+
+        Assert.Equal("5 customers, 1 orders", await CountAsync());
+    }
+
     /// <summary>Writes a file with this line, and returns the option that names it.</summary>
-    string[] Decide(string line)
+    string[] Decide(string line, string heading = $"[{Database}]")
     {
         var filled = line.Replace("ID", _deletion, StringComparison.Ordinal)
             .Replace("TIME", _time, StringComparison.Ordinal);
-        File.WriteAllLines(_home["decisions"], [$"[{Database}]", filled]);
+        File.WriteAllLines(_home["decisions"], [heading, filled]);
         return ["--decisions", _home["decisions"]];
     }
 

@@ -76,7 +76,8 @@ BEGIN
     END IF;
     -- A line that matches no transaction belongs to another loss. So a mistyped skip would let its transaction apply.
     IF result.verb = 'skip'
-       AND (result.prefix ~ '^\d{14}\.\d{6}$' AND array_to_string(words[2:last], ' ') ~ '^[\d ]+$') IS NOT TRUE THEN
+       AND (result.prefix ~ '^\d{14}\.\d{6}$' AND true = ALL (SELECT unnest(words[2:last]) ~ '^[1-9]\d*$'))
+           IS NOT TRUE THEN
         RAISE '%: skip needs IDs and a commit time, as in: skip 740 745 at 20260301030002.500000', place
               USING ERRCODE = 'config_file_error',
                     HINT = format('Remove the line, and use %s instead. If it is among the kept answers, save the '
