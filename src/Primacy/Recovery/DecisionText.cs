@@ -83,12 +83,12 @@ internal sealed partial record DecisionText(string Text)
             .SelectMany(line => line.Ids)
             .Select(id => long.Parse(id, CultureInfo.InvariantCulture));
 
-    /// <summary>Returns the lines "skip" by which a dry run has left a transaction out.</summary>
+    /// <summary>Returns the lines "skip" of a dry run, except those whose transactions are all back.</summary>
     public string[] ListSkipLines(MergeResult result) =>
         [
             .. Parse()
                 .Where(line => line.AppliesTo(result.Database) && line.IsSkipOf(result))
-                .Where(line => line.Ids.Intersect(Line.SkipOf(result).Ids).Any())
+                .Where(line => line.Ids.Except(result.AppliedSkips).Any())
                 .Select(line => line.Text),
         ];
 
@@ -120,7 +120,7 @@ internal sealed partial record DecisionText(string Text)
     /// <param name="replaces">True to remove all earlier skips of this loss.</param>
     public DecisionText WithSkipsOf(MergeResult result, bool replaces)
     {
-        var skipped = Line.SkipOf(result).Ids;
+        var skipped = new Line(result.SkipLine, result.Database, IsHeading: false).Ids;
         var rest = Join(Parse().Where(line => !line.IsSkipOf(result) || (!replaces && line.Ids.Except(skipped).Any())));
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
@@ -173,8 +173,6 @@ internal sealed partial record DecisionText(string Text)
     {
         public static Line HeadingOf(string database) =>
             new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
-
-        public static Line SkipOf(MergeResult result) => new(result.SkipLine, result.Database, IsHeading: false);
 
         public bool IsSkip => Words is [var verb, _, ..] && verb.Equals("skip", StringComparison.OrdinalIgnoreCase);
 

@@ -36,6 +36,10 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> SkipAnchors { get; init; } = [];
 
+    /// <summary>The IDs in such decisions whose transactions an earlier merge has applied.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> AppliedSkips { get; init; } = [];
+
     public bool Committed { get; init; }
 
     /// <summary>The reason why the run failed; null if it succeeded.</summary>

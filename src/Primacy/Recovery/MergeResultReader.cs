@@ -112,6 +112,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             ChangesChoice = choice[0][2] is "t",
             SkipLine = choice[0][3],
             SkipAnchors = await session.ListAsync("SELECT DISTINCT anchor FROM merge_kept_skips", row => row[0]),
+            AppliedSkips = await session.ListAsync("TABLE merge_applied_skips", row => row[0]),
         };
         // No answer gets a transaction back that stays out, or awaits the choice.
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })

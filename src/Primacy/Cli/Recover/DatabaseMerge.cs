@@ -138,11 +138,12 @@ internal sealed class DatabaseMerge(
     {
         if (Result.Error is not null)
             return;
-        if (kept.File is not null && kept.Current.ListSkipLines(Result) is [_, ..] lines)
+        var replaces = Skips is { Replaces: true };
+        if (!replaces && kept.File is not null && kept.Current.ListSkipLines(Result) is [_, ..] lines)
             await kept.KeepLinesAsync(script.Database, lines);
         // After a lost merge, only the kept answers have the skips that "--skip none" cancels.
-        if (Skips is not null && (Result.ChangesChoice || Skips.Replaces))
-            await kept.KeepSkipsAsync(Result, Skips.Replaces);
+        if (replaces || (Skips is not null && Result.ChangesChoice))
+            await kept.KeepSkipsAsync(Result, replaces);
     }
 
     /// <summary>Only a merge that applies something saves the waiting pairs, and the choices from a report.</summary>

@@ -82,18 +82,26 @@ public sealed class SkipLineTests : IAsyncLifetime
         Assert.Equal("0 customers, 1 orders", await CountAsync());
     }
 
-    [Fact]
-    public async Task Skip_OfATransactionThatOnlyALongerCopyHas_OutlastsAFurtherSkipInTheShorterOne()
+    [Theory]
+    [InlineData(false, "6 customers, 0 orders")]
+    [InlineData(true, "1 customers, 1 orders")]
+    public async Task Skip_OfATransactionThatOnlyALongerCopyHas_OutlastsTheMergeOfTheShorterOne(
+        bool isMerged,
+        string rows
+    )
     {
+        if (isMerged)
+            Expect(await RunAsync(["--yes"]), 0);
+        string[] further = isMerged ? [] : ["--skip", _order];
         var later = await _lab.RunAsync(Lost, Database, "SELECT txid_current(); INSERT INTO orders VALUES (2)");
         await _lab.RunAsync(Lost, Database, "INSERT INTO customers VALUES (6)");
-        Expect(await RunAsync([.. Decide($"skip ID {later} at TIME"), "--skip", _order, "--yes"]), 0);
+        Expect(await RunAsync([.. Decide($"skip ID {later} at TIME"), .. further, "--yes"]), 0);
 
         Directory.Delete(_lab.FindFile("", ""), recursive: true);
         await _lab.ExportAsync();
         Expect(await RunAsync(["--yes"]), 0);
 
-        Assert.Equal("6 customers, 0 orders", await CountAsync());
+        Assert.Equal(rows, await CountAsync());
     }
 
     [Fact]

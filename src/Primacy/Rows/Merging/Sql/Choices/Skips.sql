@@ -23,6 +23,11 @@ CREATE PROCEDURE read_kept_skips() LANGUAGE sql AS $$
      GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix)
 $$;
 
+-- The transactions for which such a line comes too late.
+CREATE TEMP VIEW merge_applied_skips AS
+SELECT DISTINCT id FROM merge_kept_skips JOIN merge_transactions USING (id) JOIN merge_held USING (g)
+ WHERE state = 'earlier';
+
 CREATE TEMP VIEW merge_skip_line AS
 SELECT 'skip ' || string_agg(id::text, ' ' ORDER BY id) || ' at ' || exact_time(min(committed)) AS line
   FROM merge_skipped JOIN merge_transactions USING (id) WHERE id NOT IN (SELECT id FROM merge_confirmed);
@@ -72,7 +77,6 @@ END $$;
 CREATE PROCEDURE hold_skipped() LANGUAGE plpgsql AS $$
 DECLARE
     applied text;
-    applied_despite_line text;
 BEGIN
     INSERT INTO merge_skipped
     SELECT id FROM merge_choice, unnest(skipped) AS s (id) JOIN merge_transactions USING (id)
@@ -82,15 +86,15 @@ BEGIN
     WITH earlier AS (
         DELETE FROM merge_skipped
          WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier') RETURNING id)
-    SELECT string_agg(id::text, ', ') FILTER (WHERE id IN (SELECT unnest(skipped) FROM merge_choice)),
-           string_agg(id::text, ', ') FILTER (WHERE id IN (SELECT id FROM merge_kept_skips))
-      INTO applied, applied_despite_line FROM earlier;
+    SELECT string_agg(id::text, ', ') INTO applied FROM earlier, merge_choice WHERE id = ANY (skipped);
     IF applied IS NOT NULL THEN
         RAISE 'skip: an earlier merge has applied transaction %', applied USING HINT = 'Undo that merge first.';
-    ELSIF applied_despite_line IS NOT NULL THEN
+    END IF;
+    SELECT string_agg(id::text, ', ' ORDER BY id) INTO applied FROM merge_applied_skips;
+    IF applied IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE THEN
         -- This is no error, because a file of decisions is often passed again for its other lines.
         RAISE WARNING 'an earlier merge has applied transaction %, so a line "skip" has no effect on it. To leave it '
-                      'out, undo that merge first.', applied_despite_line;
+                      'out, undo that merge first.', applied;
     END IF;
     -- A group of several transactions has a row without versions, so the others cannot be applied alone.
     INSERT INTO merge_held
