@@ -43,9 +43,9 @@ data:
     #   patroni FILE          Spilo: runs the real program with the hook in its settings
     #   keep-wal mark         Patroni's callbacks: shows the hook to Primacy
     #   keep-wal stop [DATA]  Patroni's before_stop, which precedes a reinit: copies
-    #   keep-wal run COMMAND  Bitnami's chart: copies, and runs the image's entry point
-    # No failure keeps the real program from running. eng/generate/hooks puts this file into the manifests, where Helm and
-    # the kubelet would replace two braces, two dollar signs, and the substitution of a command without arguments.
+    #   keep-wal run COMMAND  Bitnami's chart: copies, runs the guard beside this file, and then the image's entry point
+    # No failure keeps the real program from running. eng/generate/hooks puts this file into the manifests, where Helm
+    # would replace two braces.
     # dash and BusyBox have the tests -ef and -nt, and the names of WAL files are plain words. Each job runs in a
     # subshell, which keeps its errors and its variables from the real program.
     # shellcheck disable=SC3013,SC2010,SC2030,SC2031
@@ -491,8 +491,17 @@ data:
             exit 0
             ;;
         'keep-wal run')
+            # Process 1 ignores signals without a handler, so a pod that is deleted meanwhile would still start its server.
+            trap 'exit 1' INT TERM
+            started=$(date +%s)
             mark "$scratch/proof" installed
             before_start
+            if partners=$(sh "${0%/*}/guard" "$started") && [ -n "$partners" ]; then
+                # The fork is known now, and shows whether the copy has lost commits.
+                before_start
+                # Bitnami's script starts a second primary if one of its partners still names the old one.
+                export REPMGR_PARTNER_NODES="$partners"
+            fi
             shift
             exec "$@"
             ;;

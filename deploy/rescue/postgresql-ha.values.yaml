@@ -1,13 +1,196 @@
-# Values for Bitnami's chart postgresql-ha. Before the image's scripts can replace the data of a former primary, they
-# copy its WAL to data.rescue on the same volume. Primacy reads it there by SQL. See docs/design/kubernetes.md.
-# An init container could not do that, because it does not run when only the container restarts.
+# Values for Bitnami's chart postgresql-ha, which need no other part of Primacy. See docs/bitnami.md.
+# The guard keeps a former primary from starting beside its successor. Before the image's scripts can replace that
+# server's data, the hook keep-wal copies its WAL to data.rescue on the same volume.
+# An init container could do neither, because it does not run when only the container restarts.
 #
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
+#
+# The first time, these values RESTART THE DATABASE PODS. A later version of this file restarts none.
 postgresql:
+  # Any change of this command restarts the database pods of every user. The scripts are in a ConfigMap instead.
   command:
     - bash
     - -c
     - |
+      scripts=/docker-entrypoint-initdb.d
+      {{- if .Values.postgresql.initdbScriptsCM }}
+      scripts=/tmp/primacy-scripts && mkdir -p $scripts
+      {{- range list "guard" "keep-wal" }}
+      echo {{ index $.Values.postgresql.initdbScripts . | b64enc }} | base64 -d >$scripts/{{ . }}
+      {{- end }}
+      {{- end }}
+      [ ! -s $scripts/keep-wal ] || exec bash $scripts/keep-wal run "$@"
+      echo "primacy: guard: starting without the guard and the hook, because $scripts/keep-wal is missing" >&2
+      exec "$@"
+    - primacy-guard
+  args:
+    - /opt/bitnami/scripts/postgresql-repmgr/entrypoint.sh
+    - /opt/bitnami/scripts/postgresql-repmgr/run.sh
+  # Helm merges this map with yours, which it would not do with a list of volumes. The image runs only the files that
+  # end in .sh or .sql. If you have set initdbScriptsCM, the chart ignores the map, so the command gets the scripts.
+  initdbScripts:
+    guard: |
+      #!/bin/sh
+      # Primacy's guard in the pods of Bitnami's chart. 'keep-wal run' calls it before the image's entry point.
+      #
+      # The standbys promote one of them about five seconds after their primary has gone. A restarted container asks them
+      # earlier, so they still name it, and it starts as a second primary. The guard makes it wait for their election.
+      # It only reads from the other pods. See docs/design/kubernetes.md.
+      #
+      # Usage: guard STARTED, with the time of the container's start in seconds since 1970.
+      # If there is a new primary, it prints the hosts that name it, and exits with 0. Otherwise the pod starts as without
+      # the guard. The names of WAL files are plain words.
+      # shellcheck disable=SC2010
+      started=$1
+      # The chart's liveness probe ends the container 80 seconds after its start at the earliest.
+      limit_seconds=45
+      answer_seconds=4
+
+      export LC_ALL=C PGUSER="${REPMGR_USERNAME:-repmgr}" PGPORT="${REPMGR_PORT_NUMBER:-5432}"
+      export PGDATABASE="${REPMGR_DATABASE:-repmgr}" PGAPPNAME=primacy-guard
+      export PGPASSWORD="${REPMGR_PASSWORD:-$(cat "${REPMGR_PASSWORD_FILE:-/dev/null}")}"
+
+      elapsed() { echo $(($(date +%s) - started)); }
+
+      start_as_before() {
+          echo "primacy: guard: $*" >&2
+          exit 1
+      }
+
+      # Prints repmgr's setting $1 if the chart's value repmgrConfiguration has it, and otherwise the value $2.
+      read_setting() {
+          file=${REPMGR_MOUNTED_CONF_DIR:-/bitnami/repmgr/conf}/repmgr.conf
+          { echo "$2" && sed -n "s/^ *$1[ =]*'*\([0-9a-z]\{1,\}\).*/\1/p" "$file" 2>/dev/null; } | tail -n 1
+      }
+
+      # Prints one line about the member $1, or none if it does not answer or belongs to another cluster:
+      #   fenced NAME                    a read-only primary, which Primacy has stopped
+      #   successor TIMELINE NAME HOST   the primary NAME on a later timeline, or a standby of it
+      #   promoting                      a standby whose promotion may have begun
+      #   elector ADDRESS AGE QUORUM     our standby. Its repmgrd reached us AGE seconds ago, and needs QUORUM standbys
+      #   voter ADDRESS                  our standby, which counts for that quorum, but whose repmgrd is stopped or paused
+      #   other                          any other member
+      ask() {
+          timeout $answer_seconds psql -XAtw -d "host=$(echo "$1" | sed 's/:/ port=/')" \
+              -v host="$1" -v self="$REPMGR_NODE_NAME" -v system="$system" -v timeline="$timeline" 2>/dev/null <<'END'
+      WITH member AS (
+          SELECT pg_is_in_recovery() AS is_standby,
+                 (SELECT min(node_name) FROM repmgr.nodes WHERE type = 'primary' AND active HAVING count(*) = 1) AS named,
+                 CASE WHEN pg_is_in_recovery()
+                      THEN greatest((SELECT received_tli FROM pg_stat_wal_receiver),
+                                    (pg_control_recovery()).min_recovery_end_timeline)
+                      ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END AS timeline,
+                 repmgr.repmgrd_is_running() AND NOT repmgr.repmgrd_is_paused() AS elects,
+                 -- A promotion first replays the WAL that has arrived, which takes a while on a standby that lags.
+                 EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+                            AND coalesce(wait_event, '') !~ '^Recovery(Wal|Retrieve|Pause|ApplyDelay)') AS replays,
+                 -- repmgr needs a majority of the standbys and witnesses. A witness has no name among the partners.
+                 (SELECT count(*) / 2 + 1 - count(*) FILTER (WHERE type = 'witness')
+                    FROM repmgr.nodes WHERE type <> 'primary' AND active) AS quorum,
+                 concat(inet_server_addr(), ':', inet_server_port()) AS address
+           WHERE (pg_control_system()).system_identifier::text = :'system'
+      )
+      SELECT CASE WHEN NOT is_standby AND current_setting('default_transaction_read_only')::bool THEN concat('fenced ', named)
+                  WHEN timeline > :timeline AND named <> :'self' THEN concat_ws(' ', 'successor', timeline, named, :'host')
+                  -- repmgr registers the new primary a moment after its promotion.
+                  WHEN timeline > :timeline AND NOT is_standby THEN 'promoting'
+                  WHEN NOT is_standby OR named IS DISTINCT FROM :'self' THEN 'other'
+                  WHEN elects AND replays THEN 'promoting'
+                  WHEN elects THEN concat_ws(' ', 'elector', address, greatest(repmgr.get_upstream_last_seen(), 0), quorum)
+                  ELSE 'voter ' || address END
+        FROM member;
+      END
+      }
+
+      # Asks all members at the same time. DNS may remember for 30 seconds that a pod had no name before it was ready, so
+      # this also asks the addresses of the headless Service.
+      ask_members() (
+          for name in $(echo "$REPMGR_PARTNER_NODES" | tr ',;' '  '); do ask "$name" & done
+          service=${REPMGR_NODE_NETWORK_NAME#*.}
+          for address in $(timeout 2 getent ahostsv4 "$service" 2>/dev/null | cut -d ' ' -f 1 | sort -u); do
+              ask "$address" &
+          done
+          wait
+      )
+
+      # Prints the field $2 of the answers of the kinds $1.
+      list() { echo "$answers" | grep -E "^($1)( |\$)" | cut -d ' ' -f "$2"; }
+
+      # Prints the name of the new primary. After two failovers, that is the one on the latest timeline.
+      find_successor() {
+          list successor 2,3 | sort -rn | while read -r _ name; do
+              list fenced 2 | grep -qxF "$name" || { echo "$name" && break; }
+          done
+      }
+
+      # Succeeds if DNS does not even know the name that every Kubernetes has. getent exits with 2, and timeout with 124.
+      is_dns_down() {
+          [ -n "$KUBERNETES_SERVICE_HOST" ] || return
+          timeout 2 getent hosts kubernetes.default >/dev/null 2>&1
+          case $? in 2 | 124) true ;; *) false ;; esac
+      }
+
+      # Sets $reason to why no new primary can be expected from the standbys that elect; empty if one can.
+      judge_election() {
+          # This server has been down for at least as long as the guard has run, and no election works without DNS.
+          age=$(list elector 3 | sort -n | head -n 1)
+          [ "$age" -ge "$now" ] || age=$now
+          [ -z "$dns_down_at" ] || age=$((now - dns_down_at))
+          if [ "$usual_seconds" -gt $limit_seconds ] && [ $((now + usual_seconds - age)) -gt $limit_seconds ]; then
+              # The earlier this server starts, the more certain the standbys are to reconnect before their election.
+              reason='the standbys wait longer for this server than the guard may wait for them'
+          elif [ "$age" -gt "$longest_seconds" ]; then
+              reason='the election of a new primary is overdue'
+          elif [ "$age" -gt "$usual_seconds" ] &&
+              [ "$(list 'elector|voter' 2 | sort -u | wc -l)" -lt "$(list elector 4 | sort -n | head -n 1)" ]; then
+              reason='too few standbys are running to elect a new primary'
+          fi
+      }
+
+      [ -f "$PGDATA/global/pg_control" ] || start_as_before 'starting at once, because this pod has no data yet'
+      [ ! -e "$PGDATA/standby.signal" ] || start_as_before 'starting at once, because this server is a standby'
+      [ "$(read_setting failover "${REPMGR_FAILOVER:-automatic}")" = automatic ] && is_automatic=true || is_automatic=false
+      system=$(pg_controldata "$PGDATA" 2>/dev/null | sed -n 's/^Database system identifier: *//p')
+      segment=$(ls "$PGDATA/pg_wal" 2>/dev/null | grep -Ex '[0-9A-F]{24}' | sort | tail -n 1)
+      if [ -z "$system" ] || [ -z "$segment" ]; then
+          start_as_before "starting at once, because the control file or the WAL in $PGDATA cannot be read"
+      fi
+      timeline=$((0x${segment%????????????????}))
+
+      attempts=$(read_setting reconnect_attempts "${REPMGR_RECONNECT_ATTEMPTS:-3}")
+      interval=$(read_setting reconnect_interval "${REPMGR_RECONNECT_INTERVAL:-5}")
+      # repmgrd notices the loss at its next check, and pauses between its attempts to reconnect. The election takes a moment.
+      usual_seconds=$(($(read_setting monitor_interval_secs "${REPMGR_MONITOR_INTERVAL_SECS:-2}") + 3))
+      usual_seconds=$((usual_seconds + (attempts - 1) * interval))
+      # If packets get lost, that check, each attempt, the election and the promotion may each wait for a timeout.
+      longest_seconds=$((usual_seconds + (attempts + 3) * ${REPMGR_CONNECT_TIMEOUT:-5}))
+
+      dns_down_at='' last_reason=''
+      while :; do
+          answers=$(ask_members)
+          now=$(elapsed) successor=$(find_successor) reason=''
+          if [ -n "$successor" ]; then
+              echo "primacy: guard: joining the new primary $successor, after $now s" >&2
+              list successor 3,4 | while read -r name host; do [ "$name" != "$successor" ] || printf %s, "$host"; done
+              exit 0
+          elif [ -z "$answers" ]; then
+              # Without DNS, no client finds this server either, and the election begins when DNS returns.
+              if is_dns_down; then dns_down_at=$(elapsed); else reason='no other pod answers'; fi
+          elif [ -n "$(list promoting 1)" ]; then
+              :
+          elif $is_automatic && [ -n "$(list elector 1)" ]; then
+              judge_election
+          else
+              reason='no standby of this server can be promoted automatically'
+          fi
+          # One round is not enough, because a standby refuses connections while it restarts to follow a new primary.
+          if [ -n "$reason" ] && [ -n "$last_reason" ]; then start_as_before "starting after $now s, because $reason"; fi
+          last_reason=$reason
+          [ "$(elapsed)" -lt $limit_seconds ] ||
+              start_as_before "starting after $(elapsed) s, because the guard may not wait longer for a new primary"
+          sleep 0.5
+      done
+    keep-wal: |
       #!/bin/sh
       # Primacy's hook in database pods. It copies the WAL of a former primary to DATA.rescue, where Primacy reads it by SQL.
       # See docs/design/kubernetes.md. The name by which it is called selects the job:
@@ -16,9 +199,9 @@ postgresql:
       #   patroni FILE          Spilo: runs the real program with the hook in its settings
       #   keep-wal mark         Patroni's callbacks: shows the hook to Primacy
       #   keep-wal stop [DATA]  Patroni's before_stop, which precedes a reinit: copies
-      #   keep-wal run COMMAND  Bitnami's chart: copies, and runs the image's entry point
-      # No failure keeps the real program from running. eng/generate/hooks puts this file into the manifests, where Helm and
-      # the kubelet would replace two braces, two dollar signs, and the substitution of a command without arguments.
+      #   keep-wal run COMMAND  Bitnami's chart: copies, runs the guard beside this file, and then the image's entry point
+      # No failure keeps the real program from running. eng/generate/hooks puts this file into the manifests, where Helm
+      # would replace two braces.
       # dash and BusyBox have the tests -ef and -nt, and the names of WAL files are plain words. Each job runs in a
       # subshell, which keeps its errors and its variables from the real program.
       # shellcheck disable=SC3013,SC2010,SC2030,SC2031
@@ -464,16 +647,20 @@ postgresql:
               exit 0
               ;;
           'keep-wal run')
+              # Process 1 ignores signals without a handler, so a pod that is deleted meanwhile would still start its server.
+              trap 'exit 1' INT TERM
+              started=$(date +%s)
               mark "$scratch/proof" installed
               before_start
+              if partners=$(sh "${0%/*}/guard" "$started") && [ -n "$partners" ]; then
+                  # The fork is known now, and shows whether the copy has lost commits.
+                  before_start
+                  # Bitnami's script starts a second primary if one of its partners still names the old one.
+                  export REPMGR_PARTNER_NODES="$partners"
+              fi
               shift
               exec "$@"
               ;;
       esac
       real=$(find_real "${0##*/}") || exit 127
       exec "$real" "$@"
-    - keep-wal
-    - run
-  args:
-    - /opt/bitnami/scripts/postgresql-repmgr/entrypoint.sh
-    - /opt/bitnami/scripts/postgresql-repmgr/run.sh
