@@ -116,6 +116,10 @@ internal static class PlatformAdvice
             ? $"Apply the change that this prints, and let the pods restart: primacy hooks install {cluster}"
             : "Run there: primacy hooks install";
 
+    public static string InstallGuard(IEnumerable<string> pods, string cluster) =>
+        $"The guard is missing in {string.Join(", ", pods)}, so a restart can cause a second primary. "
+        + InstallHook(ClusterPlatform.Pods, cluster);
+
     /// <summary>Begins advice that discards the rows of a server.</summary>
     public static string OnceSaved(InstanceId loser) => $"Once the rows of {loser} are saved,";
 

@@ -18,6 +18,9 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
 
     public EquatableArray<HookFault> HookFaults { get; init; }
 
+    /// <inheritdoc cref="RepairOptions.UnguardedPods"/>
+    public EquatableArray<string> UnguardedPods { get; init; }
+
     public string Title =>
         Level switch
         {
@@ -26,7 +29,14 @@ internal sealed record ProtectionState(ProtectionLevel Level, EquatableArray<Pro
             _ => "Only watched",
         };
 
-    public static ProtectionState Of(ProtectionFacts facts)
+    /// <summary>The guard works in every mode, so pods that lack it are always named.</summary>
+    public static ProtectionState Of(ProtectionFacts facts) =>
+        OfMode(facts) with
+        {
+            UnguardedPods = facts.Context.Options.UnguardedPods,
+        };
+
+    static ProtectionState OfMode(ProtectionFacts facts)
     {
         if (facts.Context.IsDisabled)
             return Watched("Repairs are disabled. Remove 'repair: off' from the top of the configuration.");
@@ -158,6 +168,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfRows(),
             .. OfHooks(),
             .. OfSenders(),
+            .. OfGuard(),
             .. OfProbes(),
             .. OfPodRouters(),
             .. OfFetch(),
@@ -326,6 +337,13 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             $"Lost rows are not saved, because {primary.Id} has no WAL sender to spare. "
                 + $"Set max_wal_senders to at least {needed} on all members."
         );
+
+    /// <summary>This raises no warning: values that were dropped lack the hook too, which does.</summary>
+    IEnumerable<ProtectionGap> OfGuard()
+    {
+        if (facts.Context.Options.UnguardedPods is [_, ..] pods && View.Members.Count > 1)
+            yield return new("guard", PlatformAdvice.InstallGuard(pods, View.Cluster));
+    }
 
     /// <summary>No repair is sure to precede them: it may need a person, and DNS remembers a deleted pod.</summary>
     IEnumerable<ProtectionGap> OfProbes()

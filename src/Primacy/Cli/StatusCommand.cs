@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Primacy.Analysis;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -43,6 +44,7 @@ internal static class StatusCommand
             screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "PROTECTION", "STATE"], clusters.Select(Row));
         screen.Section("Partly protected", [.. DescribeGaps(clusters)]);
         screen.Section("Hooks", [.. DescribeHooks(clusters)]);
+        screen.Section("Guard", [.. DescribeMissingGuards(clusters)]);
         WriteNextSteps(screen, clusters);
     }
 
@@ -81,6 +83,14 @@ internal static class StatusCommand
         where hook.State is "installed"
         group member.Instance by (cluster.Cluster, hook.Name) into same
         select $"{same.Key.Cluster}: the {same.Key.Name} hook is installed on {string.Join(", ", same)}.";
+
+    /// <summary>Leaves out what <see cref="DescribeGaps"/> has printed.</summary>
+    static IEnumerable<string> DescribeMissingGuards(IReadOnlyList<ClusterReport> clusters) =>
+        from cluster in clusters
+        where cluster is { Protection.UnguardedPods: not null, Instances.Count: > 1, Severity: not "critical" }
+        let advice = PlatformAdvice.InstallGuard(cluster.Protection!.UnguardedPods!, cluster.Cluster)
+        where advice != cluster.Protection!.Advice
+        select $"{cluster.Cluster}: {advice}";
 
     static string[] Row(ClusterReport cluster) =>
         [

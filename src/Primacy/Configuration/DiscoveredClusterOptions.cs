@@ -59,7 +59,11 @@ internal static class DiscoveredClusterOptions
         var connection = Connection(cluster, defaults);
         var managers = Managers(cluster, defaults, connection, reports);
         var (template, repair) = (defaults.Template, defaults.Template.RepairOptions);
-        repair = repair with { OffersPodHook = PodPlatform.Find(cluster.Key.Preset) is not null };
+        repair = repair with
+        {
+            OffersPodHook = PodPlatform.Find(cluster.Key.Preset) is not null,
+            UnguardedPods = cluster.UnguardedPods,
+        };
         if (cluster.SplitTolerance is { } tolerance)
             repair = repair.WithSplitTolerance(tolerance);
         if (managers.Pgpools.Count > 0 && !repair.HasRouterTime)

@@ -122,6 +122,21 @@ public sealed class ProtectionTrackerTests
     }
 
     [Fact]
+    public void Pods_WithoutTheGuard_LowerTheStateWithoutAWarning_AndAreNamedInEveryMode()
+    {
+        Check(0);
+        _context = Protect with { Options = Protect.Options with { UnguardedPods = ["pg-0", "pg-2"] } };
+
+        Assert.Equal("Partly Absent", Check(1));
+        Assert.StartsWith("The guard is missing in pg-0, pg-2,", _tracker.State!.Advice, StringComparison.Ordinal);
+
+        _context = _context with { Mode = RepairMode.Observe };
+
+        Assert.Equal("Watched Absent", Check(2));
+        Assert.Equal(["pg-0", "pg-2"], _tracker.State!.UnguardedPods);
+    }
+
+    [Fact]
     public void Role_ThatMayNotFetchWal_LowersTheState()
     {
         _hook = HookState.Unknown;

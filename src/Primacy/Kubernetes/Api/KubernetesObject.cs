@@ -153,6 +153,9 @@ internal readonly record struct KeyValue(string Key, string Value)
 
 internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
 {
+    /// <summary>The name of the script that runs the guard, in the command of a container of Bitnami's chart.</summary>
+    public const string GuardName = "primacy-guard";
+
     /// <summary>The IP address; null until the kubelet reports one.</summary>
     public string? Address { get; init; }
 
@@ -169,6 +172,9 @@ internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
     public bool IsCompleted { get; init; }
 
     public EquatableArray<NamedPort> Ports { get; init; }
+
+    /// <summary>True if a container starts with the guard.</summary>
+    public bool HasGuard { get; init; }
 
     /// <summary>Set for a pgpool whose pcp port Primacy's values have opened.</summary>
     public PcpAccess? Pcp { get; init; }

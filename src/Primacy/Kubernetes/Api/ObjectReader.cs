@@ -67,6 +67,7 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
                 : raw.Status?.Phase is "Pending" && raw.Status.PodIp is null,
             IsCompleted = raw.Status?.Phase is "Succeeded" or "Failed",
             Ports = Ports(raw.Spec),
+            HasGuard = raw.Spec?.Containers?.Exists(one => one.Command?.Contains(Pod.GuardName) is true) is true,
             Pcp = ReadPcp(raw.Spec),
         };
 

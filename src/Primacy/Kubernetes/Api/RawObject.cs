@@ -57,6 +57,7 @@ internal sealed record RawObject
 
     internal sealed record Container(
         List<Port>? Ports,
+        List<string?>? Command,
         List<string?>? Args,
         List<Variable>? Env,
         Probe? LivenessProbe,

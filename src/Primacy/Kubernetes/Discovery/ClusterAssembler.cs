@@ -129,6 +129,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                     .Select(set => new DiscoveredCluster.StatefulSetRange(set.Name, set.FirstOrdinal, set.Replicas)),
             ],
             SplitTolerance = StatefulSets.Min(preset.GetSplitTolerance),
+            UnguardedPods = [.. Pods.Where(preset.LacksGuard).Select(pod => pod.Name).Order(PodNames.ByOrdinal)],
             Pgpools =
             [
                 .. from pod in Pgpools

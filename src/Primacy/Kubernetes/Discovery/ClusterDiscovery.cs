@@ -290,6 +290,7 @@ internal sealed partial class ClusterDiscovery(
             PatroniPort = preset?.PatroniPort,
             RepmgrDatabase = preset?.RepmgrDatabase,
             SplitTolerance = current?.SplitTolerance,
+            UnguardedPods = current?.UnguardedPods ?? [],
             Pgpools = current?.Pgpools ?? [],
             IsInstalling = IsInstalling(current),
             RestartsUntil = _restarts.GetValueOrDefault(cluster.Key).Until,
@@ -378,6 +379,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <inheritdoc cref="IPreset.GetSplitTolerance"/>
     public TimeSpan? SplitTolerance { get; init; }
+
+    /// <inheritdoc cref="Repair.RepairOptions.UnguardedPods"/>
+    public EquatableArray<string> UnguardedPods { get; init; }
 }
 
 /// <summary>Credentials read from a Secret. The password is never printed.</summary>

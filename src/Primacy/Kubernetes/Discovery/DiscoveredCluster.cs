@@ -32,6 +32,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <inheritdoc cref="Presets.IPreset.GetSplitTolerance"/>
     public TimeSpan? SplitTolerance { get; init; }
 
+    /// <inheritdoc cref="Repair.RepairOptions.UnguardedPods"/>
+    public EquatableArray<string> UnguardedPods { get; init; }
+
     /// <summary>The logins of its operator, the best one first.</summary>
     public EquatableArray<SecretReference> Secrets { get; init; }
 

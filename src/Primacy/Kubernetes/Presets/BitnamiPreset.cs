@@ -64,6 +64,8 @@ internal sealed class BitnamiPreset : IPreset
                 .Min(probe => probe.Tolerance)
             : null;
 
+    public bool LacksGuard(Pod pod) => !pod.HasGuard;
+
     public bool HasInstances(StatefulSet set) =>
         set.Meta.Label(Component) == "postgresql" && set.Meta.Label("role") != "witness";
 

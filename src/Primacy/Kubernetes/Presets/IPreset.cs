@@ -37,6 +37,9 @@ internal interface IPreset
     /// <summary>Returns how long the probes of its pods tolerate a split; null if they do not notice one.</summary>
     TimeSpan? GetSplitTolerance(StatefulSet set) => null;
 
+    /// <summary>Checks whether a pod may start as a second primary, although Primacy has a guard for it.</summary>
+    bool LacksGuard(Pod pod) => false;
+
     /// <summary>
     /// Returns the name of the cluster that an object belongs to; null if it does not belong to a cluster of this
     /// preset.

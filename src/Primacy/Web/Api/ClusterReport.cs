@@ -129,6 +129,10 @@ internal sealed record ProtectionReport(string Level, string? Advice)
     /// <summary>The hooks of each member; empty if the cluster is only watched.</summary>
     public IReadOnlyList<HookReport>? Hooks { get; init; }
 
+    /// <summary>The pods of Bitnami's chart that lack the guard; missing if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<string>? UnguardedPods { get; init; }
+
     public static ProtectionReport Of(Repair.ProtectionState state) =>
         new(state.Level.Word, state.Advice)
         {
@@ -136,6 +140,7 @@ internal sealed record ProtectionReport(string Level, string? Advice)
             [
                 .. state.Hooks.Select(one => new HookReport(one.Instance.Name, one.Rewind.Word, one.CatchUp.Word)),
             ],
+            UnguardedPods = state.UnguardedPods is [] ? null : [.. state.UnguardedPods],
         };
 }
 

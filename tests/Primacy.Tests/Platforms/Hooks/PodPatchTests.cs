@@ -31,7 +31,9 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
     {
         const string ShellCheck = "/usr/bin/shellcheck";
         Assert.Equal(Script, $"{ReadManifest("cloudnative-pg.yaml")["data"]!["wrapper"]}");
-        Assert.Equal(Script, $"{ReadManifest("postgresql-ha.values.yaml")["postgresql"]!["command"]![2]}");
+        var scripts = ReadManifest("postgresql-ha.values.yaml")["postgresql"]!["initdbScripts"]!;
+        Assert.Equal(Script, $"{scripts["keep-wal"]}");
+        Assert.Equal(await File.ReadAllTextAsync($"{Scripts}/guard", Cancellation), $"{scripts["guard"]}");
         var spec = new ResourceSpec([]);
         new CloudNativePgPatch().AddHook(spec);
         var shipped = PatroniFile.Read("patch", $"{ReadManifest("cloudnative-pg.yaml")["data"]!["patch"]}").Value!;
@@ -39,7 +41,7 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         Assert.SkipUnless(File.Exists(ShellCheck), "ShellCheck is not installed");
 
         await new Command("sh")
-            .WithArguments(["-c", $"{ShellCheck} keep-wal pg_rewind check-pgpool >&2"])
+            .WithArguments(["-c", $"{ShellCheck} keep-wal guard pg_rewind check-pgpool >&2"])
             .WithWorkingDirectory(Scripts)
             .ExecuteBufferedAsync(Cancellation);
     }
@@ -104,12 +106,22 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
 
         Assert.Equal($"{shipped}", $"{await ChangeAsync("install", plain)}");
         Assert.Equal($"{shipped}", $"{await ChangeAsync("install", ofRelease)}");
-        Assert.Equal($"{plain}", $"{await ChangeAsync("remove", shipped)}");
-        Assert.Equal($"{own}", $"{await ChangeAsync("remove", await ChangeAsync("install", own))}");
+        Assert.Equal($"{shipped}", $"{await ChangeAsync("install", shipped)}");
+        Assert.Equal(WithEmptyScripts(plain), $"{await ChangeAsync("remove", shipped)}");
+        Assert.Equal(WithEmptyScripts(plain), $"{await ChangeAsync("remove", ofRelease)}");
+        Assert.Equal(WithEmptyScripts(own), $"{await ChangeAsync("remove", await ChangeAsync("install", own))}");
+
+        static string WithEmptyScripts(JsonNode values)
+        {
+            var copy = values.DeepClone();
+            copy["initdbScripts"] = new JsonObject { ["guard"] = "", ["keep-wal"] = "" };
+            return $"{copy}";
+        }
 
         async Task<JsonNode> ChangeAsync(string verb, JsonNode values)
         {
-            var container = values.DeepClone();
+            var container = values.DeepClone().AsObject();
+            container.Remove("initdbScripts");
             (container["name"], container["image"]) = ("postgresql", "postgresql");
             var patch = Parse("spec: { template: { spec: { containers: [] } } }");
             patch["spec"]!["template"]!["spec"]!["containers"]!.AsArray().Add(container);

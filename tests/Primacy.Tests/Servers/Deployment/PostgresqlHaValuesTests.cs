@@ -6,7 +6,7 @@ using YamlDotNet.RepresentationModel;
 
 namespace Primacy.Tests.Deployment;
 
-/// <summary>Runs the command of the values for Bitnami's chart on the data directories of real servers.</summary>
+/// <summary>Runs the scripts of the values for Bitnami's chart on the data directories of real servers.</summary>
 public sealed class PostgresqlHaValuesTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -69,12 +69,17 @@ public sealed class PostgresqlHaValuesTests
         var values = new YamlStream();
         using var file = File.OpenText($"{Tidy.Repository.Root}/deploy/rescue/postgresql-ha.values.yaml");
         values.Load(file);
-        var words = (YamlSequenceNode)values.Documents[0].RootNode["postgresql"]["command"];
-        string[] command = [.. words.Select(word => word.ToString())];
-        if (!hasRoom)
-            command[2] = command[2].Replace("kept_percent=25", "kept_percent=0", StringComparison.Ordinal);
-        // Helm and the kubelet would replace these.
-        Assert.DoesNotMatch(@"\{\{|\$\$|\$\(\w+\)", string.Concat(command));
+        using var mounted = new TemporaryDirectory();
+        foreach (var (name, text) in (YamlMappingNode)values.Documents[0].RootNode["postgresql"]["initdbScripts"])
+        {
+            // Helm would replace these.
+            Assert.DoesNotContain("{{", $"{text}", StringComparison.Ordinal);
+            var script = hasRoom
+                ? $"{text}"
+                : $"{text}".Replace("kept_percent=25", "kept_percent=0", StringComparison.Ordinal);
+            await File.WriteAllTextAsync(mounted[$"{name}"], script, Cancellation);
+        }
+        string[] command = ["bash", mounted["keep-wal"], "run"];
 
         var result = await ExternalProgram
             .Command("env", [$"PGDATA={data}", $"TMPDIR={Path.GetDirectoryName(data)}", .. command, "echo", "started"])
