@@ -14,17 +14,24 @@ internal static class UnseenPromotions
     {
         foreach (var lineage in kept)
         {
-            var fork = lineage.FindFork(standby.History);
             var isOfPrimary = standby
                 .History.Switches.Select(standby.History.Before)
                 .Append(standby.History)
                 .Contains(lineage);
-            var hasEntry = ListOwn(ledger, standby).Any(one => MayBeOf(one.Loss, lineage, fork));
-            if (!isOfPrimary && !hasEntry)
-                ledger = ledger.Add(ToLoss(standby, lineage, fork));
+            if (!isOfPrimary)
+                ledger = ledger.AddUnknown(standby, lineage);
         }
         return ledger;
     }
+
+    /// <summary>Adds a history whose WAL a member has kept, unless it has an entry.</summary>
+    public static LossLedger AddUnknown(this LossLedger ledger, RestartedStandby holder, Lineage lineage) =>
+        ledger.HasEntry(holder, lineage)
+            ? ledger
+            : ledger.Add(ToLoss(holder, lineage, lineage.FindFork(holder.History)));
+
+    public static bool HasEntry(this LossLedger ledger, RestartedStandby holder, Lineage lineage) =>
+        ListOwn(ledger, holder).Any(one => MayBeOf(one.Loss, lineage, lineage.FindFork(holder.History)));
 
     /// <summary>Adds an unknown loss, unless a known fork explains a run of pg_rewind.</summary>
     /// <param name="checkpoint">The last checkpoint before the fork.</param>
@@ -81,7 +88,7 @@ internal static class UnseenPromotions
         };
 }
 
-/// <summary>A standby that streams again after a restart.</summary>
+/// <summary>A member whose files are searched, usually a standby that streams again after a restart.</summary>
 /// <param name="SeenAt">An earlier time at which it was a standby. Older files are no evidence.</param>
 /// <param name="History">That of the primary.</param>
 internal sealed record RestartedStandby(

@@ -28,6 +28,9 @@ internal abstract record SavingJob
     /// <param name="StartedAt">Distinguishes its restarts.</param>
     public sealed record Inspect(RestartedStandby Standby, DateTimeOffset? StartedAt) : SavingJob;
 
+    /// <summary>Checks the copies of a member's hook for commits without an entry, which open a loss.</summary>
+    public sealed record Search(InstanceId Member) : SavingJob;
+
     /// <summary>Counts and exports the rows of diverged servers.</summary>
     public sealed record Export : SavingJob;
 

@@ -30,6 +30,7 @@ internal static class SavingStateMachine
         RevertJobs.Verify(step);
         RestartJobs.Inspect(step);
         FetchJobs.Start(step);
+        EarlierCopyJobs.Search(step);
         CopyJobs.Advance(step);
         return step;
     }

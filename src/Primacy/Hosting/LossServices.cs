@@ -51,6 +51,7 @@ internal static class LossServices
         services.AddSingleton<SegmentKeeper>();
         services.AddSingleton<RevertVerifier>();
         services.AddSingleton<RestartInspector>();
+        services.AddSingleton<EarlierCopySearch>();
         services.AddSingleton<WalFetcher>();
         services.AddSingleton<StandbyCopier>();
         services.AddSingleton<RecordingSteps>();

@@ -17,6 +17,7 @@ internal sealed partial class SavingExecutor(
     SegmentKeeper segments,
     RevertVerifier reverts,
     RestartInspector restarts,
+    EarlierCopySearch earlierCopies,
     WalFetcher fetcher,
     StandbyCopier standbys,
     RecordingSteps recordings,
@@ -67,6 +68,10 @@ internal sealed partial class SavingExecutor(
                 SavingJob.Inspect(var standby, _) => LogFirstFailure(
                     $"checking {standby.Member} for a rewind",
                     await restarts.InspectAsync(standby, facts.View, cancellation)
+                ),
+                SavingJob.Search(var member) => LogFirstFailure(
+                    $"searching {member} for WAL that its hook has saved",
+                    await earlierCopies.SearchAsync(member, facts.View, cancellation)
                 ),
                 SavingJob.Fetch fetch => await FetchAsync(fetch, facts, isRepeated, cancellation),
                 SavingJob.Advance advance => await recordings.AdvanceAsync(

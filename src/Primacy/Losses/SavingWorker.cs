@@ -89,7 +89,8 @@ internal sealed class SavingWorker(
         var isIdle =
             state.IsIdle
             && !RevertJobs.AwaitsVerification(state, site.View, site.Branches)
-            && !RestartJobs.IsDue(state, site.View, site.Branches);
+            && !RestartJobs.IsDue(state, site.View, site.Branches)
+            && !EarlierCopyJobs.IsDue(state, site.View, site.Branches);
         if (isIdle && !isAwaited && reader.IsQuiet(site))
             return false;
         var facts = reader.Read(site, clock) with { IsFetching = _load.IsFetching, IsDecoding = _load.IsDecoding };
@@ -122,7 +123,7 @@ internal sealed class SavingWorker(
 
     void AddLoad(SavingJob job)
     {
-        _load.IsFetching |= job is SavingJob.Fetch;
+        _load.IsFetching |= job is SavingJob.Fetch or SavingJob.Search;
         _load.IsDecoding |= job is SavingJob.Advance { Step: RecordingStep.Decode };
     }
 

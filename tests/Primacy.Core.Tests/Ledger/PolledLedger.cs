@@ -6,9 +6,9 @@ using Primacy.Topology;
 namespace Primacy.Ledger;
 
 /// <summary>The ledger of the members a, b and c, fed by polls as the service feeds it.</summary>
-sealed class PolledLedger
+sealed class PolledLedger(bool inPods = false)
 {
-    readonly PollingSequence _cluster = new("a,b,c");
+    readonly PollingSequence _cluster = new("a,b,c") { InPods = inPods };
     PrimarySuccession _succession = PrimarySuccession.None;
     EquatableArray<Incident> _incidents;
 

@@ -47,7 +47,8 @@ sealed class ModelExecutor(SavingHistory history)
         {
             SavingJob.Record record => Record(record),
             SavingJob.Retain or SavingJob.KeepSegment => () => State.Attempts[job].IsStopping ? JobResult.Done : null,
-            SavingJob.Verify or SavingJob.Inspect => () => history.IsUnlucky(4) ? Failed : JobResult.Done,
+            SavingJob.Verify or SavingJob.Inspect or SavingJob.Search => () =>
+                history.IsUnlucky(4) ? Failed : JobResult.Done,
             SavingJob.Fetch fetch => () => history.IsUnlucky(4) ? Failed : Fetch(fetch, facts),
             SavingJob.Advance advance => Advance(advance, facts),
             _ => List(),

@@ -19,6 +19,8 @@ sealed class PollingSequence(string instances)
     /// <summary>Replaces the default policy for the following polls.</summary>
     public IncidentPolicy? IncidentPolicy { get; set; }
 
+    public bool InPods { get; init; }
+
     public ClusterState State { get; private set; } = ClusterState.Initial;
 
     /// <summary>Returns the step of the next poll, half a second later, after applying these lines.</summary>
@@ -32,7 +34,7 @@ sealed class PollingSequence(string instances)
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
         var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now));
-        var policy = _settings.Policy with { Incidents = IncidentPolicy ?? _settings.Policy.Incidents };
+        var policy = _settings.Policy with { Incidents = IncidentPolicy ?? _settings.Policy.Incidents, InPods = InPods };
         var step = ClusterStateMachine.Confirm("orders", _cluster.Declared, State, seen, Now, policy);
         State = step.State;
         return step;

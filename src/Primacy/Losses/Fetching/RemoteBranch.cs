@@ -33,6 +33,32 @@ internal sealed record RemoteBranch(
             : null;
     }
 
+    /// <summary>Returns the branch of the newest segment in each kept directory, unless that is older.</summary>
+    /// <param name="ageMax">The age of a segment when the server started.</param>
+    public static async Task<List<RemoteBranch>> ListKeptAsync(
+        MemberFiles files,
+        SystemIdentifier system,
+        TimeSpan ageMax
+    )
+    {
+        List<RemoteBranch> kept = [];
+        foreach (var place in await files.ListKeptAsync())
+        {
+            var timelines =
+                from file in await files.ListAsync(place)
+                where file.Value <= ageMax
+                select WalSegmentWriter.ParseTimeline(file.Key)?.Value;
+            if (
+                timelines.Max() is { } timeline
+                && await OpenAsync(files, place, system, new(timeline)) is { } branch
+                // That excludes the segments of another database system.
+                && await branch.HasWalAfterAsync(default)
+            )
+                kept.Add(branch);
+        }
+        return kept;
+    }
+
     /// <summary>Returns the name of the segment that contains a position.</summary>
     public string NameOf(Lsn position) => WalSegmentWriter.GetFileNameIn(Lineage, position, Files.SegmentBytes);
 

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using Primacy.Ledger;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Saving;
@@ -33,8 +32,8 @@ internal sealed partial class RestartInspector(LossRegistry losses, IServerLooku
             await using var files = await MemberFiles.OpenAsync(cluster, instance.Connection, stop);
             if (files is null)
                 return JobResult.Done;
-            var kept = await ListKeptAsync(files, state.System, unseen);
-            losses.Change(view.Cluster, ledger => ledger.AddKept(standby, kept));
+            var kept = await RemoteBranch.ListKeptAsync(files, state.System, unseen);
+            losses.Change(view.Cluster, ledger => ledger.AddKept(standby, kept.Select(one => one.Lineage)));
             if (await ReadRewindAsync(files) is var (age, checkpoint) && age <= unseen)
                 losses.Change(view.Cluster, ledger => ledger.AddRewind(standby, start - age, checkpoint));
             return JobResult.Done;
@@ -43,27 +42,6 @@ internal sealed partial class RestartInspector(LossRegistry losses, IServerLooku
         {
             return new(JobOutcome.Failed, ConnectionErrors.Describe(fault));
         }
-    }
-
-    /// <summary>Returns the history of the newest segment in each kept directory, unless that is older.</summary>
-    static async Task<List<Lineage>> ListKeptAsync(MemberFiles files, SystemIdentifier system, TimeSpan ageMax)
-    {
-        List<Lineage> kept = [];
-        foreach (var place in await files.ListKeptAsync())
-        {
-            var timelines =
-                from file in await files.ListAsync(place)
-                where file.Value <= ageMax
-                select WalSegmentWriter.ParseTimeline(file.Key)?.Value;
-            if (
-                timelines.Max() is { } timeline
-                && await RemoteBranch.OpenAsync(files, place, system, new(timeline)) is { } branch
-                // That excludes the segments of another database system.
-                && await branch.HasWalAfterAsync(default)
-            )
-                kept.Add(branch.Lineage);
-        }
-        return kept;
     }
 
     /// <summary>pg_rewind writes a label only if the server had diverged, and the next start renames it.</summary>
