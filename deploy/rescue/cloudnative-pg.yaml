@@ -394,7 +394,7 @@ data:
         if [ "$occasion" = rewind ]; then incoming=$(count_incoming "$1" "$(find_real psql)" 4); fi
         # Before a promotion, the fork will be near the standbys' position.
         if copy_segments "${fork:-$reached}"; then
-            say "saved the WAL in $out. Primacy reads it after the rejoin, and alerts if commits were lost."
+            say "saved the WAL in $out. Primacy's service reads it there, and alerts if commits were lost."
             if [ "$occasion" = start ] && is_lossless "$@" 2>/dev/null; then
                 echo "$system $fork" >"$directory/lossless"
             fi
@@ -457,6 +457,16 @@ data:
         keep_within $restart_seconds start "$@"
     )
 
+    # Makes Bitnami's script join the primary $1, which the hosts $2 name.
+    join_primary() {
+        # The fork is known now, and shows whether the copy has lost commits. The copy itself is done and reported.
+        restart_seconds=10
+        before_start 2>/dev/null
+        # The script would start a second primary if one partner still named the old one, or if none answered.
+        export REPMGR_PARTNER_NODES="$2" REPMGR_PRIMARY_HOST="$1"
+        rm -f "${POSTGRESQL_VOLUME_DIR:-/bitnami/postgresql}/lock/master.lock"
+    }
+
     # Makes $scratch a configuration directory, whose files Patroni merges. Spilo has removed the variables that could set
     # the hook, and PGDATA.
     configure_patroni() (
@@ -496,12 +506,7 @@ data:
             started=$(date +%s)
             mark "$scratch/proof" installed
             before_start
-            if partners=$(sh "${0%/*}/guard" "$started") && [ -n "$partners" ]; then
-                # The fork is known now, and shows whether the copy has lost commits.
-                before_start
-                # Bitnami's script starts a second primary if one of its partners still names the old one.
-                export REPMGR_PARTNER_NODES="$partners"
-            fi
+            if found=$(sh "${0%/*}/guard" "$started") && [ -n "$found" ]; then join_primary "${found% *}" "${found#* }"; fi
             shift
             exec "$@"
             ;;

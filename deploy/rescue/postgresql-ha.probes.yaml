@@ -1,7 +1,7 @@
 # Values for Bitnami's chart postgresql-ha, from version 16.3.0 on. About a minute into a split, its own probes restart
 # the primary that has the clients, which may then erase its data. These probes only check that the server answers, and
 # leave a split to Primacy. See docs/design/fences.md.
-# This file has the chart's default timing. 'primacy hooks install CLUSTER' prints the probes with yours.
+# 'primacy hooks install CLUSTER' prints these probes with the timing of your release.
 #
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.probes.yaml
 postgresql:

@@ -5,7 +5,8 @@
 #
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
 #
-# The first time, these values RESTART THE DATABASE PODS. A later version of this file restarts none.
+# The first time, these values RESTART THE DATABASE PODS. A later version of this file restarts none, unless you have
+# set initdbScriptsCM.
 postgresql:
   # Any change of this command restarts the database pods of every user. The scripts are in a ConfigMap instead.
   command:
@@ -38,12 +39,12 @@ postgresql:
       # It only reads from the other pods. See docs/design/kubernetes.md.
       #
       # Usage: guard STARTED, with the time of the container's start in seconds since 1970.
-      # If there is a new primary, it prints the hosts that name it, and exits with 0. Otherwise the pod starts as without
-      # the guard. The names of WAL files are plain words.
+      # If there is a primary to join, it prints that server's name and the hosts that name it, and exits with 0. Otherwise
+      # the pod starts as without the guard. The names of WAL files are plain words.
       # shellcheck disable=SC2010
       started=$1
-      # The chart's liveness probe ends the container 80 seconds after its start at the earliest.
-      limit_seconds=45
+      # The chart's liveness probe ends the container 65 seconds after its start at the earliest, and the clone needs time.
+      limit_seconds=35
       answer_seconds=4
 
       export LC_ALL=C PGUSER="${REPMGR_USERNAME:-repmgr}" PGPORT="${REPMGR_PORT_NUMBER:-5432}"
@@ -51,6 +52,8 @@ postgresql:
       export PGPASSWORD="${REPMGR_PASSWORD:-$(cat "${REPMGR_PASSWORD_FILE:-/dev/null}")}"
 
       elapsed() { echo $(($(date +%s) - started)); }
+
+      list_partners() { echo "$REPMGR_PARTNER_NODES" | tr ',;' '  '; }
 
       start_as_before() {
           echo "primacy: guard: $*" >&2
@@ -64,12 +67,13 @@ postgresql:
       }
 
       # Prints one line about the member $1, or none if it does not answer or belongs to another cluster:
-      #   fenced NAME                    a read-only primary, which Primacy has stopped
-      #   successor TIMELINE NAME HOST   the primary NAME on a later timeline, or a standby of it
-      #   promoting                      a standby whose promotion may have begun
-      #   elector ADDRESS AGE QUORUM     our standby. Its repmgrd reached us AGE seconds ago, and needs QUORUM standbys
-      #   voter ADDRESS                  our standby, which counts for that quorum, but whose repmgrd is stopped or paused
-      #   other                          any other member
+      #   fenced NAME                          a read-only primary, which Primacy has stopped
+      #   successor TIMELINE NAME HOST FORK    the primary NAME, which has left our timeline at FORK, or a standby of it
+      #   promoting REPLAYED                   a standby whose promotion may have begun
+      #   elector REPLAYED ADDRESS AGE QUORUM  our standby. Its repmgrd reached us AGE seconds ago, and needs QUORUM standbys
+      #   voter REPLAYED ADDRESS               our standby, which counts for that quorum. Its repmgrd is stopped or paused
+      #   other                                any other member
+      # FORK and REPLAYED are positions in the WAL, in bytes.
       ask() {
           timeout $answer_seconds psql -XAtw -d "host=$(echo "$1" | sed 's/:/ port=/')" \
               -v host="$1" -v self="$REPMGR_NODE_NAME" -v system="$system" -v timeline="$timeline" 2>/dev/null <<'END'
@@ -87,17 +91,22 @@ postgresql:
                  -- repmgr needs a majority of the standbys and witnesses. A witness has no name among the partners.
                  (SELECT count(*) / 2 + 1 - count(*) FILTER (WHERE type = 'witness')
                     FROM repmgr.nodes WHERE type <> 'primary' AND active) AS quorum,
+                 pg_last_wal_replay_lsn() - '0/0' AS replayed,
                  concat(inet_server_addr(), ':', inet_server_port()) AS address
            WHERE (pg_control_system()).system_identifier::text = :'system'
       )
       SELECT CASE WHEN NOT is_standby AND current_setting('default_transaction_read_only')::bool THEN concat('fenced ', named)
-                  WHEN timeline > :timeline AND named <> :'self' THEN concat_ws(' ', 'successor', timeline, named, :'host')
+                  WHEN timeline > :timeline AND named <> :'self' THEN concat_ws(' ', 'successor', timeline, named, :'host',
+                      coalesce(substring(pg_read_file(format('pg_wal/%s.history', upper(lpad(to_hex(timeline), 8, '0'))),
+                                                      0, 1048576, true)
+                                         FROM '(?n)^' || :timeline || '[[:space:]]+([0-9A-F/]+)')::pg_lsn - '0/0', 0))
                   -- repmgr registers the new primary a moment after its promotion.
-                  WHEN timeline > :timeline AND NOT is_standby THEN 'promoting'
+                  WHEN timeline > :timeline AND NOT is_standby THEN 'promoting 0'
                   WHEN NOT is_standby OR named IS DISTINCT FROM :'self' THEN 'other'
-                  WHEN elects AND replays THEN 'promoting'
-                  WHEN elects THEN concat_ws(' ', 'elector', address, greatest(repmgr.get_upstream_last_seen(), 0), quorum)
-                  ELSE 'voter ' || address END
+                  WHEN elects AND replays THEN 'promoting ' || replayed
+                  WHEN elects
+                      THEN concat_ws(' ', 'elector', replayed, address, greatest(repmgr.get_upstream_last_seen(), 0), quorum)
+                  ELSE concat_ws(' ', 'voter', replayed, address) END
         FROM member;
       END
       }
@@ -105,7 +114,7 @@ postgresql:
       # Asks all members at the same time. DNS may remember for 30 seconds that a pod had no name before it was ready, so
       # this also asks the addresses of the headless Service.
       ask_members() (
-          for name in $(echo "$REPMGR_PARTNER_NODES" | tr ',;' '  '); do ask "$name" & done
+          for name in $(list_partners); do ask "$name" & done
           service=${REPMGR_NODE_NETWORK_NAME#*.}
           for address in $(timeout 2 getent ahostsv4 "$service" 2>/dev/null | cut -d ' ' -f 1 | sort -u); do
               ask "$address" &
@@ -123,39 +132,56 @@ postgresql:
           done
       }
 
+      # Succeeds if our standbys have followed us beyond the fork of the primary $1. An election chooses the standby with the
+      # most WAL, so that primary is from an earlier split, in which this server may have had the clients.
+      has_diverged_standby() {
+          fork=$(list successor 3,5 | grep "^$1 " | cut -d ' ' -f 2 | sort -n | tail -n 1)
+          replayed=$(list 'promoting|elector|voter' 2 | sort -n | tail -n 1)
+          [ "${replayed:-0}" -gt "$fork" ]
+      }
+
       # Succeeds if DNS does not even know the name that every Kubernetes has. getent exits with 2, and timeout with 124.
       is_dns_down() {
           [ -n "$KUBERNETES_SERVICE_HOST" ] || return
-          timeout 2 getent hosts kubernetes.default >/dev/null 2>&1
+          timeout 2 getent ahosts kubernetes.default.svc >/dev/null 2>&1
           case $? in 2 | 124) true ;; *) false ;; esac
       }
 
       # Sets $reason to why no new primary can be expected from the standbys that elect; empty if one can.
       judge_election() {
           # This server has been down for at least as long as the guard has run, and no election works without DNS.
-          age=$(list elector 3 | sort -n | head -n 1)
+          age=$(list elector 4 | sort -n | head -n 1)
           [ "$age" -ge "$now" ] || age=$now
           [ -z "$dns_down_at" ] || age=$((now - dns_down_at))
-          if [ "$usual_seconds" -gt $limit_seconds ] && [ $((now + usual_seconds - age)) -gt $limit_seconds ]; then
+          # A wait that ends just before the promotion would cause the split, so the election must fit with a reserve.
+          latest=$((limit_seconds - 10))
+          if [ "$usual_seconds" -gt $latest ] && [ $((now + usual_seconds - age)) -gt $latest ]; then
               # The earlier this server starts, the more certain the standbys are to reconnect before their election.
               reason='the standbys wait longer for this server than the guard may wait for them'
           elif [ "$age" -gt "$longest_seconds" ]; then
               reason='the election of a new primary is overdue'
           elif [ "$age" -gt "$usual_seconds" ] &&
-              [ "$(list 'elector|voter' 2 | sort -u | wc -l)" -lt "$(list elector 4 | sort -n | head -n 1)" ]; then
+              [ "$(list 'elector|voter' 3 | sort -u | wc -l)" -lt "$(list elector 5 | sort -n | head -n 1)" ]; then
               reason='too few standbys are running to elect a new primary'
           fi
       }
 
       [ -f "$PGDATA/global/pg_control" ] || start_as_before 'starting at once, because this pod has no data yet'
-      [ ! -e "$PGDATA/standby.signal" ] || start_as_before 'starting at once, because this server is a standby'
+      [ -e "$PGDATA/standby.signal" ] && is_standby=true || is_standby=false
+      # Bitnami's script makes the first pod a primary if no partner answers, even if that pod has been a standby. So this
+      # one standby needs the guard too, as after a restart of all pods. It runs no repmgrd yet, so no election misses it.
+      is_first_of_several() {
+          [ "${REPMGR_PRIMARY_HOST:-none}" = "$REPMGR_NODE_NETWORK_NAME" ] && [ "$(list_partners | wc -w)" -gt 1 ]
+      }
+      ! $is_standby || is_first_of_several || start_as_before 'starting at once, because this server is a standby'
       [ "$(read_setting failover "${REPMGR_FAILOVER:-automatic}")" = automatic ] && is_automatic=true || is_automatic=false
       system=$(pg_controldata "$PGDATA" 2>/dev/null | sed -n 's/^Database system identifier: *//p')
       segment=$(ls "$PGDATA/pg_wal" 2>/dev/null | grep -Ex '[0-9A-F]{24}' | sort | tail -n 1)
       if [ -z "$system" ] || [ -z "$segment" ]; then
           start_as_before "starting at once, because the control file or the WAL in $PGDATA cannot be read"
       fi
-      timeline=$((0x${segment%????????????????}))
+      # A standby may join a primary on any timeline.
+      if $is_standby; then timeline=0; else timeline=$((0x${segment%????????????????})); fi
 
       attempts=$(read_setting reconnect_attempts "${REPMGR_RECONNECT_ATTEMPTS:-3}")
       interval=$(read_setting reconnect_interval "${REPMGR_RECONNECT_INTERVAL:-5}")
@@ -170,12 +196,16 @@ postgresql:
           answers=$(ask_members)
           now=$(elapsed) successor=$(find_successor) reason=''
           if [ -n "$successor" ]; then
-              echo "primacy: guard: joining the new primary $successor, after $now s" >&2
+              ! has_diverged_standby "$successor" ||
+                  start_as_before "starting after $now s, because a standby of this server has WAL that $successor lacks"
+              $is_standby && kind=primary || kind='new primary'
+              echo "primacy: guard: joining the $kind $successor, after $now s" >&2
+              printf '%s ' "$successor.${REPMGR_NODE_NETWORK_NAME#*.}"
               list successor 3,4 | while read -r name host; do [ "$name" != "$successor" ] || printf %s, "$host"; done
               exit 0
           elif [ -z "$answers" ]; then
               # Without DNS, no client finds this server either, and the election begins when DNS returns.
-              if is_dns_down; then dns_down_at=$(elapsed); else reason='no other pod answers'; fi
+              if is_dns_down; then dns_down_at=$(elapsed); else $is_standby || reason='no other pod answers'; fi
           elif [ -n "$(list promoting 1)" ]; then
               :
           elif $is_automatic && [ -n "$(list elector 1)" ]; then
@@ -187,7 +217,7 @@ postgresql:
           if [ -n "$reason" ] && [ -n "$last_reason" ]; then start_as_before "starting after $now s, because $reason"; fi
           last_reason=$reason
           [ "$(elapsed)" -lt $limit_seconds ] ||
-              start_as_before "starting after $(elapsed) s, because the guard may not wait longer for a new primary"
+              start_as_before "starting after $(elapsed) s, because the guard may not wait longer for a primary to join"
           sleep 0.5
       done
     keep-wal: |
@@ -550,7 +580,7 @@ postgresql:
           if [ "$occasion" = rewind ]; then incoming=$(count_incoming "$1" "$(find_real psql)" 4); fi
           # Before a promotion, the fork will be near the standbys' position.
           if copy_segments "${fork:-$reached}"; then
-              say "saved the WAL in $out. Primacy reads it after the rejoin, and alerts if commits were lost."
+              say "saved the WAL in $out. Primacy's service reads it there, and alerts if commits were lost."
               if [ "$occasion" = start ] && is_lossless "$@" 2>/dev/null; then
                   echo "$system $fork" >"$directory/lossless"
               fi
@@ -613,6 +643,16 @@ postgresql:
           keep_within $restart_seconds start "$@"
       )
 
+      # Makes Bitnami's script join the primary $1, which the hosts $2 name.
+      join_primary() {
+          # The fork is known now, and shows whether the copy has lost commits. The copy itself is done and reported.
+          restart_seconds=10
+          before_start 2>/dev/null
+          # The script would start a second primary if one partner still named the old one, or if none answered.
+          export REPMGR_PARTNER_NODES="$2" REPMGR_PRIMARY_HOST="$1"
+          rm -f "${POSTGRESQL_VOLUME_DIR:-/bitnami/postgresql}/lock/master.lock"
+      }
+
       # Makes $scratch a configuration directory, whose files Patroni merges. Spilo has removed the variables that could set
       # the hook, and PGDATA.
       configure_patroni() (
@@ -652,12 +692,7 @@ postgresql:
               started=$(date +%s)
               mark "$scratch/proof" installed
               before_start
-              if partners=$(sh "${0%/*}/guard" "$started") && [ -n "$partners" ]; then
-                  # The fork is known now, and shows whether the copy has lost commits.
-                  before_start
-                  # Bitnami's script starts a second primary if one of its partners still names the old one.
-                  export REPMGR_PARTNER_NODES="$partners"
-              fi
+              if found=$(sh "${0%/*}/guard" "$started") && [ -n "$found" ]; then join_primary "${found% *}" "${found#* }"; fi
               shift
               exec "$@"
               ;;

@@ -23,6 +23,11 @@ internal static class EarlierCopyJobs
     public static bool IsDue(SavingState state, ClusterView view, BranchTracker branches) =>
         List(view, branches).Any(job => state.Attempts.GetValueOrDefault(job)?.Outcome is not JobOutcome.Done);
 
+    /// <summary>A role that has never changed dates from the first observation of its member.</summary>
+    static bool IsNew(ClusterView view) =>
+        view.Members.Any(one => one.LastKnown is { RoleChanged: false })
+        && view.Members.All(one => one.LastKnown is not { } known || view.At - known.RoleSince <= WatchedMax);
+
     static IEnumerable<SavingJob.Search> List(ClusterView view, BranchTracker branches)
     {
         if (
@@ -30,8 +35,7 @@ internal static class EarlierCopyJobs
             || branches.Branches is not [_]
             || RevertJobs.FindPrimary(view, branches) is not { } primary
             || Lineage.Of(view, primary) is null
-            // The longest known role shows for how long Primacy has watched at least.
-            || view.At - view.Members.Min(one => one.LastKnown?.RoleSince) > WatchedMax
+            || !IsNew(view)
         )
             return [];
         return from member in view.Members

@@ -49,6 +49,11 @@ public sealed class EarlierCopyJobsTests
         _cluster.Poll();
 
         Assert.Empty(Search(JobOutcome.Done));
+
+        _cluster.Poll("a refused", "b primary tl=2 lsn=0/6000");
+        _cluster.Poll("a standby of=b", "lineage b tl=2 from=1@0/5400");
+
+        Assert.Empty(Search(JobOutcome.Done));
     }
 
     /// <summary>Runs some steps, ends each search at once, and returns the members that were searched.</summary>
