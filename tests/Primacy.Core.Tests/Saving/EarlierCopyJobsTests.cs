@@ -62,7 +62,13 @@ public sealed class EarlierCopyJobsTests
         List<string> searched = [];
         for (var steps = 0; steps < 3; steps++, _clock += TimeSpan.FromSeconds(0.5))
         {
-            var facts = new SavingFacts(_cluster.View, _cluster.Branches, _cluster.Ledger, new(true, null, true, false), _clock);
+            var facts = new SavingFacts(
+                _cluster.View,
+                _cluster.Branches,
+                _cluster.Ledger,
+                new(true, null, true, false),
+                _clock
+            );
             var step = SavingStateMachine.Step(_state, facts);
             _state = step.State;
             if (step.Started.OfType<SavingJob.Search>().SingleOrDefault() is not { } job)

@@ -34,7 +34,11 @@ sealed class PollingSequence(string instances)
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
         var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now));
-        var policy = _settings.Policy with { Incidents = IncidentPolicy ?? _settings.Policy.Incidents, InPods = InPods };
+        var policy = _settings.Policy with
+        {
+            Incidents = IncidentPolicy ?? _settings.Policy.Incidents,
+            InPods = InPods,
+        };
         var step = ClusterStateMachine.Confirm("orders", _cluster.Declared, State, seen, Now, policy);
         State = step.State;
         return step;

@@ -49,6 +49,14 @@ internal sealed class KubernetesNode : IAsyncDisposable
     /// <summary>Returns where a file of the node's /var/log is on this machine.</summary>
     public string LogPath(string name) => Path.Combine(Directory, "state/var/log", name);
 
+    /// <summary>Returns the complete lines in the logs of the pods whose NAMESPACE_NAME_UID matches a pattern.</summary>
+    public IEnumerable<string> ReadLogs(string pods) =>
+        from pod in System.IO.Directory.GetDirectories(LogPath("pods"), pods)
+        from file in System.IO.Directory.GetFiles(pod, "*.log", SearchOption.AllDirectories)
+        where File.Exists(file)
+        from line in File.ReadAllText(file).Split('\n')[..^1]
+        select line;
+
     /// <summary>Runs a command on the node, in the repository, and returns its output.</summary>
     public async Task<string> RunAsync(params string[] command)
     {

@@ -16,14 +16,11 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     const string Write = "INSERT INTO orders (mark) VALUES (0)";
     const string Addresses = "--output=jsonpath={..podIP}";
 
-    /// <summary>The ports from which the pods of the database connect, as set in release.yaml.</summary>
+    /// <summary>The ports from which the pods of the database connect, as set in the chart.</summary>
     const string MemberPorts = "20000-29999";
 
-    static readonly string[] Pods = [.. Enumerable.Range(0, 3).Select(n => $"orders-postgresql-ha-postgresql-{n}")];
-    static readonly TimeSpan Deadline = TimeSpan.FromMinutes(6);
     static readonly TimeSpan PartitionTime = TimeSpan.FromSeconds(150);
     static readonly TimeSpan RouterSilence = TimeSpan.FromSeconds(4);
-    static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The time after a fence in which pgpool may still read from the fenced side.</summary>
     static readonly TimeSpan MoveTime = TimeSpan.FromSeconds(10);
@@ -31,8 +28,11 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     /// <summary>The log's words for a fence before a plan, and within one.</summary>
     static readonly string[] FenceTexts = ["repair.fence", "fence (sql), is done", "fence (pod), is done"];
 
-    readonly ApplicationLog _application = new(node.LogPath("application"));
     string _url = "";
+
+    public DatabaseRelease Database => field ??= new(node, () => Log().Select(line => line.Text));
+
+    static string[] Pods => DatabaseRelease.Pods;
 
     static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
@@ -41,24 +41,26 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     /// <summary>Installs Primacy as the guide does, and the database while Primacy watches.</summary>
     public async Task InstallAsync()
     {
-        await Task.WhenAll(
-            node.RunAsync("eng/node/image", "primacy", Path.GetDirectoryName(program)!),
-            node.RunAsync("eng/node/image", "postgresql-ha"),
-            node.RunAsync("kubectl", "create", "namespace", "shop")
-        );
+        await Database.LoadImageAsync();
+        await InstallServiceAsync();
+        await Database.ApplyAsync();
+        await WaitUntilWholeAsync();
+    }
+
+    public async Task InstallServiceAsync()
+    {
+        await node.RunAsync("eng/node/image", "primacy", Path.GetDirectoryName(program)!);
         await node.RunAsync([
             .. "helm install primacy deploy/helm/primacy --namespace primacy --create-namespace --set".Split(' '),
             "image.repository=localhost/primacy,image.tag=local,"
                 + "discovery.namespaces={shop},discovery.readSecrets=true,repair.mode=protect,"
                 + "repair.sequenceGap=auto,repair.maxLostTransactions=unlimited",
         ]);
-        await KubectlAsync("apply", "--filename", "eng/node/postgresql-ha/release.yaml");
         await File.WriteAllTextAsync(
             TokenFile,
             await ReadAsync("secret/primacy-approver", ".data.token | base64decode")
         );
         _url = $"http://{await ReadAsync("service/primacy", ".spec.clusterIP")}:9432";
-        await WaitUntilWholeAsync();
 
         Task<string> ReadAsync(string name, string field) =>
             node.RunAsync("kubectl", "--namespace", "primacy", "get", name, $"--output=go-template={{{{{field}}}}}");
@@ -75,11 +77,14 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public async Task<ReleaseRound?> KillAsync(TimeSpan startTime)
     {
         var start = await BeginAsync();
-        await KillAndHoldAsync(await FindPrimaryAsync());
+        await Database.KillAndHoldAsync(await Database.FindPrimaryAsync());
         await Task.Delay(startTime, TimeProvider.System);
-        ReleaseHold();
+        Database.Unmark(DatabaseRelease.StartHold);
         var released = Now;
-        await UntilAsync(() => Find(Split, start) is not null || Now - released > TimeSpan.FromSeconds(30), "a split");
+        await Database.UntilAsync(
+            () => Find(Split, start) is not null || Now - released > TimeSpan.FromSeconds(30),
+            "a split"
+        );
         if (Find(Split, start) is not null)
             return await JudgeAsync(start);
         await WaitUntilWholeAsync();
@@ -93,7 +98,7 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public async Task<ReleaseRound> PartitionAsync(bool isSilent)
     {
         var start = await BeginAsync();
-        await CutAsync(await FindPrimaryAsync(), isSilent);
+        await CutAsync(await Database.FindPrimaryAsync(), isSilent);
         var round = await JudgeAsync(start);
         await node.RunAsync("nft", "delete table ip split");
         return round;
@@ -103,7 +108,12 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public async Task<ReleaseRound> LastingPartitionAsync()
     {
         var start = await BeginAsync();
-        var primary = await KubectlAsync("get", "pod", await FindPrimaryAsync(), "--output=jsonpath={..podIP}");
+        var primary = await Database.KubectlAsync(
+            "get",
+            "pod",
+            await Database.FindPrimaryAsync(),
+            "--output=jsonpath={..podIP}"
+        );
         await AddRulesAsync(
             "split",
             $"ip saddr {primary} tcp sport {MemberPorts} drop",
@@ -120,10 +130,9 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     /// <summary>Causes a lasting partition in which a primary that is restarted comes back without its fence.</summary>
     public async Task<ReleaseRound> LoseFenceAsync()
     {
-        foreach (var marker in InAllVolumes("reset-settings"))
-            await File.WriteAllTextAsync(marker, "");
+        Database.Mark("reset-settings");
         var round = await LastingPartitionAsync();
-        Array.ForEach(InAllVolumes("reset-settings"), File.Delete);
+        Database.Unmark("reset-settings");
         return round;
     }
 
@@ -134,7 +143,13 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public async Task<ReleaseRound> DelayRouterAsync()
     {
         var primacy = await FindPrimacyAddressAsync();
-        var pgpool = await KubectlAsync("get", "pod", "--selector", "app.kubernetes.io/component=pgpool", Addresses);
+        var pgpool = await Database.KubectlAsync(
+            "get",
+            "pod",
+            "--selector",
+            "app.kubernetes.io/component=pgpool",
+            Addresses
+        );
         var round = LastingPartitionAsync();
         using var timer = new PeriodicTimer(RouterSilence, TimeProvider.System);
         for (var end = Now + PartitionTime; Now < end; await timer.WaitForNextTickAsync())
@@ -155,14 +170,14 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     {
         var start = await BeginAsync();
         var former = await FailOverWithLossAsync(start);
-        await UntilAsync(
+        await Database.UntilAsync(
             async () =>
-                (await TrySqlAsync(Pods.First(pod => pod != former), Write)).IsSuccess
-                || (await TrySqlAsync(Pods.Last(pod => pod != former), Write)).IsSuccess,
+                (await Database.TrySqlAsync(Pods.First(pod => pod != former), Write)).IsSuccess
+                || (await Database.TrySqlAsync(Pods.Last(pod => pod != former), Write)).IsSuccess,
             "a commit on a successor"
         );
-        ReleaseHold();
-        await UntilAsync(() => Find(Split, start) is not null, "a split");
+        Database.Unmark(DatabaseRelease.StartHold);
+        await Database.UntilAsync(() => Find(Split, start) is not null, "a split");
         await node.RunAsync("nft", "delete table ip split");
         return await JudgeAsync(start, recover);
     }
@@ -173,23 +188,26 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         var start = await BeginAsync();
         var former = await FailOverWithLossAsync(start);
         var left = Now;
-        await UntilAsync(() => MovePgpoolAsync("leave"), "pgpool leaves the old primary");
-        await UntilAsync(() => _application.HasServedAll(left), "the clients use the new primary");
+        await Database.UntilAsync(() => MovePgpoolAsync("leave"), "pgpool leaves the old primary");
+        await Database.UntilAsync(() => Database.Application.HasServedAll(left), "the clients use the new primary");
         // Otherwise the fence would usually come before pgpool's return. The server must be unreachable: if it refused
         // connections, Primacy would take it for stopped, and move pgpool away again before any client has written.
-        var (primacy, hidden) = (await FindPrimacyAddressAsync(), await KubectlAsync("get", "pod", former, Addresses));
+        var (primacy, hidden) = (
+            await FindPrimacyAddressAsync(),
+            await Database.KubectlAsync("get", "pod", former, Addresses)
+        );
         await AddRulesAsync("hide", $"ip saddr {primacy} ip daddr {hidden} reject with icmp host-unreachable");
-        ReleaseHold();
-        await UntilAsync(TryReturnAsync, "pgpool returns to the old primary, and a client commits there");
+        Database.Unmark(DatabaseRelease.StartHold);
+        await Database.UntilAsync(TryReturnAsync, "pgpool returns to the old primary, and a client commits there");
         await node.RunAsync("nft", "delete table ip hide");
-        await UntilAsync(() => Find(Split, start) is not null, "a split");
+        await Database.UntilAsync(() => Find(Split, start) is not null, "a split");
         await node.RunAsync("nft", "delete table ip split");
         var round = await JudgeAsync(start);
         // The deletion of the pod would also make pgpool leave it, so the clients have to commit before that.
         var (fenced, deleted) = (Find("Primacy has fenced", start), Find("fence (pod), starts", start));
-        return _application.Commits(start).Any(one => one.At > fenced && one.At < deleted)
+        return Database.Application.Commits(start).Any(one => one.At > fenced && one.At < deleted)
             ? round
-            : throw Failure("No client has committed between the fence and the deletion of the pod.");
+            : throw Database.Failure("No client has committed between the fence and the deletion of the pod.");
 
         // An accepted request proves nothing: pgpool chooses again if its probe attaches a standby or restarts it.
         async Task<bool> TryReturnAsync()
@@ -197,7 +215,10 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
             if (!await MovePgpoolAsync("return"))
                 return false;
             var returned = Now;
-            await UntilAsync(() => _application.Commits(returned) is not [], "a commit after pgpool's return");
+            await Database.UntilAsync(
+                () => Database.Application.Commits(returned) is not [],
+                "a commit after pgpool's return"
+            );
             return await FindLastCommitAsync() > returned;
         }
 
@@ -208,14 +229,14 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         }
 
         async Task<DateTimeOffset> FindLastCommitAsync() =>
-            ApplicationLog.TimeOf(ApplicationLog.Number(await SqlAsync(former, "SELECT max(mark) FROM orders")));
+            ApplicationLog.TimeOf(
+                ApplicationLog.Number(await Database.SqlAsync(former, "SELECT max(mark) FROM orders"))
+            );
     }
 
     /// <summary>Returns the lines of Primacy's log since a time.</summary>
     public IEnumerable<(DateTimeOffset At, string Text)> Log(DateTimeOffset since = default) =>
-        from pod in Directory.GetDirectories(node.LogPath("pods"), "primacy_*")
-        from file in Directory.GetFiles(pod, "*.log", SearchOption.AllDirectories)
-        from line in ReadLines(file)
+        from line in node.ReadLogs("primacy_*")
         let fields = line.Split(' ', 4)
         let at = DateTimeOffset.Parse(fields[0], CultureInfo.InvariantCulture)
         where at >= since
@@ -235,27 +256,22 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     /// <summary>Returns the old primary, which has rows that no standby has got. Its start is held.</summary>
     async Task<string> FailOverWithLossAsync(DateTimeOffset start)
     {
-        var former = await FindPrimaryAsync();
-        var senders = await SqlAsync(former, "SELECT pid FROM pg_stat_replication");
-        await KubectlAsync(["exec", former, "--", "kill", "-STOP", .. senders.Split('\n')]);
-        var frozen = Now;
-        await UntilAsync(() => _application.Commits(frozen) is not [], "a commit that no standby gets");
-        await KillAndHoldAsync(former);
+        var former = await Database.FindPrimaryAsync();
+        await Database.LagAsync(former);
+        await Database.KillAndHoldAsync(former);
         // However late the next container asks its partners, it does not learn of the successor.
         await CutAsync(former, isSilent: false);
-        await UntilAsync(() => Find("took over from", start) is not null, "a failover");
+        await Database.UntilAsync(() => Find("took over from", start) is not null, "a failover");
         return former;
     }
 
     Task<string> FindPrimacyAddressAsync() =>
         node.RunAsync("kubectl", "--namespace", "primacy", "get", "pod", "primacy-0", Addresses);
 
-    async Task WaitUntilWholeAsync()
+    public async Task WaitUntilWholeAsync()
     {
-        var since = Now;
-        await UntilAsync(() => HasWholeCommit(since), "a commit with two standbys");
-        await KubectlAsync("wait", "--for", "condition=Ready", "pod", "--all", "--timeout", "5m");
-        await UntilAsync(
+        await Database.WaitUntilWholeAsync();
+        await Database.UntilAsync(
             async () =>
                 await node.TryRunAsync("busybox", "wget", "-qO-", $"{_url}/api/v1/clusters/{Cluster}")
                     is { IsSuccess: true } page
@@ -266,27 +282,30 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
 
     async Task<ReleaseRound> JudgeAsync(DateTimeOffset start, Func<Task>? recover = null)
     {
-        await UntilAsync(() => Find("repair.end", start) is not null, "the end of a repair");
+        await Database.UntilAsync(() => Find("repair.end", start) is not null, "the end of a repair");
         var ended = Find("repair.end", start)!.Value;
         if (Find("verify, is done", start) is null)
-            throw Failure("The repair was not verified.");
-        await UntilAsync(() => HasWholeCommit(ended), "a commit after the repair");
+            throw Database.Failure("The repair was not verified.");
+        await Database.UntilAsync(() => Database.HasWholeCommit(ended), "a commit after the repair");
         return await MeasureAsync(start, Find("fence (pod), is done", start)!.Value, recover);
     }
 
     /// <param name="brokenAt">A time at which the cluster was not whole yet.</param>
     async Task<ReleaseRound> MeasureAsync(DateTimeOffset start, DateTimeOffset brokenAt, Func<Task>? recover = null)
     {
-        var split = Find(Split, start) ?? throw Failure("No split was reported.");
-        var fenced = FenceTexts.Min(text => Find(text, start)) ?? throw Failure("No fence was reported.");
+        var split = Find(Split, start) ?? throw Database.Failure("No split was reported.");
+        var fenced = FenceTexts.Min(text => Find(text, start)) ?? throw Database.Failure("No fence was reported.");
         var whole = Later(Now, fenced + MoveTime);
-        await UntilAsync(() => _application.HasServedAll(whole), "an answer for each client");
-        var commits = _application.Commits(start);
-        var missing = (await CountRowsAsync()).Where(row => row.Count == 0).Select(row => row.Mark).ToHashSet();
+        await Database.UntilAsync(() => Database.Application.HasServedAll(whole), "an answer for each client");
+        var commits = Database.Application.Commits(start);
+        var missing = (await Database.CountRowsAsync())
+            .Where(row => row.Count == 0)
+            .Select(row => row.Mark)
+            .ToHashSet();
         var moved = Later(fenced + MoveTime, commits.First(one => one.At > fenced && !missing.Contains(one.Mark)).At);
-        var staleReads = _application.CountStaleReads(moved, missing);
+        var staleReads = Database.Application.CountStaleReads(moved, missing);
         await (recover ?? RecoverAsync)();
-        var rows = await CountRowsAsync();
+        var rows = await Database.CountRowsAsync();
         DateTimeOffset[] times = [start, .. commits.Select(one => one.At)];
         return new(
             commits.First(one => one.At > brokenAt && one.Standbys == 2).At - split,
@@ -300,39 +319,21 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
         static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
     }
 
-    /// <summary>Returns how often the primary has each row that was acknowledged in any round.</summary>
-    async Task<(long Mark, int Count)[]> CountRowsAsync()
-    {
-        var commits = _application.Commits();
-        var marks = await SqlAsync(await FindPrimaryAsync(), "SELECT mark FROM orders");
-        var counts = marks.Split('\n').CountBy(ApplicationLog.Number).ToDictionary();
-        return [.. commits.Select(one => (one.Mark, counts.GetValueOrDefault(one.Mark)))];
-    }
-
-    async Task RecoverAsync()
+    public async Task RecoverAsync()
     {
         const int NothingToMerge = 2;
         var result = await node.TryRunAsync(
             $"kubectl --namespace primacy exec primacy-0 -- primacy recover {Cluster} --yes".Split(' ')
         );
         if (result.ExitCode is not (0 or NothingToMerge))
-            throw Failure($"'recover' has failed: {result.StandardOutput}{result.StandardError}");
-    }
-
-    /// <summary>Returns the primary, and fails unless the two others stream.</summary>
-    async Task<string> FindPrimaryAsync()
-    {
-        const string Sql =
-            "SELECT CASE WHEN pg_is_in_recovery() THEN (SELECT status FROM pg_stat_wal_receiver) ELSE 'primary' END";
-        var roles = await Task.WhenAll(Pods.Select(pod => SqlAsync(pod, Sql)));
-        return roles.Order(StringComparer.Ordinal).ToArray() is ["primary", "streaming", "streaming"]
-            ? Pods[Array.IndexOf(roles, "primary")]
-            : throw Failure($"The pods are: {string.Join(", ", roles)}.");
+            throw Database.Failure($"'recover' has failed: {result.StandardOutput}{result.StandardError}");
     }
 
     async Task CutAsync(string primary, bool isSilent)
     {
-        var addresses = (await KubectlAsync(["get", "pod", .. Pods, "--output=jsonpath={..podIP}"])).Split(' ');
+        var addresses = (await Database.KubectlAsync(["get", "pod", .. Pods, "--output=jsonpath={..podIP}"])).Split(
+            ' '
+        );
         var own = addresses[Array.IndexOf(Pods, primary)];
         var others = $"{{ {string.Join(", ", addresses.Except([own]))} }}";
         var action = isSilent ? "drop" : "meta l4proto tcp reject with tcp reset";
@@ -351,56 +352,10 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
                 + string.Join("; ", rules.Select(rule => $"add rule ip {table} cut {rule}"))
         );
 
-    async Task KillAndHoldAsync(string pod)
-    {
-        await KubectlAsync("exec", pod, "--", "touch", "/volume/hold");
-        // The command may end with its container.
-        await node.TryRunAsync("kubectl", "--namespace", "shop", "exec", pod, "--", "kill", "-INT", "1");
-    }
-
-    void ReleaseHold() => Array.ForEach(InAllVolumes("hold"), File.Delete);
-
-    string[] InAllVolumes(string file) =>
-        [
-            .. Directory
-                .GetDirectories(Path.Combine(node.Directory, "state/volumes"))
-                .Select(volume => Path.Combine(volume, file)),
-        ];
-
-    bool HasWholeCommit(DateTimeOffset since) => _application.Commits(since).Any(one => one.Standbys == 2);
-
     DateTimeOffset? Find(string text, DateTimeOffset since) =>
         Log(since)
             .Where(line => line.Text.Contains(text, StringComparison.Ordinal))
             .Min(line => (DateTimeOffset?)line.At);
-
-    /// <summary>Leaves out a line that is still being written.</summary>
-    static string[] ReadLines(string file) => File.Exists(file) ? File.ReadAllText(file).Split('\n')[..^1] : [];
-
-    Task<string> KubectlAsync(params string[] arguments) =>
-        node.RunAsync(["kubectl", "--namespace", "shop", .. arguments]);
-
-    Task<string> SqlAsync(string pod, string sql) => node.RunAsync(Psql(pod, sql));
-
-    Task<CliWrap.Buffered.BufferedCommandResult> TrySqlAsync(string pod, string sql) =>
-        node.TryRunAsync(Psql(pod, sql));
-
-    static string[] Psql(string pod, string sql) =>
-        ["kubectl", "--namespace", "shop", "exec", pod, "--", "psql", "-h", "/tmp", "-Atc", sql];
-
-    Task UntilAsync(Func<bool> condition, string what) => UntilAsync(() => Task.FromResult(condition()), what);
-
-    async Task UntilAsync(Func<Task<bool>> condition, string what)
-    {
-        for (var end = Now + Deadline; !await condition(); await Task.Delay(Pause, TimeProvider.System))
-        {
-            if (Now > end)
-                throw Failure($"Waited {Deadline.TotalMinutes} min for: {what}.\n{await KubectlAsync("get", "pods")}");
-        }
-    }
-
-    InvalidOperationException Failure(string message) =>
-        new($"{message}\n{string.Join('\n', Log().TakeLast(100).Select(line => line.Text))}");
 }
 
 /// <summary>A split that has ended without a person.</summary>

@@ -14,15 +14,13 @@ namespace Primacy.Tests.Kubernetes;
 [Trait("Category", "Kubelet")]
 public sealed class RealNodeTests
 {
+    const string Values = "deploy/rescue/postgresql-ha.values.yaml";
+
     /// <summary>The splits share one installation, which takes as long as each of them.</summary>
     [Fact]
     public async Task Release_SplitByReturnAndByPartition_HealsWithoutOperator()
     {
-        ManagerLabs.SkipIfMissing(PeerKind.Repmgr);
-        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
-        if (await KubernetesNode.FindObstacleAsync(Repository.Root) is { } reason)
-            Assert.Skip(reason);
-        await using var node = await KubernetesNode.StartAsync(Repository.Root);
+        await using var node = await StartNodeAsync();
         var release = new ProtectedRelease(node, TestedProgram.Path);
 
         await release.InstallAsync();
@@ -30,6 +28,10 @@ public sealed class RealNodeTests
         Assert.DoesNotContain(release.Log(), line => Has(line.Text, "no-primary") || Has(line.Text, "cannot watch"));
         var found = await node.RunAsync("kubectl", "-n", "primacy", "exec", "primacy-0", "--", "primacy", "discover");
         Assert.Contains("orders-postgresql-ha-postgresql-2", found, StringComparison.Ordinal);
+        await release.Database.UntilAsync(
+            async () => Has(await release.PrimacyAsync("status"), "The guard is missing in"),
+            "status names the pods without the guard"
+        );
 
         var returned = await release.ReturnAsync(() => ReviewAsync(node));
 
@@ -49,8 +51,84 @@ public sealed class RealNodeTests
         );
         Assert.Equal(0, partitioned.Missing);
         Assert.True(partitioned.HasPassed, $"{partitioned}");
+    }
 
-        static bool Has(string line, string text) => line.Contains(text, StringComparison.Ordinal);
+    /// <summary>The race is that in which the other test gets its splits.</summary>
+    [Fact]
+    public async Task Values_WithoutTheService_PreventTheSplit_AndKeepTheCommitsForALaterService()
+    {
+        await using var node = await StartNodeAsync();
+        var release = new ProtectedRelease(node, TestedProgram.Path);
+        var database = release.Database;
+        await database.LoadImageAsync();
+        await database.ApplyAsync("--values", Values);
+        await database.WaitUntilWholeAsync();
+
+        var former = await RestartDuringElectionAsync(database);
+
+        var roles = await database.ReadRolesAsync();
+        Assert.Equal("streaming", roles[Array.IndexOf(DatabaseRelease.Pods, former)]);
+        Assert.Single(roles, "primary");
+        // On a slow machine, the liveness probe may end a container, so the line need not be in the newest one's log.
+        Assert.Contains(database.ReadLog(former), line => Has(line, "guard: joining the new primary"));
+
+        await release.InstallServiceAsync();
+        await release.WaitUntilWholeAsync();
+        Assert.Contains(await database.CountRowsAsync(), row => row.Count == 0);
+        await database.UntilAsync(
+            () => release.Log().Any(line => Has(line.Text, "lost-commits is firing")),
+            "the service finds the copy of the hook"
+        );
+        await release.RecoverAsync();
+
+        Assert.DoesNotContain(await database.CountRowsAsync(), row => row.Count != 1);
+        Assert.DoesNotContain("guard is missing", await release.PrimacyAsync("status"), StringComparison.Ordinal);
+
+        var template = await ReadTemplateAsync();
+        await database.ApplyAsync("--values", Values, "--set", "postgresql.initdbScripts.guard=exit 1");
+
+        Assert.Equal(template, await ReadTemplateAsync());
+
+        Task<string> ReadTemplateAsync() =>
+            database.KubectlAsync("get", "statefulset", "--output=jsonpath={..template}");
+    }
+
+    static bool Has(string line, string text) => line.Contains(text, StringComparison.Ordinal);
+
+    static async Task<KubernetesNode> StartNodeAsync()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Repmgr);
+        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
+        if (await KubernetesNode.FindObstacleAsync(Repository.Root) is { } reason)
+            Assert.Skip(reason);
+        return await KubernetesNode.StartAsync(Repository.Root);
+    }
+
+    /// <summary>
+    /// Restarts a primary whose standbys lag. Its container asks them before the promotion, and its server starts
+    /// after it. Returns its pod once that server has a role.
+    /// </summary>
+    static async Task<string> RestartDuringElectionAsync(DatabaseRelease database)
+    {
+        const string PromotionHold = "hold-promotion";
+        var former = await database.FindPrimaryAsync();
+        database.Mark(PromotionHold);
+        await database.LagAsync(former);
+        await database.KillAndHoldAsync(former);
+        await database.UntilAsync(
+            async () =>
+                (await database.TryInPodAsync(former, "sh", "-c", "ps | grep -q '/guar[d] '")).IsSuccess
+                || database.ReadLog(former).Any(line => Has(line, "starting as a primary again")),
+            "the next container waits in the guard, or has chosen its role"
+        );
+        database.Unmark(PromotionHold);
+        await database.UntilAsync(async () => (await database.ReadRolesAsync()).Contains("primary"), "a promotion");
+        database.Unmark(DatabaseRelease.StartHold);
+        await database.UntilAsync(
+            async () => (await database.ReadRolesAsync()).All(role => role is "primary" or "streaming"),
+            "all servers run"
+        );
+        return former;
     }
 
     /// <summary>Recovers by the manual's commands, which move the report and the decisions through kubectl.</summary>

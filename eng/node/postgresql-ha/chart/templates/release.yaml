@@ -1,5 +1,5 @@
 # Three replicas with repmgr behind pgpool, with the names, labels and probe timing of Bitnami's chart postgresql-ha, and
-# an application. Apply it in the namespace shop.
+# an application. Install it as the release orders in the namespace shop.
 apiVersion: v1
 kind: List
 items:
@@ -32,6 +32,10 @@ items:
         app.kubernetes.io/instance: orders
         app.kubernetes.io/component: pgpool
     spec: { selector: *pgpool, ports: [{ name: postgresql, port: 5432 }] }
+  - apiVersion: v1
+    kind: ConfigMap
+    metadata: { name: orders-postgresql-ha-postgresql-initdb-scripts }
+    data: {{- tpl (toYaml .Values.postgresql.initdbScripts) . | nindent 6 }}
   - apiVersion: apps/v1
     kind: StatefulSet
     metadata: { name: orders-postgresql-ha-postgresql, labels: *database }
@@ -50,9 +54,10 @@ items:
           containers:
             - name: postgresql
               image: localhost/postgresql-ha:local
-              command: [/database, start]
+              command: {{- tpl (toYaml .Values.postgresql.command) . | nindent 16 }}
+              args: {{- tpl (toYaml .Values.postgresql.args) . | nindent 16 }}
               lifecycle: { preStop: { exec: { command: [/database, stop] } } }
-              env: &logins
+              env:
                 - &user { name: POSTGRES_USER, value: test }
                 - &password
                   name: POSTGRES_PASSWORD
@@ -61,12 +66,26 @@ items:
                 - &repmgr
                   name: REPMGR_PASSWORD
                   valueFrom: { secretKeyRef: { name: orders-postgresql-ha-postgresql, key: repmgr-password } }
+                - { name: PGDATA, value: /volume/data }
+                - { name: REPMGR_NODE_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+                {{- $domain := "orders-postgresql-ha-postgresql-headless.shop.svc.cluster.local" }}
+                - { name: REPMGR_NODE_NETWORK_NAME, value: "$(REPMGR_NODE_NAME).{{ $domain }}" }
+                - name: REPMGR_PARTNER_NODES
+                  value: {{ range until 3 }}orders-postgresql-ha-postgresql-{{ . }}.{{ $domain }},{{ end }}
+                - { name: REPMGR_RECONNECT_ATTEMPTS, value: "2" }
+                - { name: REPMGR_RECONNECT_INTERVAL, value: "3" }
               ports: [{ name: postgresql, containerPort: 5432 }]
               livenessProbe:
                 { exec: { command: [/liveness-probe.sh] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 6 }
               readinessProbe:
                 { exec: { command: [/readiness-probe.sh] }, initialDelaySeconds: 5, timeoutSeconds: 5, failureThreshold: 6 }
-              volumeMounts: [{ name: data, mountPath: /volume }]
+              volumeMounts:
+                - { name: data, mountPath: /volume }
+                - { name: custom-init-scripts, mountPath: /docker-entrypoint-initdb.d/ }
+          volumes:
+            - name: custom-init-scripts
+              configMap:
+                name: {{ .Values.postgresql.initdbScriptsCM | default "orders-postgresql-ha-postgresql-initdb-scripts" }}
       volumeClaimTemplates:
         - metadata: { name: data }
           spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 8Gi } } }
@@ -103,7 +122,7 @@ items:
               ports: [{ name: postgresql, containerPort: 5432 }]
               livenessProbe: { exec: { command: [/check-pgpool] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 3 }
               readinessProbe:
-                exec: { command: [sh, -c, 'PGPASSWORD=$POSTGRES_PASSWORD psql -h /tmp -U test postgres -c "SELECT 1"'] }
+                exec: { command: [sh, -c, 'PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -U test postgres -c "SELECT 1"'] }
                 initialDelaySeconds: 5
                 periodSeconds: 5
                 timeoutSeconds: 5
@@ -119,6 +138,6 @@ items:
         - name: application
           image: localhost/postgresql-ha:local
           command: [/application, /log]
-          env: *logins
+          env: [*user, *password]
           securityContext: { runAsUser: 0 }
           volumeMounts: [{ name: log, mountPath: /log }]
