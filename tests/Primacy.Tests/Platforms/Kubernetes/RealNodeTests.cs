@@ -76,7 +76,7 @@ public sealed class RealNodeTests
         await release.WaitUntilWholeAsync();
         Assert.Contains(await database.CountRowsAsync(), row => row.Count == 0);
         await database.UntilAsync(
-            () => release.Log().Any(line => Has(line.Text, "lost-commits is firing")),
+            () => release.Log().Any(line => Has(line.Text, " missing on ")),
             "the service finds the copy of the hook"
         );
         await release.RecoverAsync();
