@@ -32,7 +32,7 @@ internal sealed record RepairEffect(
                 RepairAction.Export
                 or RepairAction.MoveSequences
                 or RepairAction.LeaveGap
-                or RepairAction.CorrectRouter
+                or RepairAction.MoveRouter
             );
 
     /// <summary>True if it ends with the proof that clients no longer commit.</summary>
@@ -67,11 +67,8 @@ internal enum RepairAction
     /// <summary>Completing and verifying a fence that was found on a server: it may have been interrupted.</summary>
     Confirm,
 
-    /// <summary>Moving a router that still sends clients to a fenced server.</summary>
+    /// <summary>Making pgpool leave a fenced side or, in pods, follow a failover that it has missed.</summary>
     MoveRouter,
-
-    /// <summary>Making the pgpools in pods leave a fenced side, or follow a failover that they have missed.</summary>
-    CorrectRouter,
 
     /// <summary>Ending the sessions whose commits a fence holds back.</summary>
     Hold,

@@ -231,9 +231,15 @@ internal static class RepairGate
             return effect.IsRequested || FenceRelease.FindReason(view, server, context) is not null
                 ? null
                 : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
-        if (action is RepairAction.CorrectRouter && view.Primaries.Count(one => !one.State!.IsFenced) > 1)
+        // On hosts, pgpool leaves a fenced server also while two others accept writes.
+        if (
+            action is RepairAction.MoveRouter
+            && view.Primaries.Any(one =>
+                !one.State!.IsFenced && one.Id != effect.Keep?.Instance && (context.Managers.InPods || one.Id == server)
+            )
+        )
             return Objection.Waiting(ObjectionCodes.Checking, "Another primary accepts writes.");
-        if (!effect.IsChangeOfFence && action is not RepairAction.CorrectRouter)
+        if (!effect.IsChangeOfFence && action is not RepairAction.MoveRouter)
             return null;
         if (effect.IsChangeOfFence && !IsDecision(action) && view[server]?.State is not { IsFenced: true })
             return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");

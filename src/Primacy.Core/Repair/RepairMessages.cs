@@ -33,10 +33,9 @@ internal static class RepairMessages
             ),
             RepairAction.UrgentFence or RepairAction.Fence => new(FenceAction, $"Fencing {server}. {effect.Reason}"),
             RepairAction.Lift => new(ReopenAction, $"Lifting the fence of {server}. {effect.Reason}"),
-            RepairAction.CorrectRouter => new(RouterAction, $"{effect.Reason} Moving it to {effect.Keep?.Instance}."),
+            RepairAction.MoveRouter => new(RouterAction, $"{effect.Reason} Moving it to {effect.Keep?.Instance}."),
             _ when last is not null => null,
             RepairAction.Confirm => new(FenceAction, $"Verifying the fence that was found on {server}."),
-            RepairAction.MoveRouter => new(FenceAction, $"pgpool still sends clients to {server}. Moving it."),
             RepairAction.Tighten => new(FenceAction, $"Clients still commit on {server}. Closing its databases."),
             RepairAction.MoveSequences => new(
                 SequencesAction,
@@ -66,12 +65,10 @@ internal static class RepairMessages
             _ when effect.Authority is RepairAuthority.StandingOrder => Ordered(result, order),
             RepairAction.UrgentFence or RepairAction.Fence => Fenced(result, view),
             RepairAction.Lift => Lifted(result, view),
-            RepairAction.CorrectRouter => Corrected(result, view),
+            RepairAction.MoveRouter => Moved(result, view),
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
-            RepairAction.MoveRouter when isDone => new(FenceAction, result.Text),
-            RepairAction.MoveRouter => new(FenceAction, result.Text, "Move pgpool by hand.", RepairPhase.ByHand),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
             _ => null,
         };
@@ -172,7 +169,7 @@ internal static class RepairMessages
     }
 
     /// <summary>A person is needed if writes still go to a fenced server. Other faults have their own alerts.</summary>
-    static RepairLogEntry Corrected(EffectResult result, ClusterView view)
+    static RepairLogEntry Moved(EffectResult result, ClusterView view)
     {
         var server = result.Effect.Server.Instance;
         var isCutOff =
@@ -183,7 +180,9 @@ internal static class RepairMessages
             ? new(
                 RouterAction,
                 $"pgpool sends writes to the fenced {server}, where they fail. {result.Text}",
-                $"pgpool leaves that server when it is rejoined. {Review(view.Cluster)}",
+                view.InPods
+                    ? $"pgpool leaves that server when it is rejoined. {Review(view.Cluster)}"
+                    : "Move pgpool by hand.",
                 RepairPhase.ByHand
             )
             : new(RouterAction, result.Text);

@@ -72,6 +72,11 @@ internal sealed record ServerRepair(RepairTarget Server)
     /// <summary>True if this process has tried to set or verify its fence, and has reported the result.</summary>
     public bool IsFenceTried => WasInPlan || Attempts.Any(one => one.Result.Effect.IsVerified);
 
+    /// <summary>True if pgpool was moved after the last attempt to set or verify its fence.</summary>
+    public bool IsMovedSinceFence =>
+        Attempts.LastOrDefault(one => one.Action is RepairAction.MoveRouter || one.Result.Effect.IsVerified)
+            is { Action: RepairAction.MoveRouter, Status: EffectStatus.Done };
+
     /// <summary>The last attempt of each action.</summary>
     public EquatableArray<Attempt> Attempts { get; init; }
 

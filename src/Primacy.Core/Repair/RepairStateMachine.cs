@@ -83,8 +83,8 @@ internal sealed class RepairStateMachine
             if (member.State is { IsFenced: false })
                 server = server.WithoutSavedRows();
             Advance(member, server.Server, PhaseOf(member, server));
-            if (Context.Managers.InPods && PhaseOf(member, server) is not (LoserPhase.Fencing or LoserPhase.Lifting))
-                CorrectRouters(member, server);
+            if (PhaseOf(member, server) is not (LoserPhase.Fencing or LoserPhase.Lifting))
+                MoveRouters(member, server);
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
         return new(new(_split, [.. _servers]) { Pending = [.. _pending] }, [.. _entries], [.. _effects]);
@@ -153,7 +153,8 @@ internal sealed class RepairStateMachine
     RepairEffect? FindConfirmation(Member member, ServerRepair server)
     {
         if (
-            server.IsFenceTried
+            // A move on hosts follows a fence that had to leave the sessions open.
+            (server.IsFenceTried && (Context.Managers.InPods || !server.IsMovedSinceFence))
             || member.State is not { } state
             || !FenceRelease.IsOwned(state)
             || IsUsedByRouter(server.Server)
@@ -171,32 +172,34 @@ internal sealed class RepairStateMachine
         var keep = FindOpenPrimary();
         // pgpool takes an ended session for a failure of its primary, so it has to leave first.
         if (IsUsedByRouter(hold.Server))
-        {
-            if (keep is not null && !IsInPlan(member.Id))
-                Begin(hold with { Action = RepairAction.MoveRouter, Keep = keep });
             return;
-        }
         if (tightens && keep is not null)
             Begin(hold with { Action = RepairAction.Tighten, Keep = keep });
         if (state.FenceSettings is not null)
             Begin(hold);
     }
 
-    /// <summary>Leads the pgpools in pods to the open primary. Reports from before a move do not count.</summary>
-    void CorrectRouters(Member member, ServerRepair server)
+    /// <summary>Leads pgpool to the open primary. Reports from before a move do not count.</summary>
+    void MoveRouters(Member member, ServerRepair server)
     {
         if (FindOpenPrimary() is not { } keep)
             return;
-        var last = server.Last(RepairAction.CorrectRouter) ?? server.LastFence;
+        var last = server.Last(RepairAction.MoveRouter) ?? server.LastFence;
         var movedAt = last is { Status: EffectStatus.Done } ? last.EndedAt : DateTimeOffset.MinValue;
         var reports = View.Evidence.ManagerReports.Where(report => report.At > movedAt);
-        var reason = member.State switch
+        var isFenced =
+            member.State is { Role: ServerRole.Primary, IsFenced: true } state && FenceRelease.IsOwned(state);
+        var reason = Context.Managers.InPods switch
         {
-            { Role: ServerRole.Primary, IsFenced: true } state
-                when FenceRelease.IsOwned(state)
+            // On hosts, the move is a step of the plan.
+            false when isFenced && !IsInPlan(member.Id) && IsUsedByRouter(server.Server) =>
+                $"pgpool still sends clients to {member.Id}.",
+            true
+                when isFenced
                     && reports.Any(one => RouterCorrection.UsesFencedSide(View, one, member, keep.Instance)) =>
                 $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
-            _ when Context.Rules.FencesFirst
+            true
+                when Context.Rules.FencesFirst
                     && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
                 "pgpool has not reported the new primary.",
             _ => null,
@@ -205,7 +208,7 @@ internal sealed class RepairStateMachine
         var isApproved = Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id;
         var authority = isApproved ? RepairAuthority.Approval : AuthorityOver(member);
         if (reason is not null)
-            Begin(new(RepairAction.CorrectRouter, authority, server.Server, keep) { Reason = reason });
+            Begin(new(RepairAction.MoveRouter, authority, server.Server, keep) { Reason = reason });
     }
 
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
@@ -398,7 +401,7 @@ internal sealed class RepairStateMachine
         var last = server.Last(effect.Action);
         // pgpool rejects a request while it handles another one.
         var isTolerated =
-            effect.Action is RepairAction.CorrectRouter
+            effect.Action is RepairAction.MoveRouter
                 ? last is null or { Status: EffectStatus.Done }
                 : last is null && IsFailedLiftOfStandby(result);
         var notified = last is { IsTolerated: false } ? last.Result : null;
@@ -426,8 +429,8 @@ internal sealed class RepairStateMachine
         && !(server.Last(RepairAction.Tighten)?.EndedAt >= hold.EndedAt);
 
     /// <summary>
-    /// Checks for a pgpool on a host; those in pods are left to <see cref="CorrectRouters"/>. A
-    /// report from before the last move of the router does not count.
+    /// Checks for a pgpool on a host that names a server as its primary. A report from before the last move of the
+    /// router does not count.
     /// </summary>
     bool IsUsedByRouter(RepairTarget server)
     {

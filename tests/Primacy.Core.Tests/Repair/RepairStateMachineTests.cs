@@ -48,6 +48,7 @@ public sealed class RepairStateMachineTests
 
         Assert.Equal([Export, MoveSequences], Step(Closed, routed));
         Assert.Equal([MoveRouter], Step(Closed with { Claims = [Pgpool with { CanBeMoved = true }] }, routed));
+        Assert.Equal([Confirm], Step(Closed with { Claims = [Pgpool with { CanBeMoved = true }] }, routed));
     }
 
     [Fact]

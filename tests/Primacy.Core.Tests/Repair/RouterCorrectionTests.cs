@@ -122,6 +122,6 @@ public sealed class RouterCorrectionTests
         var first = RepairStateMachine.Step(RepairState.Initial, inputs, Noon);
         inputs = inputs with { Results = [.. first.Effects.Select(one => new EffectResult(one, EffectStatus.Done))] };
         var second = RepairStateMachine.Step(first.State, inputs, Noon.AddSeconds(1));
-        return first.Effects.Concat(second.Effects).Any(one => one.Action is RepairAction.CorrectRouter);
+        return first.Effects.Concat(second.Effects).Any(one => one.Action is RepairAction.MoveRouter);
     }
 }

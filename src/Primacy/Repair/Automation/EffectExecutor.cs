@@ -50,13 +50,13 @@ internal sealed partial class EffectExecutor(
             return new(effect, Start(plan, objection) ? EffectStatus.Done : EffectStatus.Failed);
         return (effect.Action, effect.Keep, tools.Sequences) switch
         {
-            (RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, { } keep, _) => ResultOf(
+            (RepairAction.UrgentFence or RepairAction.Fence, { } keep, _) => ResultOf(
                 effect,
                 await FenceAsync(effect, keep, view, objection, stop)
             ),
-            (RepairAction.CorrectRouter, { } keep, _) => ResultOf(
+            (RepairAction.MoveRouter, { } keep, _) => ResultOf(
                 effect,
-                await CorrectRoutersAsync(server, keep, snapshot, objection, stop)
+                await MoveRoutersAsync(server, keep, snapshot, objection, stop)
             ),
             (RepairAction.Hold, _, _) => new(
                 effect,
@@ -121,7 +121,7 @@ internal sealed partial class EffectExecutor(
         }
     }
 
-    async Task<StepResult> CorrectRoutersAsync(
+    async Task<StepResult> MoveRoutersAsync(
         RepairTarget server,
         RepairTarget keep,
         ClusterSnapshot snapshot,
@@ -129,6 +129,8 @@ internal sealed partial class EffectExecutor(
         CancellationToken stop
     )
     {
+        if (!snapshot.View.InPods)
+            return await router.PointToAsync(snapshot.View, keep.Instance, objection, stop);
         var move = podRouter.CorrectAsync(snapshot.View, server, keep.Instance, objection, stop);
         var replacement = podRouter.ReplaceHangingAsync(move, snapshot.View, keep, BeforeDeletion, stop);
         await Task.WhenAll(move, replacement);

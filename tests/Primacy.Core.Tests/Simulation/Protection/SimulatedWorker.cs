@@ -172,11 +172,10 @@ sealed class SimulatedWorker : IWatchObserver
                 _running = new(effect.Server.Instance, IsAutomatic: true, IsVerifying: false);
                 Later(3000, () => EndPlan(RunPlan(effect, plan, server)));
                 return EffectStatus.Done;
-            case { Action: RepairAction.UrgentFence or RepairAction.Fence or RepairAction.MoveRouter, Keep: { } keep }:
+            case { Action: RepairAction.UrgentFence or RepairAction.Fence, Keep: { } keep }:
                 return Fence(server, Cluster[keep.Instance]);
-            case { Action: RepairAction.CorrectRouter, Keep: { } keep }:
-                Cluster.Target = Cluster[keep.Instance];
-                return EffectStatus.Done;
+            case { Action: RepairAction.MoveRouter, Keep: { } keep }:
+                return Move(Cluster[keep.Instance]);
             case { Action: RepairAction.Tighten }:
                 server.Fence = Cluster.CanClose ? SimulatedFence.Closed : server.Fence;
                 return Cluster.CanClose ? EffectStatus.Done : EffectStatus.Unavailable;
@@ -197,9 +196,12 @@ sealed class SimulatedWorker : IWatchObserver
         if (loser.Fence is SimulatedFence.None)
             loser.Fence = SimulatedFence.Settings;
         Cluster.Episode.AfterFence?.Invoke(loser);
-        if (Cluster.Stack is not SimulatedStack.Pgpool || Cluster.Target == keep)
-            return EffectStatus.Done;
-        if (Scheduler.Chance(0.6))
+        return Cluster.Stack is SimulatedStack.Pgpool ? Move(keep) : EffectStatus.Done;
+    }
+
+    EffectStatus Move(SimulatedServer keep)
+    {
+        if (Cluster.Stack is SimulatedStack.Pgpool && Cluster.Target != keep && Scheduler.Chance(0.6))
             return EffectStatus.Failed;
         Cluster.Target = keep;
         return EffectStatus.Done;
