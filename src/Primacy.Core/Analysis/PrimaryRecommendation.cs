@@ -179,7 +179,8 @@ internal sealed class PrimarySelection(
 
     /// <summary>
     /// While clients have committed nowhere, a router that cannot be moved decides with their next commit. To recommend
-    /// another primary than it uses would be taken back within seconds. In pods, a move is not tried in advance.
+    /// another primary than it uses would be taken back within seconds. In pods, a move is not tried in advance,
+    /// and a pgpool without a primary is not waited for: it is moved or replaced after the choice.
     /// </summary>
     PrimaryRecommendation? AwaitRouter(PrimaryRecommendation? lossless) =>
         lossless is PrimaryRecommendation.Keep { Instance: var keep }
@@ -187,7 +188,7 @@ internal sealed class PrimarySelection(
         && view.At - ManagerVotes.Since(candidates) < RouterMax
         && view.Evidence.ManagerReports.FirstOrDefault(report =>
             report.IsRouter
-            && (view.InPods || !report.CanBeMoved)
+            && (view.InPods ? !view.LeadsNowhere(report) : !report.CanBeMoved)
             && !(report.IsFresh(view.At) && view.IsNamedPrimary(report, keep))
         )
             is { } router

@@ -63,13 +63,13 @@ internal sealed class LoserEvidence(
 
     bool HasRepairBegun => view.Primaries.Any(one => one.State is { IsFenced: true });
 
-    /// <summary>True if no client has committed, and none can, because no pgpool in a pod answers.</summary>
+    /// <summary>True if no client has committed, and none can, because no pgpool in a pod leads to a primary.</summary>
     bool IsStalled =>
         context.Managers.InPods
         && keep.LosesNothing
         && !HasClientWork
         && view.Evidence.ManagerReports.Where(report => report.IsRouter).ToArray() is [_, ..] routers
-        && routers.All(report => report.Error is not null);
+        && routers.All(report => report.Error is not null || view.LeadsNowhere(report));
 
     /// <summary>Returns why the evidence does not allow the next action yet, or not at all; null if it does.</summary>
     public Objection? Check()

@@ -9,6 +9,8 @@ internal sealed record RepairContext(RepairMode Mode, RepairOptions Options)
 
     public ManagerStatement Managers { get; init; }
 
+    public PodStates Pods { get; init; }
+
     /// <summary>True if <c>repair: off</c> is set at the top of the configuration.</summary>
     public bool IsDisabled { get; init; }
 

@@ -24,16 +24,17 @@ internal sealed record RepairEffect(
     /// <summary>The client transactions that an export has to contain; null if they are not counted.</summary>
     public long? Commits { get; init; }
 
+    /// <summary>The pods of pgpool that it inspects or deletes.</summary>
+    public EquatableArray<string> Pods { get; init; }
+
     /// <summary>True if it sets, keeps or lifts a fence directly. A server gets one such change at a time.</summary>
     public bool IsChangeOfFence =>
         Plan is null
-        && Action
-            is not (
-                RepairAction.Export
-                or RepairAction.MoveSequences
-                or RepairAction.LeaveGap
-                or RepairAction.MoveRouter
-            );
+        && !IsAboutRouters
+        && Action is not (RepairAction.Export or RepairAction.MoveSequences or RepairAction.LeaveGap);
+
+    public bool IsAboutRouters =>
+        Action is RepairAction.MoveRouter or RepairAction.InspectRouter or RepairAction.ReplaceRouter;
 
     /// <summary>True if it ends with the proof that clients no longer commit.</summary>
     public bool IsVerified => IsChangeOfFence && Action is not (RepairAction.Hold or RepairAction.Lift);
@@ -70,6 +71,12 @@ internal enum RepairAction
     /// <summary>Making pgpool leave a fenced side or, in pods, follow a failover that it has missed.</summary>
     MoveRouter,
 
+    /// <summary>Asking pgpool and the primary whether a pod of pgpool serves clients. It changes nothing.</summary>
+    InspectRouter,
+
+    /// <summary>Deleting the pods of pgpool that serve no client.</summary>
+    ReplaceRouter,
+
     /// <summary>Ending the sessions whose commits a fence holds back.</summary>
     Hold,
 
@@ -98,7 +105,11 @@ internal enum RepairAuthority
 
 /// <summary>The end of an effect, which is an input of the next step.</summary>
 /// <param name="Text">The result, in sentences; empty if there is nothing to report.</param>
-internal sealed record EffectResult(RepairEffect Effect, EffectStatus Status, string Text = "");
+internal sealed record EffectResult(RepairEffect Effect, EffectStatus Status, string Text = "")
+{
+    /// <summary>The findings of <see cref="RepairAction.InspectRouter"/>.</summary>
+    public EquatableArray<RouterInspection> Inspections { get; init; }
+}
 
 /// <summary>The ways in which an effect ends.</summary>
 internal enum EffectStatus

@@ -224,6 +224,9 @@ internal static class RepairGate
             )
             : null;
 
+    static bool HasRecoveredRouter(RepairEffect effect, RepairContext context, ClusterView view) =>
+        context.Pods.Routers.Any(pod => effect.Pods.Contains(pod.Name) && !RouterReplacement.IsSuspect(view, pod));
+
     static Objection? CheckFence(RepairEffect effect, RepairContext context, ClusterView view)
     {
         var (server, action) = (effect.Server.Instance, effect.Action);
@@ -233,13 +236,15 @@ internal static class RepairGate
                 : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
         // On hosts, pgpool leaves a fenced server also while two others accept writes.
         if (
-            action is RepairAction.MoveRouter
+            effect.IsAboutRouters
             && view.Primaries.Any(one =>
                 !one.State!.IsFenced && one.Id != effect.Keep?.Instance && (context.Managers.InPods || one.Id == server)
             )
         )
             return Objection.Waiting(ObjectionCodes.Checking, "Another primary accepts writes.");
-        if (!effect.IsChangeOfFence && action is not RepairAction.MoveRouter)
+        if (action is RepairAction.ReplaceRouter && HasRecoveredRouter(effect, context, view))
+            return Objection.Waiting(ObjectionCodes.Checking, "pgpool serves clients again.");
+        if (!effect.IsChangeOfFence && !effect.IsAboutRouters)
             return null;
         if (effect.IsChangeOfFence && !IsDecision(action) && view[server]?.State is not { IsFenced: true })
             return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");

@@ -23,6 +23,8 @@ internal static class RepairMessages
     public static RepairLogEntry? Intent(RepairEffect effect, EffectResult? last)
     {
         var server = effect.Server.Instance;
+        if (effect.Action is RepairAction.ReplaceRouter)
+            return new(RouterAction, $"{effect.Reason} Deleting {string.Join(", ", effect.Pods)}.");
         if (effect.Plan is not null || last is { Status: not EffectStatus.Done })
             return null;
         return effect.Action switch
@@ -66,6 +68,7 @@ internal static class RepairMessages
             RepairAction.UrgentFence or RepairAction.Fence => Fenced(result, view),
             RepairAction.Lift => Lifted(result, view),
             RepairAction.MoveRouter => Moved(result, view),
+            RepairAction.ReplaceRouter => new(RouterAction, result.Text),
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
@@ -73,6 +76,18 @@ internal static class RepairMessages
             _ => null,
         };
     }
+
+    /// <param name="count">The attempts so far.</param>
+    /// <param name="last">The result of the last one.</param>
+    public static RepairLogEntry RouterStaysDown(int count, string reason, EffectResult? last) =>
+        new(
+            RouterAction,
+            last is { Status: not EffectStatus.Done }
+                ? $"{reason} Primacy could not delete its pod: {last.Text}"
+                : $"{reason} Primacy has replaced pgpool {count} times, which has not helped. It keeps trying, at growing intervals.",
+            "Read pgpool's log, and the events of its pod.",
+            RepairPhase.ByHand
+        );
 
     public static RepairLogEntry OrderEnded(StandingOrder order, string reason) =>
         new(OrderAction, $"The standing order has ended: {reason}") { EndedOrder = order };

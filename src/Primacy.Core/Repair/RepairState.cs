@@ -17,6 +17,8 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
     /// <summary>The effects that have begun, and whose results are missing.</summary>
     public EquatableArray<RepairEffect> Pending { get; init; }
 
+    public RouterReplacement Routers { get; init; } = new();
+
     /// <summary>
     /// Returns the member whose fence may show already, but is not verified yet; null if there is none.
     /// </summary>

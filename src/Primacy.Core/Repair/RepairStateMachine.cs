@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -30,11 +31,13 @@ internal sealed class RepairStateMachine
     readonly List<RepairEffect> _effects = [];
     readonly List<RepairLogEntry> _entries = [];
     FollowedSplit? _split;
+    RouterReplacement _routers;
 
     RepairStateMachine(RepairState state, RepairInputs inputs, DateTimeOffset now)
     {
         (_inputs, _now, _split) = (inputs, now, inputs.IsRearmed ? null : state.Split);
         (_servers, _pending) = ([.. state.Servers.Select(one => one.During(Context.Incident))], [.. state.Pending]);
+        _routers = state.Routers;
     }
 
     ClusterView View => _inputs.View;
@@ -45,11 +48,12 @@ internal sealed class RepairStateMachine
         new RepairStateMachine(state, inputs, now).Step();
 
     /// <summary>
-    /// Checks for a fence, a recent promotion, or a router that has missed one. Without them, a split and an order, a
-    /// step does nothing.
+    /// Checks for a fence, a recent promotion, or a router that has missed one or may serve no client. Without them, a
+    /// split and an order, a step does nothing.
     /// </summary>
-    public static bool HasWork(ClusterView view, RepairOptions options) =>
-        view.Members.Any(one =>
+    public static bool HasWork(ClusterView view, RepairOptions options, PodStates pods = default) =>
+        pods.Routers.Any(pod => RouterReplacement.IsSuspect(view, pod))
+        || view.Members.Any(one =>
             one.State is { } state
             && (
                 FenceRelease.IsOwned(state)
@@ -87,7 +91,12 @@ internal sealed class RepairStateMachine
                 MoveRouters(member, server);
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
-        return new(new(_split, [.. _servers]) { Pending = [.. _pending] }, [.. _entries], [.. _effects]);
+        ReplaceRouters();
+        return new(
+            new(_split, [.. _servers]) { Pending = [.. _pending], Routers = _routers },
+            [.. _entries],
+            [.. _effects]
+        );
     }
 
     LoserPhase PhaseOf(Member member, ServerRepair server)
@@ -204,11 +213,53 @@ internal sealed class RepairStateMachine
                 "pgpool has not reported the new primary.",
             _ => null,
         };
-        // A person's plan includes the move, also after they have vetoed the automatic one.
-        var isApproved = Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id;
-        var authority = isApproved ? RepairAuthority.Approval : AuthorityOver(member);
         if (reason is not null)
-            Begin(new(RepairAction.MoveRouter, authority, server.Server, keep) { Reason = reason });
+            Begin(new(RepairAction.MoveRouter, RouterAuthorityOver(member), server.Server, keep) { Reason = reason });
+    }
+
+    /// <summary>A person's plan includes pgpool, also after they have vetoed the automatic one.</summary>
+    RepairAuthority RouterAuthorityOver(Member member) =>
+        Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id
+            ? RepairAuthority.Approval
+            : AuthorityOver(member);
+
+    /// <summary>Replaces the pgpools in pods that serve no client: under protect, and in other modes after a fence.</summary>
+    void ReplaceRouters()
+    {
+        var primary = RouterCorrection.FindClearPrimary(View);
+        var keep = primary is null ? null : RepairCaseFinder.Target(View, primary);
+        _routers = _routers.Next(View, Context.Pods, keep, _now);
+        var fenced = View.Primaries.FirstOrDefault(one => one.State!.IsFenced && FenceRelease.IsOwned(one.State));
+        if (keep is null || _routers.IsIdle || (fenced is null && !Context.Rules.FencesFirst))
+            return;
+        var authority = fenced is null ? RepairAuthority.Automation : RouterAuthorityOver(fenced);
+        var server = RepairCaseFinder.TargetOnAnyTimeline(View, primary!);
+        RepairEffect inspection = new(RepairAction.InspectRouter, authority, server, keep)
+        {
+            Pods = _routers.FindUninspected(_now),
+        };
+        if (_routers.FindDue(View, Context.Pods, _now).ToArray() is not [_, ..] due)
+        {
+            if (inspection.Pods.Count > 0)
+                Begin(inspection);
+            return;
+        }
+        var reason = string.Join(' ', due.Select(one => one.Reason));
+        // Only an incident has receivers.
+        if (_routers.NeedsPerson && _inputs.Incidents.Any(one => one.Phase is IncidentPhase.Firing))
+        {
+            var last = Find(server).Last(RepairAction.ReplaceRouter)?.Result;
+            _entries.Add(RepairMessages.RouterStaysDown(_routers.Count, reason, last));
+            _routers = _routers with { IsNotified = true };
+        }
+        Begin(
+            inspection with
+            {
+                Action = RepairAction.ReplaceRouter,
+                Pods = [.. due.Select(one => one.Pod)],
+                Reason = reason,
+            }
+        );
     }
 
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
@@ -372,6 +423,7 @@ internal sealed class RepairStateMachine
         {
             RepairAction.Hold => TimeSpan.FromMilliseconds(50),
             RepairAction.Export => TimeSpan.Zero,
+            RepairAction.InspectRouter => TimeSpan.FromSeconds(1),
             RepairAction.Lift => UnseenTime,
             _ => TimeSpan.FromSeconds(2),
         };
@@ -397,6 +449,8 @@ internal sealed class RepairStateMachine
         }
         if (result.Status is EffectStatus.Withheld)
             return;
+        if (effect.Pods.Count > 0)
+            _routers = _routers.After(result, Context.Pods, _now);
         var server = Find(effect.Server);
         var last = server.Last(effect.Action);
         // pgpool rejects a request while it handles another one.

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Detectors;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -20,11 +21,7 @@ internal static class RouterCorrection
     /// </summary>
     public static bool HasMissedFailover(ClusterView view, ManagerReport report, Member primary)
     {
-        if (
-            !report.CanBeMoved
-            || view is not { Primaries: [var only], PossiblyWritablePrimaries: [] }
-            || only.Id != primary.Id
-        )
+        if (!report.CanBeMoved || view.Primaries is not [var only] || only.Id != primary.Id || HasRival(view, primary))
             return false;
         // A standby that Primacy cannot reach may have been promoted, too.
         if (view.Members.Where(view.IsUnreachable).Any(one => view.ReportsOn(one).Any(NamesPrimary)))
@@ -42,6 +39,24 @@ internal static class RouterCorrection
         static bool NamesPrimary((ManagerReport Report, ReportedMember Entry) one) =>
             one is { Report.IsRouter: true, Entry.Role: ServerRole.Primary };
     }
+
+    /// <summary>Returns the only primary that accepts writes; null if there is none, or may be another.</summary>
+    public static Member? FindClearPrimary(ClusterView view) =>
+        view.Primaries.Where(one => !one.State!.IsFenced).ToArray() is [var open] && !HasRival(view, open)
+            ? open
+            : null;
+
+    /// <summary>
+    /// Checks for a former primary that may still serve clients. One that has been silent to Primacy and to the
+    /// standbys since before the promotion does not count: it is frozen, or its node is down.
+    /// </summary>
+    static bool HasRival(ClusterView view, Member primary) =>
+        view.PossiblyWritablePrimaries.Any(former =>
+            former.IsShuttingDown
+            || !(former.KnownTimeline < primary.KnownTimeline)
+            || former.LastKnown!.SeenAt > primary.LastKnown!.RoleSince
+            || PrimaryUnreachable.IsHeardAfter(view, former.LastKnown.SeenAt)
+        );
 
     /// <summary>Checks whether a pgpool uses a fenced primary or its standbys, and can be made to leave them.</summary>
     public static bool UsesFencedSide(ClusterView view, ManagerReport report, Member fenced, InstanceId keep)

@@ -181,6 +181,13 @@ internal static class ManagerReports
     public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>
         report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance);
 
+    /// <summary>Checks for a router that accepts no clients, or has no primary to send them to.</summary>
+    public static bool LeadsNowhere(this ClusterView view, ManagerReport report) =>
+        report.AcceptsNoClients
+        || (
+            report.IsRouter && report.IsFresh(view.At) && report.Members.All(one => one.Role is not ServerRole.Primary)
+        );
+
     /// <summary>Returns the manager whose lock in Kubernetes a member holds; null if it holds none.</summary>
     public static string? FindLockManager(this ClusterView view, InstanceId holder) =>
         view

@@ -40,6 +40,18 @@ internal sealed partial class DiscoveryService(
 
     public EquatableArray<PgpoolAddress> FindPgpools(string cluster) => FindCluster(cluster)?.Pgpools ?? [];
 
+    public EquatableArray<ReadyMember> FindReadyMembers(string cluster) =>
+        Volatile.Read(ref _discovery) is { } discovery && Volatile.Read(ref _keys).TryGetValue(cluster, out var key)
+            ?
+            [
+                .. from found in discovery.Result.Clusters
+                where found.Key == key
+                from pod in found.Instances
+                where pod.ReadySince is not null
+                select new ReadyMember(new(pod.Name), pod.ReadySince!.Value),
+            ]
+            : [];
+
     /// <summary>The discovered clusters; empty until the first result.</summary>
     public EquatableArray<ClusterTarget> Clusters { get; private set; }
 

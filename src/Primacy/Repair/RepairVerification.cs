@@ -17,9 +17,16 @@ internal sealed class RepairVerification(
     TimeProvider time
 )
 {
+    /// <summary>Enough for a readiness probe, and for DNS to forget that the name was missing.</summary>
+    static readonly TimeSpan NameTime = TimeSpan.FromSeconds(45);
+
+    static readonly TimeSpan AttachInterval = TimeSpan.FromSeconds(1);
+
     readonly DateTimeOffset _since = time.GetUtcNow();
     long _checkedAt = time.GetTimestamp();
     DateTimeOffset? _incidentEndedAt;
+    DateTimeOffset? _firstAttachAt;
+    DateTimeOffset? _lastAttachAt;
     bool _wereServersWhole;
 
     /// <summary>What is still missing, one sentence each.</summary>
@@ -41,7 +48,9 @@ internal sealed class RepairVerification(
         if (routerPods is not null)
             Missing = [.. Missing, .. await routerPods.CheckAsync(snapshot.View, Missing.Count == 0, cancellation)];
         if (Missing.Count == 0)
-            return StepResult.Done(plan.Steps[^1].Effect + await AttachAsync(snapshot.View, cancellation));
+            return await AttachAsync(snapshot.View, cancellation) is { } attached
+                ? StepResult.Done(plan.Steps[^1].Effect + attached)
+                : null;
         if (PlanValidator.FindReversal(plan, snapshot.View) is { } reversal)
             return StepResult.Failed(reversal);
         if (PlanValidator.FindRelapse(plan, snapshot.View) is { } relapse)
@@ -63,22 +72,36 @@ internal sealed class RepairVerification(
         primary.LastKnown is { RoleChanged: true } known && known.RoleSince > _since;
 
     /// <summary>
-    /// Gives the router back the backends that moving it has detached. Returns the result after a space.
+    /// Gives the router back the backends that moving it has detached. Returns the result after a space; null while
+    /// the name of a new pod is not in DNS.
     /// </summary>
-    async Task<string> AttachAsync(ClusterView view, CancellationToken cancellation)
+    async Task<string?> AttachAsync(ClusterView view, CancellationToken cancellation)
     {
         var wasMoved = plan.Case.Pods is null
             ? plan.Steps.Any(step => step.Kind is PlanStepKind.MoveRouter)
             : view.Evidence.ManagerReports.Any(report => report.CanBeMoved);
         if (router is null || !wasMoved)
             return "";
-        var outcomes = "";
-        foreach (var standby in (plan.Case.Pods?.Members ?? []).Prepend(plan.Case.Loser))
+        if ((view.At - _lastAttachAt)?.Duration() < AttachInterval)
+            return null;
+        _lastAttachAt = view.At;
+        List<StepResult> results = [];
+        foreach (var standby in (plan.Case.Pods?.Members ?? []).Prepend(plan.Case.Loser).Select(one => one.Instance))
         {
-            if (view[standby.Instance]?.State is not null)
-                outcomes += $" {(await router.AttachAsync(view, standby.Instance, cancellation)).Outcome}";
+            if (view[standby]?.State is null)
+                continue;
+            results.Add(
+                routerPods?.IsReady(standby) is false
+                    ? new(false, $"The pod {standby} is not ready, so Primacy has not attached it in pgpool.")
+                    {
+                        IsPassing = true,
+                    }
+                    : await router.AttachAsync(view, standby, cancellation)
+            );
         }
-        return outcomes;
+        var waits =
+            results.Exists(one => one.IsPassing) && (view.At - (_firstAttachAt ??= view.At)).Duration() < NameTime;
+        return waits ? null : string.Concat(results.Select(one => $" {one.Outcome}"));
     }
 
     async Task<string?> FindBreachAsync(ClusterSnapshot snapshot, CancellationToken cancellation)

@@ -75,6 +75,22 @@ internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? disc
     public EquatableArray<PgpoolAddress> FindPgpools(string cluster) =>
         FindCluster(cluster) is { Managers.Pgpools.Count: > 0 } ? discovery?.FindPgpools(cluster) ?? [] : [];
 
+    /// <summary>Returns the state of the pods of a cluster that has discovered pgpools; for others it is empty.</summary>
+    public PodStates FindPodStates(string cluster) =>
+        FindPgpools(cluster) is { Count: > 0 } pgpools
+            ? new(
+                [
+                    .. pgpools.Select(one => new RouterPod(
+                        one.Pod,
+                        $"{one.Address}:{one.Port}",
+                        one.IsReady,
+                        one.CreatedAt
+                    )),
+                ],
+                discovery!.FindReadyMembers(cluster)
+            )
+            : default;
+
     /// <summary>
     /// Returns the connection settings of a server; null if it is no longer monitored at its address.
     /// </summary>
@@ -112,4 +128,6 @@ internal interface IPodDiscovery
     PodName? FindPod(string cluster, InstanceId instance);
 
     EquatableArray<PgpoolAddress> FindPgpools(string cluster) => [];
+
+    EquatableArray<ReadyMember> FindReadyMembers(string cluster) => [];
 }

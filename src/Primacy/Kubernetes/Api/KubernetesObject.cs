@@ -165,6 +165,9 @@ internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
     /// <summary>True if the kubelet reports that the pod is not ready, or has not started it yet.</summary>
     public bool IsNotReady { get; init; }
 
+    /// <summary>The time at which it became ready; null while it is not.</summary>
+    public DateTimeOffset? ReadySince { get; init; }
+
     /// <summary>True if all containers have terminated for good, as in the pod of a finished job.</summary>
     public bool IsCompleted { get; init; }
 

@@ -65,6 +65,9 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
             IsNotReady = raw.Status?.Conditions?.Find(one => one.Type is "Ready") is { } ready
                 ? ready.Status is not "True"
                 : raw.Status?.Phase is "Pending" && raw.Status.PodIp is null,
+            ReadySince = raw
+                .Status?.Conditions?.Find(one => one is { Type: "Ready", Status: "True" })
+                ?.LastTransitionTime,
             IsCompleted = raw.Status?.Phase is "Succeeded" or "Failed",
             Ports = Ports(raw.Spec),
             Pcp = ReadPcp(raw.Spec),

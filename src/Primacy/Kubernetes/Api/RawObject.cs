@@ -75,7 +75,7 @@ internal sealed record RawObject
 
     internal sealed record SecretVolume(string? SecretName);
 
-    internal sealed record Condition(string? Type, string? Status, string? Reason);
+    internal sealed record Condition(string? Type, string? Status, string? Reason, DateTimeOffset? LastTransitionTime);
 
     internal sealed record Port(string? Name, int? ContainerPort);
 

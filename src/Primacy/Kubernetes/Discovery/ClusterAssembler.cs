@@ -138,6 +138,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                 {
                     Pod = pod.Name,
                     IsReady = !pod.IsNotReady,
+                    CreatedAt = pod.Meta.CreatedAt,
                 },
             ],
             Secrets = preset.GetSecrets(key.Name, StatefulSets),
@@ -162,6 +163,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                 Address = pod.Address,
                 DnsName = pod.DnsName,
                 CreatedAt = pod.Meta.CreatedAt,
+                ReadySince = pod.IsTerminating ? null : pod.ReadySince,
                 StatefulSet = pod.Meta.Owner is { Kind: "StatefulSet", Name: var name } ? name : null,
             })
             .ToDictionary(instance => instance.Name);

@@ -67,6 +67,9 @@ internal sealed record DiscoveredInstance(string Name, int Port)
     /// <summary>The creation of the pod; null while there is none.</summary>
     public DateTimeOffset? CreatedAt { get; init; }
 
+    /// <summary>The time since which a headless Service publishes its name; null while the pod is not ready.</summary>
+    public DateTimeOffset? ReadySince { get; init; }
+
     /// <summary>The StatefulSet that controls the pod; null if another controller does.</summary>
     public string? StatefulSet { get; init; }
 }
@@ -110,4 +113,6 @@ internal sealed record PgpoolAddress(string Address, int Port)
 
     /// <summary>True if its Service sends clients there.</summary>
     public bool IsReady { get; init; }
+
+    public DateTimeOffset? CreatedAt { get; init; }
 }

@@ -56,7 +56,17 @@ internal sealed partial class EffectExecutor(
             ),
             (RepairAction.MoveRouter, { } keep, _) => ResultOf(
                 effect,
-                await MoveRoutersAsync(server, keep, snapshot, objection, stop)
+                view.InPods
+                    ? await podRouter.CorrectAsync(view, server, keep.Instance, objection, stop)
+                    : await router.PointToAsync(view, keep.Instance, objection, stop)
+            ),
+            (RepairAction.InspectRouter, { } keep, _) => new(effect, EffectStatus.Done)
+            {
+                Inspections = [.. await podRouter.InspectAsync(view, keep, effect.Pods, stop)],
+            },
+            (RepairAction.ReplaceRouter, { } keep, _) => ResultOf(
+                effect,
+                await podRouter.ReplaceAsync(keep, effect.Pods, objection, stop)
             ),
             (RepairAction.Hold, _, _) => new(
                 effect,
@@ -118,30 +128,6 @@ internal sealed partial class EffectExecutor(
         {
             var moved = await router.PointToAsync(view, keep.Instance, objection, stop);
             return moved with { IsDone = moved.IsDone || !isUsed };
-        }
-    }
-
-    async Task<StepResult> MoveRoutersAsync(
-        RepairTarget server,
-        RepairTarget keep,
-        ClusterSnapshot snapshot,
-        ObjectionCheck objection,
-        CancellationToken stop
-    )
-    {
-        if (!snapshot.View.InPods)
-            return await router.PointToAsync(snapshot.View, keep.Instance, objection, stop);
-        var move = podRouter.CorrectAsync(snapshot.View, server, keep.Instance, objection, stop);
-        var replacement = podRouter.ReplaceHangingAsync(move, snapshot.View, keep, BeforeDeletion, stop);
-        await Task.WhenAll(move, replacement);
-        return StepResult.OfAll([await move, .. await replacement]);
-
-        string? BeforeDeletion(string intent)
-        {
-            var reason = objection();
-            if (reason is null)
-                log.Write(snapshot, new RepairLogEntry(RepairMessages.RouterAction, intent));
-            return reason;
         }
     }
 

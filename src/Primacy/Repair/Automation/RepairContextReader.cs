@@ -8,6 +8,7 @@ namespace Primacy.Repair.Automation;
 /// <summary>Collects the circumstances that <see cref="RepairGate"/> needs. It decides and starts nothing.</summary>
 internal sealed class RepairContextReader(
     SnapshotFeed feed,
+    ServerLookup lookup,
     RepairCoordinator repairs,
     RepairLog log,
     ActiveMutes mutes,
@@ -47,6 +48,7 @@ internal sealed class RepairContextReader(
         var windows = mutes.Mutes.Recurring.Select(one => one.Newest(now)).Concat(mutes.Mutes.Windows);
         return ReadRuns(cluster) with
         {
+            Pods = lookup.FindPodStates(cluster),
             IsViewOutdated = timeouts.IsOutdated(snapshot.View, time),
             IsInMaintenance = windows.Any(one => one?.Cluster == cluster && one.PhaseAt(now) is MutePhase.Active),
             Incident = incident?.Key,

@@ -173,11 +173,17 @@ internal sealed partial class RepairWorkers(
     }
 
     bool HasWork(ClusterOptions cluster, ClusterSnapshot snapshot) =>
-        _workers.GetValueOrDefault(cluster.Name)?.State is { Split: not null } or { Pending.Count: > 0 }
+        _workers.GetValueOrDefault(cluster.Name)?.State
+            is { Split: not null }
+                or { Pending.Count: > 0 }
+                or { Routers.IsIdle: false }
         || log.Instructions.GetValueOrDefault(cluster.Name)?.Order is not null
         || (
             cluster.Repair is not RepairMode.Observe
-            && (snapshot.FindSplit() is not null || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions))
+            && (
+                snapshot.FindSplit() is not null
+                || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions, lookup.FindPodStates(cluster.Name))
+            )
         );
 
     [LoggerMessage(Level = LogLevel.Error, Message = "{Cluster}: deciding about a repair failed unexpectedly")]

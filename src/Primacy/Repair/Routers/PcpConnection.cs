@@ -32,27 +32,34 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
     /// <summary>Reads all backends. Unlike <c>SHOW POOL_NODES</c>, this works while all are detached.</summary>
     public async Task<PcpBackend[]> ReadBackendsAsync(CancellationToken cancellation)
     {
-        await SendAsync('L', "", cancellation);
-        if (
-            await ExpectAsync('l', "CommandComplete", cancellation) is not [_, var text, ..]
-            || !byte.TryParse(text, CultureInfo.InvariantCulture, out var count)
-            || count > BackendsMax
-        )
-            throw UnknownProtocol();
-        var backends = new PcpBackend[count];
-        for (var id = 0; id < count; id++)
-        {
-            await SendAsync('I', $"{id}\0", cancellation);
-            var fields = Split(await ReceiveAsync('i', cancellation));
-            // From 4.3 on, the answer is a list with a beginning and an end.
-            if (fields is ["ArraySize", ..])
-            {
-                fields = await ExpectAsync('i', "NodeInfo", cancellation);
-                await ExpectAsync('i', "CommandComplete", cancellation);
-            }
-            backends[id] = ParseBackend(id, fields);
-        }
+        var backends = new PcpBackend[await CountBackendsAsync(cancellation)];
+        for (var id = 0; id < backends.Length; id++)
+            backends[id] = await ReadBackendAsync(id, cancellation);
         return backends;
+    }
+
+    public async Task<int> CountBackendsAsync(CancellationToken cancellation)
+    {
+        await SendAsync('L', "", cancellation);
+        return
+            await ExpectAsync('l', "CommandComplete", cancellation) is [_, var text, ..]
+            && byte.TryParse(text, CultureInfo.InvariantCulture, out var count)
+            && count <= BackendsMax
+            ? count
+            : throw UnknownProtocol();
+    }
+
+    public async Task<PcpBackend> ReadBackendAsync(int id, CancellationToken cancellation)
+    {
+        await SendAsync('I', $"{id}\0", cancellation);
+        var fields = Split(await ReceiveAsync('i', cancellation));
+        // From 4.3 on, the answer is a list with a beginning and an end.
+        if (fields is ["ArraySize", ..])
+        {
+            fields = await ExpectAsync('i', "NodeInfo", cancellation);
+            await ExpectAsync('i', "CommandComplete", cancellation);
+        }
+        return ParseBackend(id, fields);
     }
 
     /// <summary>Sends a request, which pgpool queues and carries out later.</summary>
@@ -77,6 +84,9 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
         && int.TryParse(port, CultureInfo.InvariantCulture, out var number)
         && rest.SkipWhile(field => !field.Contains('.') && !field.Contains("nan")).ElementAtOrDefault(1) is { } role
             ? new(id, UntrustedText.Sanitize(host), number, IsAttached: status is "1" or "2", IsPrimary: role is "2")
+            {
+                IsReachable = rest.FirstOrDefault(field => field is "up" or "down") is { } ping ? ping is "up" : null,
+            }
             : throw UnknownProtocol();
 
     async Task SendAsync(char type, string text, CancellationToken cancellation)
@@ -128,4 +138,11 @@ internal enum PcpRequest
 }
 
 /// <summary>A backend as pgpool sees it.</summary>
-internal sealed record PcpBackend(int Id, string Host, int Port, bool IsAttached, bool IsPrimary);
+internal sealed record PcpBackend(int Id, string Host, int Port, bool IsAttached, bool IsPrimary)
+{
+    /// <summary>True if pgpool has just resolved its name and reached it; null before 4.3, which does not try.</summary>
+    public bool? IsReachable { get; init; }
+
+    /// <summary>Returns a backend of which nothing is known, because pgpool still waits for its answer.</summary>
+    public static PcpBackend Silent(int id) => new(id, "", 0, false, false) { IsReachable = false };
+}

@@ -48,6 +48,9 @@ internal sealed class PgpoolPods(ServerLookup lookup, RepairTarget keep, Func<st
         return missing;
     }
 
+    /// <summary>Checks whether the headless Service publishes the name of a member.</summary>
+    public bool IsReady(InstanceId member) => lookup.FindPodStates(keep.Cluster).Members.Any(one => one.Id == member);
+
     /// <summary>Deletes a pod once. Returns why that was not done, or has failed.</summary>
     public async Task<string?> DeleteAsync(PgpoolAddress pgpool, string reason, CancellationToken cancellation)
     {

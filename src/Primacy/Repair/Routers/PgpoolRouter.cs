@@ -1,4 +1,6 @@
+using System.Collections.Concurrent;
 using Primacy.Evidence;
+using Primacy.Kubernetes.Discovery;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -24,6 +26,20 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     static readonly TimeSpan PodChangeTimeout = TimeSpan.FromSeconds(10);
 
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>A backend that pgpool has not reached within this time is frozen, or its node is down.</summary>
+    static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>The time in which pgpool restarts its processes after an attachment, and one second more.</summary>
+    static readonly TimeSpan RestartTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>An attachment that is older has ended, also on an overloaded host.</summary>
+    static readonly TimeSpan AttachmentMax = TimeSpan.FromSeconds(10);
+
+    static readonly TimeSpan LoginTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>The timestamps of the recent requests to attach a backend, by pgpool.</summary>
+    readonly ConcurrentDictionary<(string Host, int Port), long> _attachments = new();
 
     /// <summary>Logs in at every pgpool, and returns why that fails, as a sentence; null if it works.</summary>
     public async Task<string?> FindObstacleAsync(string cluster, CancellationToken cancellation)
@@ -68,11 +84,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         bool awaitsSearch = true
     ) => ChangeAllAsync(view, () => new PrimaryMove(view, primary, awaitsSearch).Next, objection, cancellation);
 
-    /// <summary>
-    /// Checks whether a pgpool has no primary, and has detached the right one. With search_primary_node_timeout = 0, it
-    /// then searches without end, and carries out no request.
-    /// </summary>
-    public async Task<bool> IsHangingAsync(
+    /// <summary>Reads whether a pgpool uses the right primary, and whether it can reach that.</summary>
+    public async Task<(RouterState State, bool? ReachesPrimary)> ReadStateAsync(
         ClusterView view,
         ConnectionSettings pgpool,
         InstanceId primary,
@@ -80,23 +93,48 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     )
     {
         if (lookup.FindCluster(view.Cluster) is not { Managers.Pcp: not null } cluster)
-            return false;
+            return (RouterState.Unknown, null);
         Backend[] backends = [];
         await UseAsync(cluster, pgpool, ReadAsync, cancellation);
-        return !HasPrimary(backends) && backends.Any(one => one.Member?.Id == primary && !one.State.IsAttached);
+        if (backends.FirstOrDefault(one => one.Member?.Id == primary)?.State is not { } found)
+            return (RouterState.Unknown, backends.Any(IsSilent) ? false : null);
+        var state = found switch
+        {
+            { IsAttached: true, IsPrimary: true } => RouterState.UsesPrimary,
+            { IsAttached: false } when !HasPrimary(backends) => RouterState.Hanging,
+            _ => RouterState.Elsewhere,
+        };
+        return (state, found.IsReachable);
 
         async Task ReadAsync(PcpConnection connection, CancellationToken deadline) =>
             backends = [
-                .. (await connection.ReadBackendsAsync(deadline)).Select(one => Identify(view, cluster.Managers, one)),
+                .. from one in await ReadApartAsync(cluster, pgpool, connection, [], deadline)
+                select Identify(view, cluster.Managers, one),
             ];
     }
 
-    /// <summary>Attaches a standby in every pgpool that has detached it.</summary>
-    public Task<StepResult> AttachAsync(ClusterView view, InstanceId standby, CancellationToken cancellation) =>
-        ChangeAllAsync(view, () => backends => NextForStandby(backends, standby), () => null, cancellation);
+    /// <summary>
+    /// Attaches a standby in every pgpool that has detached it. In pods, the failure is passing while a pgpool cannot
+    /// resolve its name: new sessions would fail, and pgpool would detach it again.
+    /// </summary>
+    public async Task<StepResult> AttachAsync(ClusterView view, InstanceId standby, CancellationToken cancellation)
+    {
+        var isEarly = false;
+        var result = await ChangeAllAsync(view, () => Next, () => null, cancellation);
+        return result with { IsPassing = isEarly };
 
-    static Change NextForStandby(Backend[] backends, InstanceId standby) =>
-        backends.FirstOrDefault(one => one.Member?.Id == standby) switch
+        Change Next(Backend[] backends)
+        {
+            var backend = backends.FirstOrDefault(one => one.Member?.Id == standby);
+            if (!view.InPods || backend?.State is not { IsAttached: false, IsReachable: false })
+                return NextForStandby(backends, backend, standby);
+            isEarly = true;
+            return Change.Failed($"cannot resolve or reach {standby}, so that was not attached");
+        }
+    }
+
+    static Change NextForStandby(Backend[] backends, Backend? backend, InstanceId standby) =>
+        backend switch
         {
             null => Change.Done($"has no backend for {standby}"),
             { State.IsAttached: true } => Change.Done($"has {standby} attached"),
@@ -104,8 +142,10 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             _ when !HasPrimary(backends) => Change.Failed(
                 $"has no primary, so {standby} was not attached: attach the primary first with pcp_attach_node"
             ),
-            var backend => Change.Of(PcpRequest.Attach, backend),
+            _ => Change.Of(PcpRequest.Attach, backend),
         };
+
+    static bool IsSilent(Backend backend) => backend.State == PcpBackend.Silent(backend.State.Id);
 
     static bool HasPrimary(Backend[] all) => all.Any(one => one.State is { IsAttached: true, IsPrimary: true });
 
@@ -134,7 +174,16 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         {
             var goal = createGoal();
             Change Next(PcpBackend[] all) => goal([.. all.Select(one => Identify(view, cluster.Managers, one))]);
-            return ChangeAsync(cluster, pgpool, Next, objection, cancellation);
+            // Each reading of a frozen server would take 10 s.
+            var silent = view is { InPods: true, Unreachable.Count: > 0 } ? new ConcurrentBag<int>() : null;
+            return ChangeAsync(cluster, pgpool, ReadNextAsync, objection, cancellation);
+
+            async Task<Change> ReadNextAsync(PcpConnection connection, CancellationToken deadline) =>
+                Next(
+                    silent is null
+                        ? await connection.ReadBackendsAsync(deadline)
+                        : await ReadApartAsync(cluster, pgpool, connection, silent, deadline)
+                );
         }
     }
 
@@ -142,7 +191,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     async Task<StepResult> ChangeAsync(
         ClusterOptions cluster,
         ConnectionSettings pgpool,
-        Func<PcpBackend[], Change> findNext,
+        Func<PcpConnection, CancellationToken, Task<Change>> readNext,
         ObjectionCheck objection,
         CancellationToken cancellation
     )
@@ -151,13 +200,18 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         var timeout = cluster.Managers.IsDiscovered ? PodChangeTimeout : ChangeTimeout;
         var (tried, accepted) = (new List<Change>(), new List<Change>());
         Change? next = null;
+        var mustPause = false;
         async Task StepAsync(PcpConnection connection, CancellationToken deadline)
         {
-            next = findNext(await connection.ReadBackendsAsync(deadline));
+            next = await readNext(connection, deadline);
             // pgpool may have changed its backends while they were read one by one.
             if (next.Result is not null && tried.Count > 0)
-                next = findNext(await connection.ReadBackendsAsync(deadline));
+                next = await readNext(connection, deadline);
             if (next.Result is not null || accepted.Contains(next))
+                return;
+            // The backends may change during the pause, so they are read again after it.
+            mustPause = next.Request is not PcpRequest.Attach && IsAttaching(pgpool);
+            if (mustPause)
                 return;
             if (objection() is { } reason)
             {
@@ -167,6 +221,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             // Without an answer, it is unknown whether pgpool has queued the request.
             if (!tried.Contains(next))
                 tried.Add(next);
+            if (next.Request is PcpRequest.Attach)
+                _attachments[(pgpool.Host, pgpool.Port)] = time.GetTimestamp();
             await connection.RequestAsync(next.Request, next.Id, deadline);
             accepted.Add(next);
         }
@@ -176,6 +232,13 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             var requests = tried.Count == 0 ? "Nothing was changed." : $"Requests: {string.Join(", ", tried)}.";
             if (next?.Result is { } result)
                 return result with { Outcome = $"{NameOf(cluster, pgpool)} {result.Outcome}. {requests}" };
+            if (IsDeleted(cluster, pgpool))
+                return StepResult.Done($"The pod of {NameOf(cluster, pgpool)} was deleted. {requests}");
+            if (mustPause)
+            {
+                await AwaitAttachmentAsync(pgpool, cancellation);
+                (started, mustPause) = (time.GetTimestamp(), false);
+            }
             // pgpool restarts its pcp process after each change, and rejects a request that has become needless.
             if ((error is not null && ++failures == 3) || time.GetElapsedTime(started) > timeout)
             {
@@ -190,6 +253,65 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         }
     }
 
+    bool IsAttaching(ConnectionSettings pgpool)
+    {
+        foreach (var ended in _attachments.Where(one => time.GetElapsedTime(one.Value) > AttachmentMax))
+            _attachments.TryRemove(ended);
+        return _attachments.ContainsKey((pgpool.Host, pgpool.Port));
+    }
+
+    /// <summary>
+    /// Waits until pgpool has restarted its processes. From 4.4 on, a promotion or detachment can end a process that
+    /// still has its parent's exit handler, which then deletes pgpool's sockets. A login waits for the attachment.
+    /// </summary>
+    async Task AwaitAttachmentAsync(ConnectionSettings pgpool, CancellationToken cancellation)
+    {
+        using var deadline = new Deadline(LoginTimeout, time, cancellation);
+        try
+        {
+            var login = pgpool with { IsRouter = true };
+            await using var session = await PostgresConnection.OpenAsync(login, LoginTimeout, deadline.Token);
+        }
+        // A rejected login has waited, too.
+        catch (Exception fault) when (deadline.HasExpired || ConnectionErrors.IsExpected(fault)) { }
+        await Task.Delay(RestartTime, time, cancellation);
+        _attachments.TryRemove((pgpool.Host, pgpool.Port), out _);
+    }
+
+    /// <summary>Reads each backend in a session of its own, so that a silent one does not delay the others.</summary>
+    /// <param name="silent">The backends that are not read again. Further ones are added.</param>
+    async Task<PcpBackend[]> ReadApartAsync(
+        ClusterOptions cluster,
+        ConnectionSettings pgpool,
+        PcpConnection counter,
+        ConcurrentBag<int> silent,
+        CancellationToken cancellation
+    )
+    {
+        return await Task.WhenAll(
+            Enumerable.Range(0, await counter.CountBackendsAsync(cancellation)).Select(ReadAsync)
+        );
+
+        async Task<PcpBackend> ReadAsync(int id)
+        {
+            if (silent.Contains(id))
+                return PcpBackend.Silent(id);
+            using var connection = await ConnectAsync(cluster, pgpool, cancellation);
+            using var deadline = new Deadline(PingTimeout, time, cancellation);
+            try
+            {
+                var backend = await connection.ReadBackendAsync(id, deadline.Token);
+                await connection.CloseAsync(cancellation);
+                return backend;
+            }
+            catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+            {
+                silent.Add(id);
+                return PcpBackend.Silent(id);
+            }
+        }
+    }
+
     /// <summary>Runs a session, and returns its error as a sentence; null if there is none.</summary>
     async Task<string?> UseAsync(
         ClusterOptions cluster,
@@ -198,20 +320,12 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         CancellationToken cancellation
     )
     {
-        var pcp = cluster.Managers.Pcp!;
-        var remedy = cluster.Managers.IsDiscovered
-            ? $"If pgpool runs, check that each NetworkPolicy admits Primacy's pod to its port {pcp.Port}"
-            : "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf";
+        var (pcp, isLoggedIn) = (cluster.Managers.Pcp!, false);
         using var deadline = new Deadline(use is null ? cluster.Timeout : SessionTimeout, time, cancellation);
         try
         {
-            var password = pcp.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : pcp.Password;
-            var session = new SessionParameters(default, cluster.Timeout, cluster.Timeout);
-            var address = pgpool with { Port = pcp.Port };
-            var socket = await ServerSocket.ConnectAsync(address, session, time, deadline.Token);
-            using var connection = new PcpConnection(socket);
-            await connection.LogInAsync(pcp.User, password, deadline.Token);
-            remedy = "See its log";
+            using var connection = await ConnectAsync(cluster, pgpool, deadline.Token);
+            isLoggedIn = true;
             if (use is not null)
                 await use(connection, deadline.Token);
             await connection.CloseAsync(deadline.Token);
@@ -219,6 +333,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested)
         {
+            var remedy = isLoggedIn ? "See its log" : AdviseOnConnection(cluster, pgpool);
             if (e is ManagerClientException && e.Message.Contains("authenticat", StringComparison.Ordinal))
                 remedy = pcp.PasswordFile is null
                     ? "Restart pgpool, so that it reads the password in its Secret"
@@ -227,6 +342,42 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             return $"The session with {NameOf(cluster, pgpool)} failed: {cause}. {remedy}.";
         }
     }
+
+    async Task<PcpConnection> ConnectAsync(
+        ClusterOptions cluster,
+        ConnectionSettings pgpool,
+        CancellationToken cancellation
+    )
+    {
+        var pcp = cluster.Managers.Pcp!;
+        var password = pcp.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : pcp.Password;
+        var session = new SessionParameters(default, cluster.Timeout, cluster.Timeout);
+        var connection = new PcpConnection(
+            await ServerSocket.ConnectAsync(pgpool with { Port = pcp.Port }, session, time, cancellation)
+        );
+        try
+        {
+            await connection.LogInAsync(pcp.User, password, cancellation);
+            return connection;
+        }
+        catch (Exception)
+        {
+            connection.Dispose();
+            throw;
+        }
+    }
+
+    string AdviseOnConnection(ClusterOptions cluster, ConnectionSettings pgpool) =>
+        !cluster.Managers.IsDiscovered ? "Check 'managers: pcp', and pcp_listen_addresses and pcp_port in pgpool.conf"
+        : IsDeleted(cluster, pgpool) ? "Its pod was deleted"
+        : FindPod(cluster, pgpool) is { IsReady: false } ? "Its pod is not ready"
+        : $"If pgpool runs, check that each NetworkPolicy admits Primacy's pod to its port {cluster.Managers.Pcp!.Port}";
+
+    bool IsDeleted(ClusterOptions cluster, ConnectionSettings pgpool) =>
+        cluster.Managers.IsDiscovered && lookup.Kubernetes is not null && FindPod(cluster, pgpool) is null;
+
+    PgpoolAddress? FindPod(ClusterOptions cluster, ConnectionSettings pgpool) =>
+        lookup.FindPgpools(cluster.Name).FirstOrDefault(pod => pod.Address == pgpool.Host);
 
     static string NameOf(ClusterOptions cluster, ConnectionSettings pgpool) =>
         $"pgpool ({pgpool.Host}, pcp port {cluster.Managers.Pcp!.Port})";
@@ -267,7 +418,11 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         {
             _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
             if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
-                return Change.Failed($"has no backend for {primary}: use the same host and port as in pgpool.conf");
+                return Change.Failed(
+                    backends.Any(IsSilent)
+                        ? $"gets no answer from {primary}"
+                        : $"has no backend for {primary}: use the same host and port as in pgpool.conf"
+                );
             // The report that led here may be older than pgpool's own failover.
             if (view.InPods && backends.FirstOrDefault(IsUnreachablePrimary) is { } unknown)
                 return Change.Failed($"sends writes to {unknown.Member!.Id}, which may be a working primary");
@@ -275,6 +430,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
                 return Change.Done(
                     "has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D"
                 );
+            if (view.InPods && keep.State is { IsAttached: false, IsReachable: false })
+                return Change.Failed($"cannot resolve or reach {primary} yet");
             if (!keep.State.IsAttached)
             {
                 _isAttachRequested = true;
@@ -302,10 +459,11 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         }
 
         bool IsUnreachablePrimary(Backend backend) =>
-            backend is { State: { IsAttached: true, IsPrimary: true }, Member: { } member }
+            backend is { State: { IsAttached: true, IsPrimary: true, IsReachable: not false }, Member: { } member }
             && view.IsUnreachable(member);
 
-        bool IsDetachedByMove(Backend backend) => !backend.State.IsAttached && _attached!.Contains(backend.State.Id);
+        bool IsDetachedByMove(Backend backend) =>
+            backend.State is { IsAttached: false, IsReachable: not false } && _attached!.Contains(backend.State.Id);
 
         static bool IsAttachedPrimary(Backend backend) =>
             backend is { State.IsAttached: true, Member.State.Role: ServerRole.Primary };

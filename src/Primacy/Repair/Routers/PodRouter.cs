@@ -1,6 +1,6 @@
-using System.Collections.Concurrent;
 using System.Net;
 using System.Text.RegularExpressions;
+using Primacy.Kubernetes.Discovery;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
 using Primacy.Topology;
@@ -12,46 +12,75 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
 {
     static readonly TimeSpan FailoverTimeout = TimeSpan.FromSeconds(5);
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+    static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>A pgpool that does not hang attaches the primary within this time.</summary>
-    static readonly TimeSpan AttachTime = TimeSpan.FromSeconds(3);
-
-    /// <summary>The pods that were deleted in favour of the current primary, by cluster.</summary>
-    readonly ConcurrentDictionary<string, (RepairTarget Keep, int Count)> _deletions = new();
-
-    /// <summary>
-    /// Deletes the pods of the pgpools that hang during a move, and so serve no client. For one primary, it deletes at
-    /// most as many as there are, because a new pod may not find that primary either.
-    /// </summary>
-    /// <param name="beforeDeletion">Receives the intent; returns why nothing may be done, or else null.</param>
-    public async Task<List<StepResult>> ReplaceHangingAsync(
-        Task move,
+    /// <summary>Reads the state of some pods of pgpool from their pcp ports, and their sessions from the primary.</summary>
+    public Task<RouterInspection[]> InspectAsync(
         ClusterView view,
         RepairTarget keep,
-        Func<string, string?> beforeDeletion,
+        EquatableArray<string> pods,
         CancellationToken cancellation
     )
     {
-        if (await Task.WhenAny(move, Task.Delay(AttachTime, time, cancellation)) == move)
-            return [];
-        var (pods, results) = (new PgpoolPods(lookup, keep, beforeDeletion), new List<StepResult>());
-        var logins = lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? [];
-        var deleted = _deletions.TryGetValue(view.Cluster, out var known) && known.Keep == keep ? known.Count : 0;
-        var ready =
+        return Task.WhenAll(
             from pod in lookup.FindPgpools(view.Cluster)
-            join login in logins on pod.Address equals login.Host
-            where pod.IsReady
-            select (pod, login);
-        foreach (var (pod, login) in ready)
+            join login in lookup.FindCluster(view.Cluster)?.Managers.Pgpools ?? [] on pod.Address equals login.Host
+            where pods.Contains(pod.Pod)
+            select InspectOneAsync(pod, login)
+        );
+
+        async Task<RouterInspection> InspectOneAsync(PgpoolAddress pod, ConnectionSettings login)
         {
-            if (deleted >= logins.Count || !await pcp.IsHangingAsync(view, login, keep.Instance, cancellation))
-                continue;
-            var reason = $"pgpool has detached {keep.Instance}, and hangs in its search for a primary.";
-            _deletions[view.Cluster] = (keep, ++deleted);
-            var error = await pods.DeleteAsync(pod, reason, cancellation);
+            var (state, reaches) = await pcp.ReadStateAsync(view, login, keep.Instance, cancellation);
+            return new(pod.Pod, state, reaches, await MayHaveSessionsAsync(keep, pod, cancellation));
+        }
+    }
+
+    /// <summary>Deletes pods of pgpool, which their Deployment creates again.</summary>
+    public async Task<StepResult> ReplaceAsync(
+        RepairTarget keep,
+        EquatableArray<string> pods,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    )
+    {
+        var (client, results) = (new PgpoolPods(lookup, keep, _ => objection()), new List<StepResult>());
+        foreach (var pod in lookup.FindPgpools(keep.Cluster).Where(one => pods.Contains(one.Pod)))
+        {
+            var error = await client.DeleteAsync(pod, "", cancellation);
             results.Add(new(error is null, error ?? $"The pod {pod.Pod} is being replaced."));
         }
-        return results;
+        return StepResult.OfAll(results);
+    }
+
+    /// <summary>
+    /// Checks the primary for a session of a pgpool that was used lately, or may have been. The connections of pgpool's
+    /// own checks are new. A pod that is not ready gets only probes, so the clients that have left it do not count.
+    /// </summary>
+    async Task<bool> MayHaveSessionsAsync(RepairTarget primary, PgpoolAddress pod, CancellationToken cancellation)
+    {
+        if (lookup.FindConnection(primary) is not { } settings)
+            return true;
+        var sql = $"""
+            SELECT count(*) FROM pg_stat_activity
+             WHERE datid IS NOT NULL
+               AND (query = '<insufficient privilege>'
+                    OR client_addr = '{IPAddress.Parse(pod.Address)}'
+                       AND backend_start < now() - interval '1 s'
+                       AND (state = 'active' OR state_change > now() - interval '10 s')
+                       AND query !~ '^ *($|SET application_name{(pod.IsReady ? "" : "|DISCARD ALL")})')
+            """;
+        using var deadline = new Deadline(QueryTimeout, time, cancellation);
+        try
+        {
+            await using var session = await PostgresConnection.OpenAsync(settings, QueryTimeout, deadline.Token);
+            return (await session.QueryRowAsync(sql))[0] is not "0";
+        }
+        catch (Exception fault) when (deadline.HasExpired || ConnectionErrors.IsExpected(fault))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return true;
+        }
     }
 
     public async Task<StepResult> CorrectAsync(
