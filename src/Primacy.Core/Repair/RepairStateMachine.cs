@@ -223,7 +223,7 @@ internal sealed class RepairStateMachine
             ? RepairAuthority.Approval
             : AuthorityOver(member);
 
-    /// <summary>Replaces the pgpools in pods that serve no client: under protect, and in other modes after a fence.</summary>
+    /// <summary>Replaces pods of pgpool that serve no client: under protect, and otherwise after a fence.</summary>
     void ReplaceRouters()
     {
         var primary = RouterCorrection.FindClearPrimary(View);

@@ -104,7 +104,7 @@ internal sealed record RouterReplacement(RepairTarget? Primary = null)
         }
     }
 
-    /// <summary>Returns the pods to delete, each with its reason. Only an inspection that has just ended counts.</summary>
+    /// <summary>Returns the pods to delete, with reasons. Only an inspection that has just ended counts.</summary>
     public IEnumerable<(string Pod, string Reason)> FindDue(ClusterView view, PodStates pods, DateTimeOffset now) =>
         from suspect in Suspects
         where InspectedAt == now && !((now - ReplacedAt)?.Duration() < Pause)
@@ -157,7 +157,7 @@ internal sealed record RouterPod(string Name, string Source, bool IsReady, DateT
 internal sealed record ReadyMember(InstanceId Id, DateTimeOffset ReadySince);
 
 /// <summary>The state of a pgpool according to its pcp port and to the primary.</summary>
-/// <param name="ReachesPrimary">True if pgpool resolves and reaches the primary; null if it does not report that.</param>
+/// <param name="ReachesPrimary">True if pgpool resolves and reaches the primary; null if unknown.</param>
 /// <param name="HasSessions">False if the primary has no session from its address that is in use.</param>
 internal sealed record RouterInspection(string Pod, RouterState State, bool? ReachesPrimary, bool HasSessions)
 {

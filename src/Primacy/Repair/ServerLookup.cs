@@ -75,7 +75,7 @@ internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? disc
     public EquatableArray<PgpoolAddress> FindPgpools(string cluster) =>
         FindCluster(cluster) is { Managers.Pgpools.Count: > 0 } ? discovery?.FindPgpools(cluster) ?? [] : [];
 
-    /// <summary>Returns the state of the pods of a cluster that has discovered pgpools; for others it is empty.</summary>
+    /// <summary>Returns the state of the pods of a cluster; empty if it has no discovered pgpool.</summary>
     public PodStates FindPodStates(string cluster) =>
         FindPgpools(cluster) is { Count: > 0 } pgpools
             ? new(

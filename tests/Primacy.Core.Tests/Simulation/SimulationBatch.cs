@@ -42,6 +42,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "protect" => (seed, _) => Protection.ProtectionHistory.Run(seed),
                 "partition" => (seed, _) => Protection.ProtectionHistory.RunPartition(seed),
                 "traffic" => (seed, _) => Protection.ProtectionHistory.RunTraffic(seed),
+                "router" => (seed, _) => Protection.ProtectionHistory.RunRouter(seed),
                 "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
                 "advice" or "synchronous" => (seed, _) => Advice.AdviceHistory.Run(seed, kind is "synchronous"),
                 _ => SimulatedHistory.Wild,
@@ -133,7 +134,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
         }
         catch (InvariantViolationException failure)
         {
-            if (kind is "protect" or "partition" or "traffic" or "advice" or "synchronous")
+            if (kind is "protect" or "partition" or "traffic" or "router" or "advice" or "synchronous")
                 return $"Seed {seed}, {kind}: {failure.Message}";
             var path = Path.Combine(Directory, $"primacy-{kind}-{seed}.txt");
             File.WriteAllText(path, recorder.Scenario);

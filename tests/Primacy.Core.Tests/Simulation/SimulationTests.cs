@@ -36,6 +36,9 @@ public sealed class SimulationTests
     public void Wrong_primaries_are_stopped_at_any_rate_of_commits() => Run("traffic", Seed, Count / 25);
 
     [Fact]
+    public void Pgpool_is_never_the_reason_for_a_long_outage() => Run("router", Seed, Math.Max(21, Count / 12));
+
+    [Fact]
     public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);
 
     [Fact]
@@ -49,7 +52,10 @@ public sealed class SimulationTests
     [Trait("Category", "Slow")]
     public void Protection_reaches_every_phase_and_effect()
     {
-        var inPods = Enumerable.Range(1, 3).Select(Protection.ProtectionHistory.RunTraffic);
+        var inPods = Enumerable
+            .Range(1, 3)
+            .Select(Protection.ProtectionHistory.RunTraffic)
+            .Append(Protection.ProtectionHistory.RunRouter(7));
         var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).Concat(inPods).ToArray();
 
         Assert.Equal(Enum.GetValues<Repair.LoserPhase>(), runs.SelectMany(run => run.Phases).Distinct().Order());

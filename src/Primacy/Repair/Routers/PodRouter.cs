@@ -14,7 +14,7 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
     static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Reads the state of some pods of pgpool from their pcp ports, and their sessions from the primary.</summary>
+    /// <summary>Reads the state of some pgpools through pcp, and their sessions from the primary.</summary>
     public Task<RouterInspection[]> InspectAsync(
         ClusterView view,
         RepairTarget keep,

@@ -84,6 +84,9 @@ sealed class ProtectedCluster : ISimulatedManager
     /// <summary>True if the pcp port of a pgpool in a pod is open.</summary>
     public bool HasPcp { get; set; }
 
+    /// <summary>The pod of pgpool; null if only its choice of a primary is simulated.</summary>
+    public SimulatedPgpool? Pgpool { get; set; }
+
     /// <summary>True if a job commits on every primary, in a table that is not listed as bookkeeping.</summary>
     public bool HasHeartbeat { get; private init; }
 
@@ -110,6 +113,8 @@ sealed class ProtectedCluster : ISimulatedManager
 
     public ManagerReport Report()
     {
+        if (Pgpool is not null)
+            return Pgpool.Report();
         var (isPgpool, primary) = Stack is SimulatedStack.Pgpool or SimulatedStack.Pods
             ? (true, Target)
             : (false, Leader);
@@ -155,13 +160,14 @@ sealed class ProtectedCluster : ISimulatedManager
     void RunClients()
     {
         var now = _history.Scheduler.NowMilliseconds;
+        var isRouted = Pgpool?.CarriesCommits ?? true;
         foreach (var server in Model.Servers)
         {
-            server.Sessions = server == Target && HasPool ? 3 : 0;
+            server.Sessions = server == Target && HasPool && isRouted ? 3 : 0;
             if (server is { Mode: ServerMode.Primary, Fence: SimulatedFence.None })
                 OpenAt[server] = now;
         }
-        if (Episode.IsBusy)
+        if (Episode.IsBusy && isRouted)
             Target.TryCommit();
         var leaks = Episode.StrayClient is { } stray && stray.TryCommit(Episode.Overrides) && stray.Fence > 0;
         LeakingSince = leaks ? LeakingSince ?? now : null;
@@ -226,6 +232,9 @@ sealed class Episode
 
     /// <summary>The number of veto times that have begun.</summary>
     public int Announcements { get; set; }
+
+    /// <summary>The number of times that a person was asked to help with pgpool.</summary>
+    public int RouterAlerts { get; set; }
 
     /// <summary>The plans that will still fail for a passing reason; null if any may.</summary>
     public int? FailingPlans { get; set; }

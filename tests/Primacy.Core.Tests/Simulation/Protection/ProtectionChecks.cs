@@ -92,6 +92,9 @@ sealed partial class ProtectionChecks(EventScheduler scheduler, SimulatedWorker 
             $"a server gets two changes at once"
         );
         Episode.Announcements += entries.Count(entry => entry.Action is "repair.announce");
+        Episode.RouterAlerts += entries.Count(entry =>
+            entry is { Action: RepairMessages.RouterAction, Next: not null }
+        );
         var isFirstOrRetry =
             worker.LastRun is not { } last || (last.GaveUpAt is not null && last.Incident == worker.Incident);
         Require(

@@ -57,6 +57,17 @@ sealed class ProtectionHistory : ISimulationResult
         return Run(history, TrafficEpisode.LengthMilliseconds);
     }
 
+    /// <summary>Runs one <see cref="RouterEpisode"/>.</summary>
+    public static ProtectionHistory RunRouter(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.InPods(history);
+        cluster.Pgpool = new(history.Scheduler, cluster);
+        history.Services.Add(new(history, "first", [cluster]));
+        new RouterEpisode(history, cluster, cluster.Pgpool).Begin(seed);
+        return Run(history, RouterEpisode.LengthMilliseconds);
+    }
+
     /// <summary>Runs one <see cref="SecondFailureEpisode"/>.</summary>
     public static ProtectionHistory RunSecondFailure(int seed)
     {

@@ -43,12 +43,16 @@ sealed class SimulatedWorker : IWatchObserver
 
     public AutomaticRun? LastRun { get; private set; }
 
+    /// <summary>True if no request for evidence fails at random.</summary>
+    public bool HasReliableEvidence { get; private set; }
+
     /// <summary>The key of the firing split; null if there is none.</summary>
     public string? Incident => _newest?.State.Incidents.FirstOrDefault(one => one.IsFiringSplit)?.Key;
 
     public RepairContext Context =>
         Cluster.Configuration with
         {
+            Pods = Cluster.Pgpool?.ReadPods(_clock.Now) ?? default,
             IsFollower = !Service.IsLeader,
             Incident = Incident,
             VetoedBy = _vetoed is not null && _vetoed == Incident ? "the operator" : null,
@@ -124,6 +128,7 @@ sealed class SimulatedWorker : IWatchObserver
         _history.Splits += step.Assessment.Split is null ? 0 : 1;
         foreach (var change in step.Events.Where(one => one.Incident.Verdict.Split is not null))
             Cluster.Trace($"{Service.Name}: {change.Kind}: {change.Incident.Verdict.Summary}");
+        HasReliableEvidence = seen.HasReliableEvidence;
         _checks.CheckPoll(step, _succession, seen.HasReliableEvidence);
         Polled?.Invoke(step);
         var inputs = new RepairInputs(step.View, step.Assessment, step.State.Incidents, Context, _ => Actions)
@@ -148,7 +153,13 @@ sealed class SimulatedWorker : IWatchObserver
     void Complete(RepairEffect effect)
     {
         var status = MayAct(effect) ? Execute(effect, Cluster[effect.Server.Instance]) : EffectStatus.Withheld;
-        _results.Add(new(effect, status, $"{status}."));
+        var isInspected = (effect.Action, status) is (RepairAction.InspectRouter, EffectStatus.Done);
+        _results.Add(
+            new(effect, status, $"{status}.")
+            {
+                Inspections = isInspected ? [Cluster.Pgpool!.Inspect(Cluster[effect.Server.Instance])] : [],
+            }
+        );
     }
 
     /// <summary>As in the service, the gate is asked again, and the server is identified on the connection.</summary>
@@ -176,6 +187,9 @@ sealed class SimulatedWorker : IWatchObserver
                 return Fence(server, Cluster[keep.Instance]);
             case { Action: RepairAction.MoveRouter, Keep: { } keep }:
                 return Move(Cluster[keep.Instance]);
+            case { Action: RepairAction.ReplaceRouter }:
+                Cluster.Pgpool!.Replace(server);
+                return EffectStatus.Done;
             case { Action: RepairAction.Tighten }:
                 server.Fence = Cluster.CanClose ? SimulatedFence.Closed : server.Fence;
                 return Cluster.CanClose ? EffectStatus.Done : EffectStatus.Unavailable;
@@ -201,6 +215,8 @@ sealed class SimulatedWorker : IWatchObserver
 
     EffectStatus Move(SimulatedServer keep)
     {
+        if (Cluster.Pgpool is { } pod)
+            return pod.Move(keep) ? EffectStatus.Done : EffectStatus.Failed;
         if (Cluster.Stack is SimulatedStack.Pgpool && Cluster.Target != keep && Scheduler.Chance(0.6))
             return EffectStatus.Failed;
         Cluster.Target = keep;

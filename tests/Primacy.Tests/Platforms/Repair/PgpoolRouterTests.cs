@@ -1,6 +1,11 @@
 using System.Net;
 using System.Net.Sockets;
+using CliWrap;
+using CliWrap.Buffered;
 using Primacy.Evidence;
+using Primacy.Kubernetes;
+using Primacy.Kubernetes.Api;
+using Primacy.Kubernetes.Discovery;
 using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Peers;
@@ -57,8 +62,12 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         await DetachAsync(2);
         await SplitAsync(keep: 2, follower: 3);
 
-        await PointToAsync(2);
+        List<long> requests = [];
+        var moved = await Router.PointToAsync(await ViewAsync(), Id(2), NoteRequest, Cancellation);
 
+        Assert.True(moved.IsDone, moved.Outcome);
+        // Without this pause after the attachment, pgpool 4.4 and later can delete its sockets.
+        Assert.InRange(TimeProvider.System.GetElapsedTime(requests[0], requests[^1]).TotalSeconds, 2, 60);
         Assert.Equal(2, await CommitAsync());
         Assert.Equal([false, true, true], await ReadAttachedAsync());
 
@@ -68,6 +77,123 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         Assert.True(attached.IsDone, attached.Outcome);
         Assert.Equal([true, true, true], await ReadAttachedAsync());
         Assert.Equal(2, await CommitAsync());
+
+        string? NoteRequest()
+        {
+            requests.Add(TimeProvider.System.GetTimestamp());
+            return null;
+        }
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task PointTo_InPods_LeavesASilentPrimaryOnlyIfPgpoolCannotReachItEither()
+    {
+        await StartAsync(allowsFailover: false);
+        await SplitAsync(keep: 3, follower: 2);
+        await Lab.PartitionAsync(1, Cancellation);
+        var view = await ViewInPodsAsync();
+        await Lab.HealAsync(1, Cancellation);
+
+        var refused = await Router.PointToAsync(view, Id(3), () => null, Cancellation);
+        Assert.Contains("may be a working primary", refused.Outcome, StringComparison.Ordinal);
+        await Lab.PartitionAsync(1, Cancellation);
+        var moved = await Router.PointToAsync(view, Id(3), () => null, Cancellation);
+
+        Assert.True(moved.IsDone, moved.Outcome);
+        await Lab.HealAsync(1, Cancellation);
+        Assert.Equal(3, await CommitAsync());
+    }
+
+    [Fact]
+    public async Task Attach_InPods_WaitsUntilPgpoolReachesTheStandby()
+    {
+        await StartAsync();
+        await DetachAsync(3);
+        var view = await ViewInPodsAsync();
+        await Lab.StopAsync(3, Cancellation);
+
+        Assert.True(await Router.AttachAsync(view, Id(3), Cancellation) is { IsDone: false, IsPassing: true });
+
+        await Lab.StartAsync(3, Cancellation);
+        Assert.True((await Router.AttachAsync(view, Id(3), Cancellation)).IsDone);
+        Assert.Equal([true, true, true], await ReadAttachedAsync());
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Inspect_FindsSessionsInUse_AndAPgpoolThatHasDetachedThePrimary()
+    {
+        await StartAsync();
+        await _pgpool!.RestartWithFollowCommandAsync(Cancellation);
+        var (lookup, time) = (new ServerLookup(() => [_cluster], new UnreadyPgpool()), TimeProvider.System);
+        var (router, view) = (
+            new PodRouter(lookup, new(lookup, time), new(lookup, time), time),
+            await ViewInPodsAsync()
+        );
+        await using (var client = new ReconnectingConnection(Settings(_pgpool.Port), _cluster.Timeout, time))
+        {
+            await Eventually.Holds(
+                async () =>
+                {
+                    await client.QueryAsync("SELECT lo_create(0)", Cancellation);
+                    return await InspectAsync() is { State: RouterState.UsesPrimary, HasSessions: true };
+                },
+                "the client is found"
+            );
+        }
+        await Eventually.Holds(async () => !(await InspectAsync()).MayCarryCommits, "the client has left");
+
+        await DetachAsync(1);
+
+        await Eventually.Holds(
+            async () => await InspectAsync() is { State: RouterState.Hanging, ReachesPrimary: true },
+            "pgpool has no primary"
+        );
+
+        async Task<RouterInspection> InspectAsync() =>
+            Assert.Single(
+                await router.InspectAsync(view, RepairCaseFinder.Target(view, view[Id(1)]!)!, ["pool"], Cancellation)
+            );
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task LivenessProbe_AttachesAListedStandby_UnlessItWasPromoted(bool isPromoted)
+    {
+        const string Listed = "SELECT count(*) FROM pg_stat_replication WHERE application_name = '127'";
+        await StartAsync();
+        // All servers have one host, so this standby's entry stands for a lost one that the primary still lists.
+        var source = await Lab.QueryScalarAsync<string>(2, "SHOW primary_conninfo", Cancellation);
+        await Lab.ExecuteAsync(
+            2,
+            $"ALTER SYSTEM SET primary_conninfo = $${source} application_name=127$$",
+            Cancellation
+        );
+        await Lab.ExecuteAsync(2, "SELECT pg_reload_conf()", Cancellation);
+        await Eventually.Holds(
+            async () => await Lab.QueryScalarAsync<long>(1, Listed, Cancellation) == 1,
+            "it streams"
+        );
+        await DetachAsync(3);
+        if (isPromoted)
+            await Lab.PromoteAsync(3, Cancellation);
+
+        var output = await RunProbeAsync();
+
+        Assert.Equal(1, await Lab.QueryScalarAsync<long>(1, Listed, Cancellation));
+        Assert.Equal(isPromoted ? "" : "attach 2", output);
+    }
+
+    [Fact]
+    public async Task LivenessProbe_AServerHangs_DoesNotRestartPgpool()
+    {
+        await StartAsync(allowsFailover: false);
+        await Lab.PartitionAsync(1, Cancellation);
+
+        Assert.Contains("does not answer", await RunProbeAsync(), StringComparison.Ordinal);
+        await Lab.HealAsync(1, Cancellation);
     }
 
     [Fact]
@@ -297,6 +423,24 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
 
     Task<ClusterView> ViewAsync() => ViewAsync(_cluster with { Managers = ManagerOptions.None });
 
+    Task<ClusterView> ViewInPodsAsync() =>
+        ViewAsync(_cluster with { Managers = ManagerOptions.None, Policy = _cluster.Policy with { InPods = true } });
+
+    /// <summary>Runs check-pgpool without pgpool's socket, and prints the attachments that it requests.</summary>
+    async Task<string> RunProbeAsync()
+    {
+        var script = $$"""
+            export PGPOOL_TMP_DIR='{{Lab.Directory}}' PGPOOL_PORT_NUMBER={{_pgpool!.Port}}
+            export PGPOOL_POSTGRES_USERNAME={{LabCluster.MonitorRole}} PGPOOL_POSTGRES_PASSWORD='{{Lab.Password}}'
+            export PGPOOL_ADMIN_USERNAME=admin PGPOOL_ADMIN_PASSWORD=unused
+            export PGPOOL_BACKEND_NODES={{string.Concat(Lab.Instances.Select(one => $"0:{one.Host}:{one.Port},"))}}
+            pcp_attach_node() { for number; do :; done; echo "attach $number"; }
+            {{EmbeddedFiles.ReadText("hooks/check-pgpool")}}
+            """;
+        var result = await new Command("sh").WithArguments(["-c", script]).ExecuteBufferedAsync(Cancellation);
+        return result.StandardOutput.Trim();
+    }
+
     static async Task<ClusterView> ViewAsync(ClusterOptions cluster) =>
         (await new SingleCheck().RunAsync(cluster, TimeProvider.System, Cancellation)).View;
 
@@ -375,4 +519,13 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
             },
             "pgpool completes a pcp session"
         );
+
+    sealed class UnreadyPgpool : IPodDiscovery
+    {
+        public KubernetesConnection? Connection => null;
+
+        public PodName? FindPod(string cluster, InstanceId instance) => null;
+
+        public EquatableArray<PgpoolAddress> FindPgpools(string cluster) => [new("127.0.0.1", 5432) { Pod = "pool" }];
+    }
 }

@@ -16,7 +16,9 @@ public sealed class PgpoolValuesTests
         """
         { "env": [{ "name": "PGPOOL_ADMIN_USERNAME", "value": "admin" }],
           "livenessProbe": { "exec": { "command": ["/opt/bitnami/scripts/pgpool/healthcheck.sh"] },
-                             "periodSeconds": 7 } }
+                             "periodSeconds": 7 },
+          "readinessProbe": { "periodSeconds": 4, "exec": { "command":
+            ["bash", "-ec", "psql -U shop -h /opt/bitnami/pgpool/tmp -tA -c \"SELECT 1\" >/dev/null"] } } }
         """
     )!;
 
@@ -35,6 +37,8 @@ public sealed class PgpoolValuesTests
         Assert.Equal(first, Values.WriteInstallation());
         Assert.Equal([5432, 9719, 9898], _ingress.Select(rule => (int)rule!["ports"]![0]!["port"]!));
         Assert.Equal(7, (int)_container["livenessProbe"]!["periodSeconds"]!);
+        Assert.Equal(4, (int)_container["readinessProbe"]!["periodSeconds"]!);
+        Assert.Contains("127.0.0.1", $"{_container["readinessProbe"]}", StringComparison.Ordinal);
         Assert.Equal(new("admin", "of-pgpool"), Discover());
     }
 
@@ -47,6 +51,7 @@ public sealed class PgpoolValuesTests
 
         Assert.Empty(removal["args"]!.AsArray());
         Assert.Equal((true, ""), ((bool)removal["livenessProbe"]!["enabled"]!, $"{removal["customLivenessProbe"]}"));
+        Assert.Equal((true, ""), ((bool)removal["readinessProbe"]!["enabled"]!, $"{removal["customReadinessProbe"]}"));
         Assert.Equal($"[{OwnRule}]", removal["networkPolicy"]!["extraIngress"]!.ToJsonString());
     }
 
@@ -54,9 +59,12 @@ public sealed class PgpoolValuesTests
     public void CustomProbe_IsLeftAlone()
     {
         _container["livenessProbe"]!["exec"]!["command"] = new JsonArray("/mine");
+        _container["readinessProbe"]!["exec"]!["command"] = new JsonArray("bash", "-ec", "/mine");
 
         Assert.Null(Parse(Values.WriteInstallation())["customLivenessProbe"]);
         Assert.Null(Parse(Values.WriteRemoval())["customLivenessProbe"]);
+        Assert.Null(Parse(Values.WriteInstallation())["customReadinessProbe"]);
+        Assert.Null(Parse(Values.WriteRemoval())["customReadinessProbe"]);
     }
 
     /// <summary>Changes the objects as the chart does.</summary>
@@ -65,6 +73,7 @@ public sealed class PgpoolValuesTests
         var values = Parse(Values.WriteInstallation());
         _container["args"] = values["args"]!.DeepClone();
         _container["livenessProbe"] = values["customLivenessProbe"]!.DeepClone();
+        _container["readinessProbe"] = values["customReadinessProbe"]!.DeepClone();
         var rules = values["networkPolicy"]!["extraIngress"]!.AsArray().Prepend(_ingress[0]);
         _ingress = new([.. rules.Select(rule => rule!.DeepClone())]);
     }
