@@ -140,7 +140,7 @@ internal enum PcpRequest
 /// <summary>A backend as pgpool sees it.</summary>
 internal sealed record PcpBackend(int Id, string Host, int Port, bool IsAttached, bool IsPrimary)
 {
-    /// <summary>True if pgpool has just resolved its name and reached it; null before 4.3.</summary>
+    /// <summary>True if pgpool has just resolved and reached it; null before 4.3, or without a health check.</summary>
     public bool? IsReachable { get; init; }
 
     /// <summary>Returns a backend of which nothing is known, because pgpool still waits for its answer.</summary>

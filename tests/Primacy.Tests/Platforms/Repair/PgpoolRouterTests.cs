@@ -89,20 +89,31 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task PointTo_InPods_LeavesASilentPrimaryOnlyIfPgpoolCannotReachItEither()
     {
-        await StartAsync(allowsFailover: false);
+        await StartAsync();
+        await _pgpool!.RestartWithSlowHealthCheckAsync(Cancellation);
         await SplitAsync(keep: 3, follower: 2);
-        await Lab.PartitionAsync(1, Cancellation);
+        _cluster = _cluster with
+        {
+            Instances =
+            [
+                .. Lab.Instances.Select(one => new InstanceOptions(
+                    new(Id(one.Number), one.Host, one.RealPort),
+                    Settings(one.RealPort)
+                )),
+            ],
+        };
+        Lab.Freeze(1);
         var view = await ViewInPodsAsync();
-        await Lab.HealAsync(1, Cancellation);
+        Lab.Thaw(1);
 
         var refused = await Router.PointToAsync(view, Id(3), () => null, Cancellation);
         Assert.Contains("may be a working primary", refused.Outcome, StringComparison.Ordinal);
-        await Lab.PartitionAsync(1, Cancellation);
+        Lab.Freeze(1);
         var moved = await Router.PointToAsync(view, Id(3), () => null, Cancellation);
 
         Assert.True(moved.IsDone, moved.Outcome);
-        await Lab.HealAsync(1, Cancellation);
         Assert.Equal(3, await CommitAsync());
+        Lab.Thaw(1);
     }
 
     [Fact]
@@ -363,6 +374,31 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         Assert.Contains("no answer", await Router.FindObstacleAsync("orders", Cancellation), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task FindObstacle_PodIsNotReady_DoesNotBlameTheNetworkPolicy()
+    {
+        var port = PeerEnvironment.Ports(1)[0];
+        var pods = new UnreadyPgpool();
+        ClusterOptions cluster = new()
+        {
+            Name = "orders",
+            Instances = [],
+            Managers = new()
+            {
+                ReportFeed = pods,
+                Pgpools = [ProbeExtensions.Settings(port)],
+                Pcp = new(port, PgpoolServer.PcpUser, PasswordFile: null) { Password = "unused" },
+            },
+        };
+
+        var obstacle = await new PgpoolRouter(new(() => [cluster], pods), TimeProvider.System).FindObstacleAsync(
+            "orders",
+            Cancellation
+        );
+
+        Assert.EndsWith("Its pod is not ready.", obstacle, StringComparison.Ordinal);
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (_pgpool is not null)
@@ -520,9 +556,13 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
             "pgpool completes a pcp session"
         );
 
-    sealed class UnreadyPgpool : IPodDiscovery
+    sealed class UnreadyPgpool : IPodDiscovery, IManagerReportFeed
     {
         public KubernetesConnection? Connection => null;
+
+        public EquatableArray<ManagerReport> GetReports(string cluster) => [];
+
+        public void RequestQuorum(string cluster, DateTimeOffset since, CancellationToken stop) { }
 
         public PodName? FindPod(string cluster, InstanceId instance) => null;
 
