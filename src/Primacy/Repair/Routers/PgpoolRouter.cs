@@ -446,7 +446,12 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             // Their rows are outdated. Only in pods does a probe attach them again when they follow the primary.
             if (view.InPods && backends.FirstOrDefault(IsAttachedElsewhere) is { } outdated)
                 return Change.Of(PcpRequest.Detach, outdated) with { IsOptional = true };
-            if (backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member)) is { } standby)
+            // After an attachment, pgpool 4.3 waits for a frozen server, even if that is detached.
+            if (
+                !backends.Any(IsSilent)
+                && backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member))
+                    is { } standby
+            )
                 return Change.Of(PcpRequest.Attach, standby) with { IsOptional = true };
             return Change.Done($"sends writes to {primary}");
 

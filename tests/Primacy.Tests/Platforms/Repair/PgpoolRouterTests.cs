@@ -114,6 +114,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         Assert.True(moved.IsDone, moved.Outcome);
         Assert.Equal(3, await CommitAsync());
         Lab.Thaw(1);
+        Assert.Equal([false, false, true], await ReadAttachedAsync());
     }
 
     [Fact]
