@@ -224,6 +224,9 @@ internal static class RepairGate
             )
             : null;
 
+    static bool HasRecoveredRouter(RepairEffect effect, RepairContext context, ClusterView view) =>
+        context.Pods.Routers.Any(pod => effect.Pods.Contains(pod.Name) && !RouterReplacement.IsSuspect(view, pod));
+
     static Objection? CheckFence(RepairEffect effect, RepairContext context, ClusterView view)
     {
         var (server, action) = (effect.Server.Instance, effect.Action);
@@ -231,9 +234,17 @@ internal static class RepairGate
             return effect.IsRequested || FenceRelease.FindReason(view, server, context) is not null
                 ? null
                 : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
-        if (action is RepairAction.CorrectRouter && view.Primaries.Count(one => !one.State!.IsFenced) > 1)
+        // On hosts, pgpool leaves a fenced server also while two others accept writes.
+        if (
+            effect.IsAboutRouters
+            && view.Primaries.Any(one =>
+                !one.State!.IsFenced && one.Id != effect.Keep?.Instance && (context.Managers.InPods || one.Id == server)
+            )
+        )
             return Objection.Waiting(ObjectionCodes.Checking, "Another primary accepts writes.");
-        if (!effect.IsChangeOfFence && action is not RepairAction.CorrectRouter)
+        if (action is RepairAction.ReplaceRouter && HasRecoveredRouter(effect, context, view))
+            return Objection.Waiting(ObjectionCodes.Checking, "pgpool serves clients again.");
+        if (!effect.IsChangeOfFence && !effect.IsAboutRouters)
             return null;
         if (effect.IsChangeOfFence && !IsDecision(action) && view[server]?.State is not { IsFenced: true })
             return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -30,11 +31,13 @@ internal sealed class RepairStateMachine
     readonly List<RepairEffect> _effects = [];
     readonly List<RepairLogEntry> _entries = [];
     FollowedSplit? _split;
+    RouterReplacement _routers;
 
     RepairStateMachine(RepairState state, RepairInputs inputs, DateTimeOffset now)
     {
         (_inputs, _now, _split) = (inputs, now, inputs.IsRearmed ? null : state.Split);
         (_servers, _pending) = ([.. state.Servers.Select(one => one.During(Context.Incident))], [.. state.Pending]);
+        _routers = state.Routers;
     }
 
     ClusterView View => _inputs.View;
@@ -45,11 +48,12 @@ internal sealed class RepairStateMachine
         new RepairStateMachine(state, inputs, now).Step();
 
     /// <summary>
-    /// Checks for a fence, a recent promotion, or a router that has missed one. Without them, a split and an order, a
-    /// step does nothing.
+    /// Checks for a fence, a recent promotion, or a router that has missed one or may serve no client. Without them, a
+    /// split and an order, a step does nothing.
     /// </summary>
-    public static bool HasWork(ClusterView view, RepairOptions options) =>
-        view.Members.Any(one =>
+    public static bool HasWork(ClusterView view, RepairOptions options, PodStates pods = default) =>
+        pods.Routers.Any(pod => RouterReplacement.IsSuspect(view, pod))
+        || view.Members.Any(one =>
             one.State is { } state
             && (
                 FenceRelease.IsOwned(state)
@@ -83,11 +87,16 @@ internal sealed class RepairStateMachine
             if (member.State is { IsFenced: false })
                 server = server.WithoutSavedRows();
             Advance(member, server.Server, PhaseOf(member, server));
-            if (Context.Managers.InPods && PhaseOf(member, server) is not (LoserPhase.Fencing or LoserPhase.Lifting))
-                CorrectRouters(member, server);
+            if (PhaseOf(member, server) is not (LoserPhase.Fencing or LoserPhase.Lifting))
+                MoveRouters(member, server);
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
-        return new(new(_split, [.. _servers]) { Pending = [.. _pending] }, [.. _entries], [.. _effects]);
+        ReplaceRouters();
+        return new(
+            new(_split, [.. _servers]) { Pending = [.. _pending], Routers = _routers },
+            [.. _entries],
+            [.. _effects]
+        );
     }
 
     LoserPhase PhaseOf(Member member, ServerRepair server)
@@ -153,7 +162,8 @@ internal sealed class RepairStateMachine
     RepairEffect? FindConfirmation(Member member, ServerRepair server)
     {
         if (
-            server.IsFenceTried
+            // A move on hosts follows a fence that had to leave the sessions open.
+            (server.IsFenceTried && (Context.Managers.InPods || !server.IsMovedSinceFence))
             || member.State is not { } state
             || !FenceRelease.IsOwned(state)
             || IsUsedByRouter(server.Server)
@@ -171,41 +181,85 @@ internal sealed class RepairStateMachine
         var keep = FindOpenPrimary();
         // pgpool takes an ended session for a failure of its primary, so it has to leave first.
         if (IsUsedByRouter(hold.Server))
-        {
-            if (keep is not null && !IsInPlan(member.Id))
-                Begin(hold with { Action = RepairAction.MoveRouter, Keep = keep });
             return;
-        }
         if (tightens && keep is not null)
             Begin(hold with { Action = RepairAction.Tighten, Keep = keep });
         if (state.FenceSettings is not null)
             Begin(hold);
     }
 
-    /// <summary>Leads the pgpools in pods to the open primary. Reports from before a move do not count.</summary>
-    void CorrectRouters(Member member, ServerRepair server)
+    /// <summary>Leads pgpool to the open primary. Reports from before a move do not count.</summary>
+    void MoveRouters(Member member, ServerRepair server)
     {
         if (FindOpenPrimary() is not { } keep)
             return;
-        var last = server.Last(RepairAction.CorrectRouter) ?? server.LastFence;
+        var last = server.Last(RepairAction.MoveRouter) ?? server.LastFence;
         var movedAt = last is { Status: EffectStatus.Done } ? last.EndedAt : DateTimeOffset.MinValue;
         var reports = View.Evidence.ManagerReports.Where(report => report.At > movedAt);
-        var reason = member.State switch
+        var isFenced =
+            member.State is { Role: ServerRole.Primary, IsFenced: true } state && FenceRelease.IsOwned(state);
+        var reason = Context.Managers.InPods switch
         {
-            { Role: ServerRole.Primary, IsFenced: true } state
-                when FenceRelease.IsOwned(state)
+            // On hosts, the move is a step of the plan.
+            false when isFenced && !IsInPlan(member.Id) && IsUsedByRouter(server.Server) =>
+                $"pgpool still sends clients to {member.Id}.",
+            true
+                when isFenced
                     && reports.Any(one => RouterCorrection.UsesFencedSide(View, one, member, keep.Instance)) =>
                 $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
-            _ when Context.Rules.FencesFirst
+            true
+                when Context.Rules.FencesFirst
                     && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
                 "pgpool has not reported the new primary.",
             _ => null,
         };
-        // A person's plan includes the move, also after they have vetoed the automatic one.
-        var isApproved = Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id;
-        var authority = isApproved ? RepairAuthority.Approval : AuthorityOver(member);
         if (reason is not null)
-            Begin(new(RepairAction.CorrectRouter, authority, server.Server, keep) { Reason = reason });
+            Begin(new(RepairAction.MoveRouter, RouterAuthorityOver(member), server.Server, keep) { Reason = reason });
+    }
+
+    /// <summary>A person's plan includes pgpool, also after they have vetoed the automatic one.</summary>
+    RepairAuthority RouterAuthorityOver(Member member) =>
+        Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id
+            ? RepairAuthority.Approval
+            : AuthorityOver(member);
+
+    /// <summary>Replaces pods of pgpool that serve no client: under protect, and otherwise after a fence.</summary>
+    void ReplaceRouters()
+    {
+        var primary = RouterCorrection.FindClearPrimary(View);
+        var keep = primary is null ? null : RepairCaseFinder.Target(View, primary);
+        _routers = _routers.Next(View, Context.Pods, keep, _now);
+        var fenced = View.Primaries.FirstOrDefault(one => one.State!.IsFenced && FenceRelease.IsOwned(one.State));
+        if (keep is null || _routers.IsIdle || (fenced is null && !Context.Rules.FencesFirst))
+            return;
+        var authority = fenced is null ? RepairAuthority.Automation : RouterAuthorityOver(fenced);
+        var server = RepairCaseFinder.TargetOnAnyTimeline(View, primary!);
+        RepairEffect inspection = new(RepairAction.InspectRouter, authority, server, keep)
+        {
+            Pods = _routers.FindUninspected(_now),
+        };
+        if (_routers.FindDue(View, Context.Pods, _now).ToArray() is not [_, ..] due)
+        {
+            if (inspection.Pods.Count > 0)
+                Begin(inspection);
+            return;
+        }
+        var reason = string.Join(' ', due.Select(one => one.Reason));
+        // Only an incident has receivers.
+        if (_routers.NeedsPerson && _inputs.Incidents.Any(one => one.Phase is IncidentPhase.Firing))
+        {
+            var last = Find(server).Last(RepairAction.ReplaceRouter)?.Result;
+            _entries.Add(RepairMessages.RouterStaysDown(_routers.Count, reason, last));
+            _routers = _routers with { IsNotified = true };
+        }
+        Begin(
+            inspection with
+            {
+                Action = RepairAction.ReplaceRouter,
+                Pods = [.. due.Select(one => one.Pod)],
+                Reason = reason,
+            }
+        );
     }
 
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
@@ -369,6 +423,7 @@ internal sealed class RepairStateMachine
         {
             RepairAction.Hold => TimeSpan.FromMilliseconds(50),
             RepairAction.Export => TimeSpan.Zero,
+            RepairAction.InspectRouter => TimeSpan.FromSeconds(1),
             RepairAction.Lift => UnseenTime,
             _ => TimeSpan.FromSeconds(2),
         };
@@ -394,11 +449,13 @@ internal sealed class RepairStateMachine
         }
         if (result.Status is EffectStatus.Withheld)
             return;
+        if (effect.Pods.Count > 0)
+            _routers = _routers.After(result, Context.Pods, _now);
         var server = Find(effect.Server);
         var last = server.Last(effect.Action);
         // pgpool rejects a request while it handles another one.
         var isTolerated =
-            effect.Action is RepairAction.CorrectRouter
+            effect.Action is RepairAction.MoveRouter
                 ? last is null or { Status: EffectStatus.Done }
                 : last is null && IsFailedLiftOfStandby(result);
         var notified = last is { IsTolerated: false } ? last.Result : null;
@@ -426,8 +483,8 @@ internal sealed class RepairStateMachine
         && !(server.Last(RepairAction.Tighten)?.EndedAt >= hold.EndedAt);
 
     /// <summary>
-    /// Checks for a pgpool on a host; those in pods are left to <see cref="CorrectRouters"/>. A
-    /// report from before the last move of the router does not count.
+    /// Checks for a pgpool on a host that names a server as its primary. A report from before the last move of the
+    /// router does not count.
     /// </summary>
     bool IsUsedByRouter(RepairTarget server)
     {
