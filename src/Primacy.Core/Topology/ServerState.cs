@@ -211,6 +211,9 @@ internal sealed record ConnectionUsage(
     /// An estimate of the rollbacks of applications; null unless a primary has a fence. It is not stored.
     /// </summary>
     public long? Rollbacks { get; init; }
+
+    /// <summary>The refusals that guards of other members show on this server. They are not stored.</summary>
+    public EquatableArray<GuardRefusal> GuardRefusals { get; init; }
 }
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>

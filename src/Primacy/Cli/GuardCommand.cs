@@ -3,6 +3,7 @@ using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.DataDirectory;
 using Primacy.Monitoring;
+using Primacy.Topology;
 
 namespace Primacy.Cli;
 
@@ -26,6 +27,12 @@ internal static class GuardCommand
     {
         Description = "Wait this long for a new primary. Make it longer than a failover takes. Default: 0s.",
         HelpName = "TIME",
+    };
+
+    static readonly Option<bool> Retry = new("--retry")
+    {
+        Description =
+            "After a refusal, keep running: try again while the reason can pass, and show it in 'primacy status'.",
     };
 
     static readonly Option<string?> IfAlone = new("--if-alone")
@@ -72,6 +79,7 @@ internal static class GuardCommand
                 RejoinCommand.DataDirectory,
                 Rejoin,
                 Wait,
+                Retry,
                 IfAlone,
                 CheckLogin,
                 SharedOptions.Timeout,
@@ -137,31 +145,54 @@ internal static class GuardCommand
         RejoinOptions options
     )
     {
+        var wait = DurationSyntax.Parse(call.GetValue(Wait) ?? "0").GetValueOrDefault();
+        return call.GetValue(Retry)
+            ? await new GuardRetry(call, local, AttemptAsync, ActAsync).RunAsync(cluster)
+            : await ActAsync(await AttemptAsync(isFirst: true));
+
+        Task<GuardDecision> AttemptAsync(bool isFirst) =>
+            DecideAsync(call, local, cluster, isFirst ? wait : TimeSpan.Zero);
+
+        async Task<int> ActAsync(GuardDecision decision)
+        {
+            if (decision.Successor is not { } successor)
+                return Print(call, decision);
+            call.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
+            return await RejoinCommand.RunAsync(call, options, successor.Connection);
+        }
+    }
+
+    static async Task<GuardDecision> DecideAsync(
+        CommandCall call,
+        LocalServer local,
+        ClusterOptions cluster,
+        TimeSpan wait
+    )
+    {
         var (isStandby, rejoins) = (StandbyConfiguration.IsStandby(local.DataDirectory), call.GetValue(Rejoin));
         if (local.IsRunning || (isStandby && (!rejoins || local.IsNewCopy)))
-        {
-            call.Output.WriteLine(local.IsRunning ? "The server runs already." : "The server is a standby.");
-            return ExitCodes.Success;
-        }
+            return new() { Note = local.IsRunning ? "The server runs already." : "The server is a standby." };
         // An interrupted rejoin may have moved the control file and the WAL.
         var work = isStandby ? null : RejoinWorkspace.FindOpen(local.DataDirectory);
         var former = work is { IsReversible: true, Old: var old } && Directory.Exists(old) ? old : null;
         var control = await local.ReadControlDataAsync(call.Cancellation, former);
-        var wait = isStandby ? TimeSpan.Zero : DurationSyntax.Parse(call.GetValue(Wait) ?? "0").GetValueOrDefault();
-        var (answers, succession) = await AskAsync(call, local, control, cluster, wait);
+        var (answers, succession) = await AskAsync(call, local, control, cluster, isStandby ? TimeSpan.Zero : wait);
         if (former is not null && succession is not null && work?.IsFor(succession.Successor) is true)
             succession = new(succession.Successor, null);
         if (isStandby && succession is not { Objection: null, Pair.OlderBytes: > 0 })
-            return AdmitStandby(call, succession);
+            return AdmitStandby(succession);
         var stored = new StoredRefusal(local.DataDirectory, control);
         var silent = stored.Update(answers, call.Report);
-        if (!rejoins || succession is not { Objection: null, Successor: var successor })
+        if (rejoins && succession is { Objection: null })
+            return new() { Successor = succession.Successor };
+        var decision =
+            GuardDecision.FindRefusal(local, answers, succession)
+            ?? FindEarlierRefusal(silent, stored)
+            ?? DecideWithoutRival(call, local, answers);
+        return decision with
         {
-            var refusal = FindRefusal(local, answers, succession) ?? DescribeEarlier(silent, stored);
-            return Decide(call, local, answers, refusal, succession?.Work);
-        }
-        call.Output.WriteLine($"{ConsoleOutput.Sanitize(successor.Text)}, so this server becomes its standby.");
-        return await RejoinCommand.RunAsync(call, options, successor.Connection);
+            Evidence = [.. answers.Select(one => one.Text).Append(succession?.Work).OfType<string>()],
+        };
     }
 
     /// <summary>Asks the members until one of them is a primary, or the time is over.</summary>
@@ -198,67 +229,58 @@ internal static class GuardCommand
         }
     }
 
-    static int AdmitStandby(CommandCall call, Succession? succession)
-    {
-        call.Output.WriteLine("The server is a standby.");
-        if (succession is { Objection: { } objection } and not { Pair.OlderBytes: 0 })
-            call.Report(ConsoleOutput.Sanitize($"it is not rejoined, because {objection}"));
-        return ExitCodes.Success;
-    }
-
-    /// <summary>Returns why the server must not start, and what to do; null if no answer shows a reason.</summary>
-    static string? FindRefusal(LocalServer local, MemberAnswer[] answers, Succession? succession)
-    {
-        if (succession is { Objection: null })
-            return "the server was replaced and must not start as a primary. Make it a standby: primacy rejoin "
-                + $"--no-copy -D {local.DataDirectory} --primary CONNINFO";
-        var reason = answers switch
+    static GuardDecision AdmitStandby(Succession? succession) =>
+        new(
+            succession is { Objection: { } objection } and not { Pair.OlderBytes: 0 }
+                ? $"it is not rejoined, because {objection}"
+                : null
+        )
         {
-            _ when succession is not null => $"but {succession.Objection}",
-            _ when Has(MemberRole.Successor) => "but not all members support the new primary",
-            _ when Has(MemberRole.FollowsSuccessor) => "and the new primary does not answer",
-            _ when Has(MemberRole.OtherPrimary) => "and the other one has not replaced it",
-            _ when Has(MemberRole.Foreign) => "and it or the other members were initialized again",
-            _ => null,
+            Note = "The server is a standby.",
         };
-        return reason is null ? null : $"the server would be a second primary, {reason}. Decide which one to keep";
 
-        bool Has(MemberRole role) => answers.Any(one => one.Role == role);
-    }
-
-    static string? DescribeEarlier(MemberAnswer[] silent, StoredRefusal stored) =>
+    static GuardDecision? FindEarlierRefusal(MemberAnswer[] silent, StoredRefusal stored) =>
         silent is [var member, ..]
-            ? $"an earlier start was refused because of {member.Id}, which does not answer now. If this server is the "
-                + $"one to keep, delete {stored.FilePath}"
+            ? new(
+                $"an earlier start was refused because of {member.Id}, which does not answer now. If this server is "
+                    + $"the one to keep, delete {stored.FilePath}",
+                GuardReason.OtherPrimarySilent
+            )
             : null;
 
-    static int Decide(CommandCall call, LocalServer local, MemberAnswer[] answers, string? refusal, string? work)
+    static GuardDecision DecideWithoutRival(CommandCall call, LocalServer local, MemberAnswer[] answers)
     {
         var isAlone = answers.All(one => one.Role is MemberRole.Unknown);
-        var (code, result) = answers switch
+        return answers switch
         {
-            _ when refusal is not null => (ExitCodes.Superseded, refusal),
-            _ when StartGuard.IsSet(local.DataDirectory) => (
-                ExitCodes.Failed,
-                "a rejoin of the server is unfinished. Run 'primacy rejoin' again, or with --undo"
+            _ when StartGuard.IsSet(local.DataDirectory) => new(
+                "a rejoin of the server is unfinished. Run 'primacy rejoin' again, or with --undo",
+                GuardReason.RejoinFailed
             ),
-            _ when isAlone && call.GetValue(IfAlone) is "refuse" => (ExitCodes.Alone, "no other member answers"),
-            _ when isAlone => (
-                ExitCodes.Success,
-                "warning: no other member answers, and the server starts as a primary"
-            ),
-            _ when answers.Any(one => one.Role is MemberRole.Unknown) => (
-                ExitCodes.Success,
+            _ when isAlone && call.GetValue(IfAlone) is "refuse" => new("no other member answers", GuardReason.Alone),
+            _ when isAlone => new("warning: no other member answers, and the server starts as a primary"),
+            _ when answers.Any(one => one.Role is MemberRole.Unknown) => new(
                 "warning: the server starts as a primary, although a member that does not answer may have replaced it"
             ),
-            _ => (ExitCodes.Success, null),
+            _ => new() { Note = "No other primary has replaced the server." },
         };
-        var output = result is null ? call.Output : call.Error;
-        output.WriteLine(
-            result is null ? "No other primary has replaced the server." : ConsoleOutput.Sanitize($"primacy: {result}")
-        );
-        foreach (var line in answers.Select(one => one.Text).Append(work).OfType<string>())
-            output.WriteLine($"  {ConsoleOutput.Sanitize(line)}");
-        return code;
+    }
+
+    /// <summary>Prints a start or a refusal, and returns its exit code.</summary>
+    static int Print(CommandCall call, GuardDecision decision)
+    {
+        if (decision.Note is { } note)
+            call.Output.WriteLine(note);
+        if (decision.Message is { } message)
+            call.Report(ConsoleOutput.Sanitize(message));
+        foreach (var line in decision.Evidence)
+            (decision.Message is null ? call.Output : call.Error).WriteLine($"  {ConsoleOutput.Sanitize(line)}");
+        return decision.Refusal switch
+        {
+            null => ExitCodes.Success,
+            GuardReason.RejoinFailed => ExitCodes.Failed,
+            GuardReason.Alone => ExitCodes.Alone,
+            _ => ExitCodes.Superseded,
+        };
     }
 }

@@ -36,7 +36,7 @@ internal sealed class SuccessorComparison(LocalServer local, ControlData control
                 is not
                 ({ Timeline: { } timeline } info, { } state, { Switches: { } switches } known)
             )
-                return new(successor, $"their WAL cannot be compared ({server.Error ?? "a query has failed"})");
+                return NotCompared(successor, server.Error ?? "a query has failed");
             if (_wal.FindFork(timeline, switches) is not { } fork)
                 return new(successor, "their histories show no fork");
             if (await FindRecoveredCopyAsync(successor.Id, switches, cancellation) is { } copy)
@@ -51,13 +51,22 @@ internal sealed class SuccessorComparison(LocalServer local, ControlData control
                 PrimaryRecommendation.Keep keep => $"it is the better copy: {keep.Reason}",
                 var open => $"it may be the better copy: {open.Reason}",
             };
-            return new(successor, objection) { Pair = pair };
+            return new(successor, objection) { Pair = pair, Reason = ReasonOf(pair, votes) };
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ReplicationErrors.IsExpected(fault))
         {
-            return new(successor, $"their WAL cannot be compared ({ConnectionErrors.Describe(fault)})");
+            return NotCompared(successor, ConnectionErrors.Describe(fault));
         }
     }
+
+    static Succession NotCompared(MemberAnswer successor, string error) =>
+        new(successor, $"their WAL cannot be compared ({error})") { Reason = GuardReason.NotCompared };
+
+    /// <summary>Standbys and clients change sides after a promotion, and may then overrule an objection.</summary>
+    static GuardReason ReasonOf(Divergence pair, Vote[] votes) =>
+        pair.NewerWrote is { ClientCommits: 0 } ? GuardReason.NewPrimaryUnused
+        : votes.Any(vote => vote.For != pair.Newer) ? GuardReason.NewPrimaryDisputed
+        : GuardReason.NeedsChoice;
 
     /// <summary>A shutdown ends by writing the control file. So does the crash recovery of a rejoin.</summary>
     DateTimeOffset? ReadShutdownTime() =>
@@ -142,6 +151,9 @@ internal sealed class SuccessorComparison(LocalServer local, ControlData control
 internal sealed record Succession(MemberAnswer Successor, string? Objection)
 {
     public Divergence? Pair { get; init; }
+
+    /// <summary>The kind of the objection, if there is one.</summary>
+    public GuardReason Reason { get; init; } = GuardReason.NeedsChoice;
 
     /// <summary>The client work of both sides, as a sentence without a full stop; null if it is unknown.</summary>
     public string? Work =>

@@ -36,6 +36,7 @@ internal sealed class ClientCounter(TimeProvider time)
                 ClientAddresses = ReadAddresses(row),
                 WaitingTransactions = [.. _waiting.Keys.Select(ReadTransaction)],
                 EndedWaits = _endedWaits,
+                GuardRefusals = GuardStatement.Parse(row.Text(10)),
             },
             new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
             ReadManagers(row),

@@ -127,6 +127,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ConnectionUsage.WaitingTransactions))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.EndedWaits))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.Rollbacks))]
+    [MapperIgnoreTarget(nameof(ConnectionUsage.GuardRefusals))]
     private static partial ConnectionUsage ToUsage(StoredConnectionUsage stored);
 
     [MapNestedProperties(nameof(Member.Instance))]

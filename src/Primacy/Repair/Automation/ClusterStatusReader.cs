@@ -27,7 +27,8 @@ internal sealed class ClusterStatusReader(
         var awaited = AwaitedSteps.Find(snapshot, losses.Of(snapshot.Cluster));
         if (awaited is AwaitedStep.Start && split is null && snapshot.LeadingLoss is null)
             status = new("Primacy is still connecting to the members.", NextAction.None, "Wait a few seconds");
-        return (status with { LeadingLoss = snapshot.LeadingLoss?.Verdict, Awaited = awaited }, split, run);
+        status = status with { LeadingLoss = snapshot.LeadingLoss?.Verdict, Awaited = awaited };
+        return (GuardDescription.AddTo(status, snapshot.View, snapshot.Assessment.Headline), split, run);
     }
 
     (IncidentStatus Status, Incident? Split, RepairRun? Run) ReadIncidents(ClusterSnapshot snapshot)

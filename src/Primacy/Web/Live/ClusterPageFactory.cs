@@ -69,7 +69,10 @@ internal sealed class ClusterPageFactory(
             // Until then, the verdict's card shows the next step for the loss.
             var isLossWithoutCard = status.Action is NextAction.Recover && snapshot.Losses is [];
             if (split is null && !isLossWithoutCard)
-                status = IncidentStatus.Of(cluster, snapshot.Assessment.Headline);
+            {
+                var headline = snapshot.Assessment.Headline;
+                status = GuardDescription.AddTo(IncidentStatus.Of(cluster, headline), snapshot.View, headline);
+            }
             var state = new StateSection(snapshot, status, split, run) { Plan = repair.PlanOf(snapshot, run) };
             var incidents = Incidents(snapshot, policy, verdict.Shown);
             var line = incidents.Lines.FirstOrDefault(one => one.Key == state.Incident?.Key);
