@@ -11,13 +11,24 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
     const string Running = "/run/systemd/system";
     const string Reload = $"[ ! -d {Running} ] || systemctl daemon-reload";
 
-    /// <summary>The script as a word of a command line of systemd.</summary>
-    string Word => $"\"{Doubled().Replace(script, "$0$0").Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+    /// <summary>
+    /// The end of a shell script that runs its arguments as the guard. After a refusal, the start fails, so that the
+    /// boot goes on, and the guard continues in a transient unit, which starts the server when it may. Only a refusal
+    /// creates that unit, and every start or stop of the server ends it. Restart= would also restart a server that has
+    /// crashed. The files in deploy/systemd have the same text.
+    /// </summary>
+    public const string RunGuard = """
+        systemctl stop "primacy-guard-%n" 2>/dev/null; "$$@" && exit; code=$$?; \
+            systemd-run --quiet --no-block --collect --unit "primacy-guard-%n" --description "Guard of %n" \
+            -p "PartOf=%n" -p "After=%n" /bin/sh -c "$$0" "%n" "$$@" --retry; exit $$code' \
+            '"$$@" && systemctl start --no-block "$$0"'
+        """;
 
-    /// <summary>The "+" runs it as root, also in a unit that has a user, as that of the RPM packages.</summary>
-    string Command =>
-        $"""+/bin/sh -c '[ ! -e "$$1" ] || exec runuser -u "$$0" -- "$$@"' "{member.Owner.Name}" {Word}""";
+    string Word => Quote(script);
 
+    string Command => $"runuser -u {Quote(member.Owner.Name)} -- {Word}";
+
+    /// <summary>The "+" runs a command as root, also in a unit that has a user, as that of the RPM packages.</summary>
     string Text =>
         $"""
             # Written by 'primacy hooks install', and deleted by 'primacy hooks remove'.
@@ -26,8 +37,10 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
             After=network-online.target
 
             [Service]
-            ExecStartPre={Command} before-start
-            ExecStartPost=-{Command} after-start
+            ExecStartPre=+/bin/sh -c '[ -e "$$5" ] || exit 0; \
+                {RunGuard} \
+                {Command} before-start
+            ExecStartPost=-+/bin/sh -c '[ ! -e "$$5" ] || exec "$$@"' sh {Command} after-start
             TimeoutStartSec=infinity
 
             """;
@@ -48,7 +61,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
         if (configFile.Split('/') is ["", "etc", "postgresql", var major, var name, _])
             return $"postgresql@{major}-{name}";
         if (StartCommand().Match(member.GetSetting("service_start_command") ?? "") is { Success: true } command)
-            return command.Groups["unit"].Value;
+            return CheckStartsServer(command.Groups["unit"].Value, configFile);
         return member.ConfiguredDirectory.Split('/') is ["", "var", "lib", "pgsql", var version, "data"]
             ? $"postgresql-{version}"
             : throw new HookException(
@@ -59,6 +72,12 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
 
     public List<HookChange> PlanWrite(string unit)
     {
+        // A line break would end the setting, and systemd would run the rest of the value as root.
+        if (Array.Find([script, member.Owner.Name, unit], one => one.Any(char.IsControl)) is { } broken)
+            throw new HookException(
+                $"'{broken.ReplaceLineEndings(@"\n")}' has a line break or another control character, which a unit of "
+                    + "systemd cannot contain: rename it"
+            );
         var path = PathOf(unit);
         if ($"{Units}/{unit}.service.d/guard.conf" is var manual && File.Exists(manual))
             throw new HookException($"a guard was installed by hand: to replace it, delete {manual} first");
@@ -87,8 +106,31 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
 
     static string PathOf(string unit) => $"{Units}/{unit}.service.d/{FileName}";
 
+    /// <summary>Returns a text as one word of a command line of systemd.</summary>
+    static string Quote(string text) =>
+        $"\"{Doubled().Replace(text, "$0$0").Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+
+    /// <summary>The server's user can write any unit into repmgr.conf, and the guard can keep a unit from starting.</summary>
+    string CheckStartsServer(string unit, string configFile) =>
+        UnitFiles.OfSystem.NamesAny(
+            unit,
+            [member.DataDirectory, member.ConfiguredDirectory, Path.GetDirectoryName(configFile)!]
+        )
+            ? unit
+            : throw new HookException(
+                $"service_start_command in {member.Configuration.Path} names the unit {unit}, whose files do not "
+                    + $"name {member.DataDirectory}. Correct that setting. If the unit does start this server, add "
+                    + $"Environment=PGDATA={member.DataDirectory} to it"
+            );
+
+    /// <summary>A guard that keeps trying would still start the server.</summary>
     static HookChange Delete(string path) =>
-        AsRoot($"Delete {path}", """rm -f "$1"; rmdir "${1%/*}" 2>/dev/null || :""", path);
+        AsRoot(
+            $"Delete {path}",
+            """rm -f "$1"; rmdir "${1%/*}" 2>/dev/null || :; systemctl stop "primacy-guard-$2" 2>/dev/null || :""",
+            path,
+            Path.GetFileNameWithoutExtension(Path.GetDirectoryName(path))!
+        );
 
     static HookChange AsRoot(string description, string commands, params string[] values) =>
         Environment.IsPrivilegedProcess

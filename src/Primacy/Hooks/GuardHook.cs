@@ -195,6 +195,7 @@ internal sealed class GuardHook(string[] program) : IHook
                 # An interrupted rejoin, which the guard continues, may have moved the file.
                 [ ! -e "$data/PG_VERSION" ] || [ "$(cat "$data/PG_VERSION")" = "$version" ] ||
                     outdated "it was installed for PostgreSQL $version"
+                [ "$2" != --retry ] || { guard --rejoin --retry; exit; }
                 [ -e "$data/standby.signal" ] || touch "$0.was-primary"
                 # Waiting at every start would turn a restart into a failover. After a refusal it costs nothing, and
                 # gives the standbys time to follow a primary that was just promoted.

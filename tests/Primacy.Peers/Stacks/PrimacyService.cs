@@ -183,6 +183,8 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
         Items(await GetJsonAsync("api/v1/losses")).Any(one => one["exportPath"] is not null);
 
     /// <summary>Returns the state of protection, as JSON.</summary>
+    public async Task<string?> NextStepAsync() => (await GetJsonAsync(Cluster))?["state"]?["next"]?.ToString();
+
     public async Task<string> ProtectionAsync() => (await GetJsonAsync(Cluster))?["protection"]?.ToJsonString() ?? "";
 
     /// <summary>Checks whether the rows of WAL that was fetched from a member are decoded.</summary>

@@ -117,10 +117,63 @@ public sealed class GuardHookTests
         await HasRowsAsync(stack, "a");
 
         await AsRootAsync(hosts, $"{TestedProgram.Path} hooks remove --manager-config repmgr.conf");
-        Assert.Empty(Directory.GetFileSystemEntries($"{hosts.Home("db1")}/units"));
+        var units = $"{hosts.Home("db1")}/units";
+        Assert.Equal([$"{units}/orders.service"], Directory.GetFileSystemEntries(units));
         Assert.False(Directory.Exists($"{hosts.Home("db1")}/repmgr.conf.hooks"));
 
         static string InTerminal(string command) => $@"printf 'y\ny\n' | TERM=dumb script -qec '{command}' /dev/null";
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Install_RepmgrNamesAnotherService_IsRefused()
+    {
+        await using var hosts = CreateHosts();
+        await StartAsync(hosts);
+        await hosts.RunAsync(
+            "db1",
+            "printf '[Service]\\nExecStart=/bin/true\\n' >units/mail.service; sed -i 's/start orders/start mail/' repmgr.conf"
+        );
+
+        var refusal = await AsRootAsync(hosts, $"! {Install} --guard --yes");
+
+        Assert.Contains("names the unit mail", refusal, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetDirectories($"{hosts.Home("db1")}/units"));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Guard_RefusesAtBoot_ShowsItsReasonAndStartsTheServerLater()
+    {
+        await using var hosts = CreateHosts();
+        var stack = await StartAsync(hosts, nodes: 3);
+        await AsRootAsync(hosts, $"{Install} --guard --yes");
+        using var service = new PrimacyService(TestedProgram.Path, stack, new()) { Logged = ServiceLog.Current.Add };
+        await service.StartAsync();
+        await hosts.RunAsync("db1", "sh ctl -m immediate stop");
+        await PromoteAsync(stack);
+        // These programs stand for systemd: one notes the transient unit's command, and the other its calls.
+        hosts.Write("db1", "systemd-run", """until [ "$1" = /bin/sh ]; do shift; done; printf '%s\0' "$@" >retry""");
+        hosts.Write("db1", "systemctl", """echo "$*" >>calls""");
+        await hosts.RunAsync(
+            "db1",
+            "chmod +x systemd-run systemctl; sed -i 's/--wait 60s/--wait 1s/' repmgr.conf.hooks/guard"
+        );
+
+        await AsRootAsync(hosts, $"PATH=$PWD:$PATH; ! {CommandOf(hosts, "ExecStartPre")}");
+        var retry = AsRootAsync(hosts, "PATH=$PWD:$PATH xargs -0 -a retry env");
+        await hosts.UntilAsync(
+            async () => await service.NextStepAsync() == "Make the other standbys follow db2.",
+            "the service shows the step that the guard waits for"
+        );
+        await hosts.RunAsync("db3", $"{Repmgr} standby follow --upstream-node-id=2");
+        await retry;
+
+        Assert.EndsWith("start --no-block orders.service\n", hosts.Read("db1", "calls"), StringComparison.Ordinal);
+        await BootAsync(stack);
+        await CheckWithRepmgrAsync(stack);
+        await stack.QueryAsync("db2", "INSERT INTO commits VALUES ('then')", "orders");
+        await HasRowsAsync(stack, "new", "then");
     }
 
     static StackHosts CreateHosts()
@@ -130,14 +183,14 @@ public sealed class GuardHookTests
         return new(TestContext.Current.CancellationToken);
     }
 
-    /// <summary>Starts two members without repmgrd, so that only the test promotes.</summary>
-    static async Task<RepmgrStack> StartAsync(StackHosts hosts)
+    /// <summary>Starts the members without repmgrd, so that only the test promotes.</summary>
+    static async Task<RepmgrStack> StartAsync(StackHosts hosts, int nodes = 2)
     {
         var stack = new RepmgrStack(
             hosts,
             new(PeerKind.Repmgr)
             {
-                Nodes = 2,
+                Nodes = nodes,
                 TimeoutSeconds = 20,
                 Rejoin = RejoinSetup.Missing,
             }
@@ -150,6 +203,7 @@ public sealed class GuardHookTests
             """
             set -e
             mkdir units
+            printf '[Service]\nExecStart=/bin/pg_ctl start -D %s\n' "$PWD/data" >units/orders.service
             sed -i "s|user=repmgr|& passfile=$HOME/.pgpass|; s|sh ~/ctl start|sudo systemctl start orders|" repmgr.conf
             sed -i 's|cluster_name=db1|cluster_name=15/main|' ctl
             sh ctl restart
@@ -192,8 +246,12 @@ public sealed class GuardHookTests
     /// <summary>Returns a command of the drop-in for a shell. systemd reads $$ as $.</summary>
     static string CommandOf(StackHosts hosts, string setting) =>
         Assert
-            .Single(hosts.Read("db1", DropIn).Split('\n'), line => line.StartsWith(setting, StringComparison.Ordinal))
+            .Single(
+                hosts.Read("db1", DropIn).Replace("\\\n", "", StringComparison.Ordinal).Split('\n'),
+                line => line.StartsWith(setting, StringComparison.Ordinal)
+            )
             .Split('+', 2)[1]
+            .Replace("%n", "orders.service", StringComparison.Ordinal)
             .Replace("$$", "$", StringComparison.Ordinal);
 
     /// <summary>Runs commands on db1, with private mounts that hide the systemd of this machine.</summary>

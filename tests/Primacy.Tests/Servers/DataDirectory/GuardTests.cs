@@ -1,3 +1,4 @@
+using Primacy.Hooks;
 using Primacy.Programs;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Lab;
@@ -124,6 +125,7 @@ public sealed class GuardTests
         );
 
         Assert.Contains($"{directory} is not the data directory", run.Error, StringComparison.Ordinal);
+        Assert.Contains(GuardDropIn.RunGuard, unit, StringComparison.Ordinal);
         // systemd reads $$ as $. The guard's exit code counts only while Primacy is installed.
         string[] shell = ["-c", line.Split('\'')[1].Replace("$$", "$"), "sh", "/bin/false"];
         Assert.Equal(1, await RunShellAsync(AppContext.BaseDirectory));
