@@ -24,9 +24,16 @@ internal sealed class RepmgrCluster : IManagedCluster
 
     public IReadOnlyList<int> Ports => _ports;
 
-    public static async Task<RepmgrCluster> StartAsync(CancellationToken cancellation)
+    public PeerEnvironment Environment => _environment;
+
+    /// <summary>Further lines for each repmgr.conf.</summary>
+    string ManagerSettings { get; init; } = "";
+
+    public static Task<RepmgrCluster> StartAsync(CancellationToken cancellation) => StartAsync("", cancellation);
+
+    public static async Task<RepmgrCluster> StartAsync(string managerSettings, CancellationToken cancellation)
     {
-        var repmgr = new RepmgrCluster();
+        var repmgr = new RepmgrCluster { ManagerSettings = managerSettings };
         try
         {
             await repmgr.InitializeAsync(cancellation);
@@ -130,7 +137,7 @@ internal sealed class RepmgrCluster : IManagedCluster
             """
         );
         for (var number = 1; number <= Members; number++)
-            _environment.Write($"{NameOf(number)}.conf", Configuration(number));
+            _environment.Write($"{NameOf(number)}.conf", Configuration(number) + ManagerSettings);
         await InitializePrimaryAsync(cancellation);
         for (var number = 2; number <= Members; number++)
         {
