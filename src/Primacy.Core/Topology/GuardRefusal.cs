@@ -43,7 +43,7 @@ internal static class GuardReasons
 {
     extension(GuardReason reason)
     {
-        /// <summary>True if the guard tries again, because the reason can end without work on the stopped server.</summary>
+        /// <summary>True if it can end without work on the stopped server, so that the guard tries again.</summary>
         public bool CanPass =>
             reason
                 is not (

@@ -6,8 +6,8 @@ using Primacy.Topology;
 namespace Primacy.Cli;
 
 /// <summary>
-/// <c>primacy guard --retry</c> stays after a refusal. It tries again while the reason can pass, and shows the reason to
-/// the service until the server is started or changed.
+/// <c>primacy guard --retry</c> stays after a refusal. It tries again while the reason can pass, and shows the
+/// reason to the service until the server is started or changed.
 /// </summary>
 /// <param name="decide">Makes an attempt, which changes nothing. Its argument is true for the first one.</param>
 /// <param name="act">Prints a decision or runs its rejoin, and returns the exit code.</param>

@@ -110,7 +110,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
     static string Quote(string text) =>
         $"\"{Doubled().Replace(text, "$0$0").Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
 
-    /// <summary>The server's user can write any unit into repmgr.conf, and the guard can keep a unit from starting.</summary>
+    /// <summary>repmgr.conf can name any unit, and the guard would keep that from starting.</summary>
     string CheckStartsServer(string unit, string configFile) =>
         UnitFiles.OfSystem.NamesAny(
             unit,

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Primacy.Hooks;
 
-/// <summary>Reads the files of a systemd service. Unlike <c>systemctl cat</c>, it works while systemd does not run.</summary>
+/// <summary>The files of systemd's services. <c>systemctl cat</c> would need a running systemd.</summary>
 /// <param name="directories">The directories of units, in the order of their precedence.</param>
 internal sealed partial class UnitFiles(string[] directories)
 {

@@ -150,8 +150,21 @@ public sealed class GuardHookTests
         await AsRootAsync(hosts, $"{Install} --guard --yes");
         using var service = new PrimacyService(TestedProgram.Path, stack, new()) { Logged = ServiceLog.Current.Add };
         await service.StartAsync();
+        await hosts.UntilAsync(
+            async () => (await service.ProtectionAsync()).Contains("installed", StringComparison.Ordinal),
+            "the service has seen the hook"
+        );
+        await hosts.CutAsync("db1", ["db2", "db3"]);
+        await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('lost')", "orders");
         await hosts.RunAsync("db1", "sh ctl -m immediate stop");
         await PromoteAsync(stack);
+        // The commit is still in the socket of the stopped server, and must not reach the other standby either.
+        await hosts.RunAsync("db3", "sh ctl restart");
+        await hosts.HealAsync("db1", ["db2", "db3"]);
+        await hosts.UntilAsync(
+            async () => (await service.NextStepAsync())?.StartsWith("Let db1 rejoin", StringComparison.Ordinal) is true,
+            "the service waits for the rejoin"
+        );
         // These programs stand for systemd: one notes the transient unit's command, and the other its calls.
         hosts.Write("db1", "systemd-run", """until [ "$1" = /bin/sh ]; do shift; done; printf '%s\0' "$@" >retry""");
         hosts.Write("db1", "systemctl", """echo "$*" >>calls""");
@@ -172,8 +185,10 @@ public sealed class GuardHookTests
         Assert.EndsWith("start --no-block orders.service\n", hosts.Read("db1", "calls"), StringComparison.Ordinal);
         await BootAsync(stack);
         await CheckWithRepmgrAsync(stack);
+        await hosts.UntilAsync(service.HasDecodedFetchedWal, "the WAL that the guard has saved is decoded");
+        Assert.Equal(0, await service.RunCommandAsync("recover", "orders", "--yes"));
         await stack.QueryAsync("db2", "INSERT INTO commits VALUES ('then')", "orders");
-        await HasRowsAsync(stack, "new", "then");
+        await HasRowsAsync(stack, "lost", "new", "then");
     }
 
     static StackHosts CreateHosts()

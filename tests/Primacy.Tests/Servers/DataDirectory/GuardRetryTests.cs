@@ -7,7 +7,7 @@ using Xunit;
 
 namespace Primacy.Tests.DataDirectory;
 
-/// <summary>Runs <c>primacy guard --retry</c> on an old primary, and reads its reasons in <c>primacy status</c>.</summary>
+/// <summary>Runs <c>primacy guard --retry</c> and reads its reasons in <c>primacy status</c>.</summary>
 public sealed class GuardRetryTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
