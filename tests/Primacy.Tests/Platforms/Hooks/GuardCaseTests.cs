@@ -28,13 +28,14 @@ public sealed class GuardCaseTests
         new("the standbys wait for it, and repmgrd is paused", Start),
         new("the standbys wait for it, and elect nobody", Start) { Before = lab => lab.UnpauseAsync() },
         new("the members belong to another cluster", Refuse) { Server = Lab.Foreign, InPod = (Start, NoRefusal) },
-        new("a new primary appears during the wait", Join)
+        new("a new primary appears during the wait", Join) { During = lab => lab.FailOverAsync() },
+        new("a new primary exists", Join),
+        new("no standby follows the new primary", Refuse)
         {
-            Members = [1, 2],
-            During = lab => lab.RepmgrAsync(2, "standby", "promote"),
+            Members = [1, 2, Lab.LeftBehind],
+            Before = lab => lab.StartLeftBehindAsync(),
+            InPod = (Join, TrustsRepmgr),
         },
-        new("no standby follows the new primary", Refuse) { InPod = (Join, TrustsRepmgr) },
-        new("a new primary exists", Join) { Before = lab => lab.FollowAsync() },
         new("only a standby of the new primary answers", Refuse) { Members = [1, 3], InPod = (Join, TrustsRepmgr) },
         new("the new primary is fenced", Start) { Before = lab => lab.SetAsync(Lab.Fence.SetStatements) },
         new("the new primary is read-only without a fence", Join)
@@ -108,9 +109,12 @@ public sealed class GuardCaseTests
         /// <summary>A data directory that was initialized again.</summary>
         public const int Foreign = 5;
 
+        /// <summary>A copy of a standby, which still waits for node-1 after the failover.</summary>
+        public const int LeftBehind = 6;
+
         const string Programs = PeerPrograms.PostgresDirectory;
 
-        readonly int[] _ports = [.. cluster.Ports, .. PeerEnvironment.Ports(2)];
+        readonly int[] _ports = [.. cluster.Ports, .. PeerEnvironment.Ports(3)];
 
         public static FenceSettings Fence => new(null, null);
 
@@ -135,6 +139,7 @@ public sealed class GuardCaseTests
 
         public async Task StopPrimaryAsync()
         {
+            await ShellAsync($"cp -a data-3 data-{LeftBehind}");
             await cluster.StartWithoutManagerAsync(3, Cancellation);
             await Files.WaitForStandbysAsync(_ports[0], 2, Cancellation);
             await PauseAsync(isPaused: true);
@@ -144,11 +149,13 @@ public sealed class GuardCaseTests
 
         public Task UnpauseAsync() => PauseAsync(isPaused: false);
 
-        public Task RepmgrAsync(int number, params string[] words) => cluster.RepmgrAsync(number, words, Cancellation);
+        public async Task StartLeftBehindAsync() =>
+            await ShellAsync($"pg_ctl start -s -D \"$PWD/data-{LeftBehind}\" -l left.log -o '-p {PortOf(LeftBehind)}'");
 
-        public async Task FollowAsync()
+        public async Task FailOverAsync()
         {
-            await RepmgrAsync(3, "standby", "follow", "--upstream-node-id=2");
+            await cluster.RepmgrAsync(2, ["standby", "promote"], Cancellation);
+            await cluster.RepmgrAsync(3, ["standby", "follow", "--upstream-node-id=2"], Cancellation);
             await HoldsAsync(3, "SELECT type = 'primary' FROM repmgr.nodes WHERE node_id = 2");
         }
 
@@ -239,6 +246,7 @@ public sealed class GuardCaseTests
                 "REPMGR_NODE_NETWORK_NAME=pod.localhost",
                 $"REPMGR_PORT_NUMBER={PortOf(one.Server)}",
                 $"REPMGR_MOUNTED_CONF_DIR={Files.Directory}",
+                $"POSTGRESQL_VOLUME_DIR={Files.Directory}",
                 // An election is overdue after nine seconds, unless the case waits for one.
                 "REPMGR_RECONNECT_ATTEMPTS=1",
                 $"REPMGR_CONNECT_TIMEOUT={(one.During is null ? 1 : 1000)}",
