@@ -39,6 +39,7 @@ internal enum GuardReason
     RejoinFailed,
 }
 
+/// <summary>The properties of a <see cref="GuardReason"/>.</summary>
 internal static class GuardReasons
 {
     extension(GuardReason reason)

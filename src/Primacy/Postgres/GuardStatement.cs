@@ -10,7 +10,7 @@ namespace Primacy.Postgres;
 /// </summary>
 internal static class GuardStatement
 {
-    const string Start = "primacy guard has refused a start: ";
+    const string Start = "the guard of Primacy has refused a start: ";
 
     /// <summary>
     /// An aggregate over pg_stat_activity. The session of a host that has lost power stays, so only a recent statement
