@@ -52,6 +52,12 @@ sealed class SimulatedWatcher
         scheduler.After(1, () => Poll(_generation));
     }
 
+    /// <summary>True if the members were discovered in Kubernetes.</summary>
+    public bool InPods
+    {
+        init => _policy = _policy with { InPods = value };
+    }
+
     /// <summary>
     /// Simulates a crash and a restart: everything that was not persisted is lost, including a running poll.
     /// </summary>
