@@ -67,7 +67,7 @@ postgresql:
       }
 
       # Prints one line about the member $1, or none if it does not answer or belongs to another cluster:
-      #   fenced NAME                          a read-only primary, which Primacy has stopped
+      #   fenced NAME                          a primary whose writes Primacy has stopped
       #   successor TIMELINE NAME HOST FORK    the primary NAME, which has left our timeline at FORK, or a standby of it
       #   promoting REPLAYED                   a standby whose promotion may have begun
       #   elector REPLAYED ADDRESS AGE QUORUM  our standby. Its repmgrd reached us AGE seconds ago, and needs QUORUM standbys
@@ -84,6 +84,11 @@ postgresql:
                       THEN greatest((SELECT received_tli FROM pg_stat_wal_receiver),
                                     (pg_control_recovery()).min_recovery_end_timeline)
                       ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END AS timeline,
+                 -- A fence leaves its mark in a setting, or on each database that it has closed.
+                 current_setting('synchronous_standby_names') LIKE 'primacy_fence%' OR EXISTS (
+                     SELECT FROM pg_database AS d JOIN pg_db_role_setting ON setdatabase = d.oid
+                      WHERE 'application_name=primacy_fence' = ANY (setconfig) AND (NOT datallowconn OR datconnlimit = 0)
+                 ) AS is_fenced,
                  repmgr.repmgrd_is_running() AND NOT repmgr.repmgrd_is_paused() AS elects,
                  -- A promotion first replays the WAL that has arrived, which takes a while on a standby that lags.
                  EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
@@ -95,7 +100,7 @@ postgresql:
                  concat(inet_server_addr(), ':', inet_server_port()) AS address
            WHERE (pg_control_system()).system_identifier::text = :'system'
       )
-      SELECT CASE WHEN NOT is_standby AND current_setting('default_transaction_read_only')::bool THEN concat('fenced ', named)
+      SELECT CASE WHEN NOT is_standby AND is_fenced THEN concat('fenced ', named)
                   WHEN timeline > :timeline AND named <> :'self' THEN concat_ws(' ', 'successor', timeline, named, :'host',
                       coalesce(substring(pg_read_file(format('pg_wal/%s.history', upper(lpad(to_hex(timeline), 8, '0'))),
                                                       0, 1048576, true)

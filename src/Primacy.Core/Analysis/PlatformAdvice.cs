@@ -116,7 +116,7 @@ internal static class PlatformAdvice
             ? $"Apply the change that this prints, and let the pods restart: primacy hooks install {cluster}"
             : "Run there: primacy hooks install";
 
-    public static string InstallGuard(IEnumerable<string> pods, string cluster) =>
+    public static string InstallGuard(IReadOnlyList<string> pods, string cluster) =>
         $"The guard is missing in {string.Join(", ", pods)}, so a restart can cause a second primary. "
         + InstallHook(ClusterPlatform.Pods, cluster);
 

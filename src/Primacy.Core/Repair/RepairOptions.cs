@@ -36,7 +36,7 @@ internal sealed record RepairOptions
     /// <summary>True if the members are pods for which Primacy can print a patch with the hook.</summary>
     public bool OffersPodHook { get; init; }
 
-    /// <summary>The pods that may start as a second primary, because they lack the guard that exists for them.</summary>
+    /// <summary>The pods of Bitnami's chart that lack the guard, and so may start as a second primary.</summary>
     public EquatableArray<string> UnguardedPods { get; init; }
 
     /// <summary>Time that a router gets to send clients to a new primary, before that may be fenced.</summary>

@@ -56,7 +56,7 @@ public sealed class EarlierCopyJobsTests
         Assert.Empty(Search(JobOutcome.Done));
     }
 
-    /// <summary>Runs some steps, ends each search at once, and returns the members that were searched.</summary>
+    /// <summary>Runs some steps, ends each search at once, and returns the searched members.</summary>
     List<string> Search(JobOutcome outcome)
     {
         List<string> searched = [];

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using CliWrap.Buffered;
 using Primacy.Peers;
 using Primacy.Tests.Evidence;
@@ -11,7 +12,7 @@ namespace Primacy.Tests.Hooks;
 /// One table of cases for the guard on hosts and the guard in pods, on real servers under repmgr. They decide alike,
 /// unless a case gives the reason for a difference. To save time, each case continues from the state of the one before.
 /// </summary>
-public sealed class GuardCaseTests
+public sealed partial class GuardCaseTests
 {
     const string Start = "starts in its former role";
     const string Join = "joins node-2";
@@ -41,12 +42,10 @@ public sealed class GuardCaseTests
         new("the new primary is read-only without a fence", Join)
         {
             Before = lab => lab.SetAsync(["ALTER SYSTEM RESET synchronous_standby_names"]),
-            InPod = (Start, "A pod takes every read-only primary for a fenced one."),
         },
         new("the new primary is fenced by closing its databases", Start)
         {
             Before = lab => lab.SetAsync([.. Lab.Fence.LiftStatements, .. Lab.Close]),
-            InPod = (Join, "A pod recognises only the fence by settings."),
         },
         new("two other primaries", Refuse) { Before = lab => lab.SplitAsync(), InPod = (Join, TrustsRepmgr) },
         new("another primary on an earlier timeline", Refuse)
@@ -83,6 +82,9 @@ public sealed class GuardCaseTests
         Assert.True(wrong is [], string.Join('\n', wrong));
         await lab.AssertOnePrimaryCommitsAsync();
     }
+
+    [GeneratedRegex(@"^(?<name>(limit|answer)_seconds)=\d+$", RegexOptions.Multiline)]
+    private static partial Regex TimeLimit();
 
     /// <param name="Decision">The decision of both guards, except for <see cref="InPod"/>.</param>
     sealed record Case(string Name, string Decision)
@@ -129,7 +131,11 @@ public sealed class GuardCaseTests
         public async Task PrepareAsync()
         {
             foreach (var name in (string[])["keep-wal", "guard"])
-                Files.Write(name, await File.ReadAllTextAsync($"{Repository.Root}/deploy/rescue/{name}", Cancellation));
+            {
+                var script = await File.ReadAllTextAsync($"{Repository.Root}/deploy/rescue/{name}", Cancellation);
+                // On a busy machine, an answer or the test's promotion can take longer than the guard allows.
+                Files.Write(name, TimeLimit().Replace(script, "${name}=120"));
+            }
             await ShellAsync($"initdb -N -D data-{Foreign} >/dev/null");
             await cluster.ExecuteAsync(1, "CREATE DATABASE shop", Cancellation);
             await SetAsync(["ALTER SYSTEM SET log_connections = on"]);

@@ -89,6 +89,7 @@ public sealed partial class AdviceTests
             platform.IsPods(),
             "orders",
             new InstanceId("db1"),
+            (string[])["db1", "db2"],
             new Instance(new("db2"), "db2", 5432),
         ];
 
