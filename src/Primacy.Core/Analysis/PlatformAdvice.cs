@@ -116,9 +116,9 @@ internal static class PlatformAdvice
             ? $"Apply the change that this prints, and let the pods restart: primacy hooks install {cluster}"
             : "Run there: primacy hooks install";
 
-    public static string InstallGuard(IReadOnlyList<string> pods, string cluster) =>
+    public static string InstallGuard(ClusterPlatform platform, IReadOnlyList<string> pods, string cluster) =>
         $"The guard is missing in {string.Join(", ", pods)}, so a restart can cause a second primary. "
-        + InstallHook(ClusterPlatform.Pods, cluster);
+        + InstallHook(platform, cluster);
 
     /// <summary>Begins advice that discards the rows of a server.</summary>
     public static string OnceSaved(InstanceId loser) => $"Once the rows of {loser} are saved,";

@@ -342,7 +342,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     IEnumerable<ProtectionGap> OfGuard()
     {
         if (facts.Context.Options.UnguardedPods is [_, ..] pods && View.Members.Count > 1)
-            yield return new("guard", PlatformAdvice.InstallGuard(pods, View.Cluster));
+            yield return new("guard", PlatformAdvice.InstallGuard(ClusterPlatform.Pods, pods, View.Cluster));
     }
 
     /// <summary>No repair is sure to precede them: it may need a person, and DNS remembers a deleted pod.</summary>

@@ -67,8 +67,23 @@ internal static class RouterCorrection
         if (!report.IsFresh(view.At))
             return report.AcceptsNoClients;
         return !view.IsNamedPrimary(report, keep)
-            || view.FollowersOf(fenced).Append(fenced).Any(one => IsAttached(view, report, one.Id));
+            || view.FollowersOf(fenced)
+                .Append(fenced)
+                .Concat(FindCutOff(view, keep))
+                .Any(one => IsAttached(view, report, one.Id));
     }
+
+    /// <summary>
+    /// Returns the pods that a split has cut off from a primary. They report that they stream from it until their
+    /// timeout, and meanwhile answer reads with outdated rows. pgpool's probe attaches them again later.
+    /// </summary>
+    public static IEnumerable<Member> FindCutOff(ClusterView view, InstanceId keep) =>
+        view is { InPods: true, Primaries.Count: > 1 } && view[keep] is { } primary
+            ? view.FollowersOf(primary)
+                .Where(one =>
+                    one.State is not null && ReplicationStatus.DescribeSilence(view, primary, one) is not null
+                )
+            : [];
 
     /// <summary>
     /// Checks whether a pgpool writes to a fenced primary, and would find the other one if it lost its sessions. It

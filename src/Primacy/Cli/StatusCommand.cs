@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Primacy.Analysis;
+using Primacy.Topology;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -88,7 +89,11 @@ internal static class StatusCommand
     static IEnumerable<string> DescribeMissingGuards(IReadOnlyList<ClusterReport> clusters) =>
         from cluster in clusters
         where cluster is { Protection.UnguardedPods: not null, Instances.Count: > 1, Severity: not "critical" }
-        let advice = PlatformAdvice.InstallGuard(cluster.Protection!.UnguardedPods!, cluster.Cluster)
+        let advice = PlatformAdvice.InstallGuard(
+            ClusterPlatform.Pods,
+            cluster.Protection!.UnguardedPods!,
+            cluster.Cluster
+        )
         where advice != cluster.Protection!.Advice
         select $"{cluster.Cluster}: {advice}";
 

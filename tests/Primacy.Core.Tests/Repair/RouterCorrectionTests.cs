@@ -26,6 +26,28 @@ public sealed class RouterCorrectionTests
         Assert.Equal(isCorrected, Corrects(cluster with { Claims = [Attaching(attached, hasPcp)] }, InPods));
     }
 
+    [Theory]
+    [InlineData("b c", 10, true)]
+    [InlineData("b c", 1, false)]
+    [InlineData("b", 10, false)]
+    public void Pgpool_ReadsFromAStandbyThatIsCutOff_IsCorrected(string attached, int silentSeconds, bool isCorrected)
+    {
+        var standby = Standby("c", "b");
+        var awaited = new AwaitedWal(new(0x5000), Noon.AddSeconds(-silentSeconds));
+        var cluster = Returned.With(
+            Fenced(Returned.Members[0]),
+            standby with
+            {
+                LastKnown = standby.LastKnown! with { Awaits = awaited },
+            }
+        );
+
+        Assert.Equal(
+            isCorrected,
+            Corrects(cluster with { Claims = [Attaching(attached, hasPcp: true)], AreDiscovered = true }, InPods)
+        );
+    }
+
     [Fact]
     public void Pgpool_HasMissedAFailover_IsCorrectedOnlyWhileAutomationMayAct()
     {

@@ -24,6 +24,9 @@ sealed record SplitCluster
 
     public bool InPods { get; init; }
 
+    /// <summary>True if the view, too, has the members as pods.</summary>
+    public bool AreDiscovered { get; init; }
+
     public string Key { get; init; } = Incident;
 
     DateTimeOffset At { get; init; } = Noon;
@@ -40,7 +43,10 @@ sealed record SplitCluster
                 WalComparisons = Comparisons,
                 TimelineHistories = Histories,
             }
-        );
+        )
+        {
+            InPods = AreDiscovered,
+        };
 
     public Assessment Assessment => Analyzer.Analyze(View, new AnalysisPolicy());
 

@@ -439,7 +439,10 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             }
             if (!keep.State.IsPrimary)
                 return Change.Of(PcpRequest.Promote, keep);
-            var followers = view.FollowersOf(keep.Member!).Where(member => member.State is not null).ToArray();
+            var followers = view.FollowersOf(keep.Member!)
+                .Where(member => member.State is not null)
+                .Except(RouterCorrection.FindCutOff(view, keep.Member!.Id))
+                .ToArray();
             // Other primaries come first: after each attachment, pgpool chooses again among the attached primaries.
             if (backends.FirstOrDefault(one => one != keep && IsAttachedPrimary(one)) is { } other)
                 return Change.Of(PcpRequest.Detach, other) with { IsOptional = true };

@@ -118,6 +118,8 @@ items:
                   valueFrom: { secretKeyRef: { name: orders-postgresql-ha-pgpool, key: admin-password } }
                 - { name: PGPOOL_POSTGRES_USERNAME, value: test }
                 - { name: PGPOOL_POSTGRES_PASSWORD, value: $(POSTGRES_PASSWORD) }
+                - name: PGPOOL_BACKEND_NODES
+                  value: {{ range until 3 }}{{ . }}:orders-postgresql-ha-postgresql-{{ . }}.{{ $domain }}:5432,{{ end }}
                 - { name: PGPOOL_TMP_DIR, value: /tmp }
               ports: [{ name: postgresql, containerPort: 5432 }]
               livenessProbe: { exec: { command: [/check-pgpool] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 3 }
