@@ -98,7 +98,7 @@ postgresql:
                     FROM repmgr.nodes WHERE type <> 'primary' AND active) AS quorum,
                  pg_last_wal_replay_lsn() - '0/0' AS replayed,
                  concat(inet_server_addr(), ':', inet_server_port()) AS address
-           WHERE (pg_control_system()).system_identifier::text = :'system'
+           WHERE :'system' IN ('', (pg_control_system()).system_identifier::text)
       )
       SELECT CASE WHEN NOT is_standby AND is_fenced THEN concat('fenced ', named)
                   WHEN timeline > :timeline AND named <> :'self' THEN concat_ws(' ', 'successor', timeline, named, :'host',
@@ -171,23 +171,35 @@ postgresql:
           fi
       }
 
-      [ -f "$PGDATA/global/pg_control" ] || start_as_before 'starting at once, because this pod has no data yet'
-      [ -e "$PGDATA/standby.signal" ] && is_standby=true || is_standby=false
-      # Bitnami's script makes the first pod a primary if no partner answers, even if that pod has been a standby. So this
-      # one standby needs the guard too, as after a restart of all pods. It runs no repmgrd yet, so no election misses it.
+      # Bitnami's script makes the first pod a primary if no partner answers, as after a restart of all pods. It does so even
+      # if that pod was a standby, or if a failed clone has left it without data. So this one pod always needs the guard.
+      # It runs no repmgrd yet, so no election misses it.
       is_first_of_several() {
           [ "${REPMGR_PRIMARY_HOST:-none}" = "$REPMGR_NODE_NETWORK_NAME" ] && [ "$(list_partners | wc -w)" -gt 1 ]
       }
-      ! $is_standby || is_first_of_several || start_as_before 'starting at once, because this server is a standby'
-      [ "$(read_setting failover "${REPMGR_FAILOVER:-automatic}")" = automatic ] && is_automatic=true || is_automatic=false
-      system=$(pg_controldata "$PGDATA" 2>/dev/null | sed -n 's/^Database system identifier: *//p')
-      segment=$(ls "$PGDATA/pg_wal" 2>/dev/null | grep -Ex '[0-9A-F]{24}' | sort | tail -n 1)
-      if [ -z "$system" ] || [ -z "$segment" ]; then
-          start_as_before "starting at once, because the control file or the WAL in $PGDATA cannot be read"
-      fi
-      # A standby may join a primary on any timeline.
-      if $is_standby; then timeline=0; else timeline=$((0x${segment%????????????????})); fi
 
+      # A pod that was not the primary may join a primary on any timeline, and one without data that of any cluster.
+      system='' timeline=0 kind=primary expects_answer=true
+      # This file tells a failed clone from a first installation.
+      had_data=$PGDATA.rescue/guard-had-data
+      if [ ! -f "$PGDATA/global/pg_control" ]; then
+          is_first_of_several || start_as_before 'starting at once, because this pod has no data yet'
+          [ -e "$had_data" ] || expects_answer=false
+      else
+          touch "$had_data" 2>/dev/null
+          [ ! -e "$PGDATA/standby.signal" ] || is_first_of_several ||
+              start_as_before 'starting at once, because this server is a standby'
+          system=$(pg_controldata "$PGDATA" 2>/dev/null | sed -n 's/^Database system identifier: *//p')
+          segment=$(ls "$PGDATA/pg_wal" 2>/dev/null | grep -Ex '[0-9A-F]{24}' | sort | tail -n 1)
+          if [ -z "$system" ] || [ -z "$segment" ]; then
+              start_as_before "starting at once, because the control file or the WAL in $PGDATA cannot be read"
+          fi
+          if [ ! -e "$PGDATA/standby.signal" ]; then
+              timeline=$((0x${segment%????????????????})) kind='new primary' expects_answer=false
+          fi
+      fi
+
+      [ "$(read_setting failover "${REPMGR_FAILOVER:-automatic}")" = automatic ] && is_automatic=true || is_automatic=false
       attempts=$(read_setting reconnect_attempts "${REPMGR_RECONNECT_ATTEMPTS:-3}")
       interval=$(read_setting reconnect_interval "${REPMGR_RECONNECT_INTERVAL:-5}")
       # repmgrd notices the loss at its next check, and pauses between its attempts to reconnect. The election takes a moment.
@@ -203,14 +215,13 @@ postgresql:
           if [ -n "$successor" ]; then
               ! has_diverged_standby "$successor" ||
                   start_as_before "starting after $now s, because a standby of this server has WAL that $successor lacks"
-              $is_standby && kind=primary || kind='new primary'
               echo "primacy: guard: joining the $kind $successor, after $now s" >&2
               printf '%s ' "$successor.${REPMGR_NODE_NETWORK_NAME#*.}"
               list successor 3,4 | while read -r name host; do [ "$name" != "$successor" ] || printf %s, "$host"; done
               exit 0
           elif [ -z "$answers" ]; then
               # Without DNS, no client finds this server either, and the election begins when DNS returns.
-              if is_dns_down; then dns_down_at=$(elapsed); else $is_standby || reason='no other pod answers'; fi
+              if is_dns_down; then dns_down_at=$(elapsed); else $expects_answer || reason='no other pod answers'; fi
           elif [ -n "$(list promoting 1)" ]; then
               :
           elif $is_automatic && [ -n "$(list elector 1)" ]; then

@@ -80,6 +80,7 @@ public sealed partial class GuardCaseTests
         }
 
         Assert.True(wrong is [], string.Join('\n', wrong));
+        await lab.AssertFirstPodNeverBecomesAPrimaryAsync();
         await lab.AssertOnePrimaryCommitsAsync();
     }
 
@@ -207,6 +208,40 @@ public sealed partial class GuardCaseTests
                 await change(this);
             }
             return (await onHost, await inPod);
+        }
+
+        /// <summary>
+        /// Bitnami's script makes the first pod a primary if no partner answers. Here one answers only after a while.
+        /// </summary>
+        public async Task AssertFirstPodNeverBecomesAPrimaryAsync()
+        {
+            const string Script = """
+                export PGDATA=$PWD/first TMPDIR=$PWD POSTGRESQL_VOLUME_DIR=$PWD REPMGR_NODE_NAME=node-1
+                export REPMGR_NODE_NETWORK_NAME=first.localhost REPMGR_PRIMARY_HOST=first.localhost REPMGR_PORT_NUMBER=1
+                export REPMGR_PARTNER_NODES=first.localhost,$PARTNER PATH=$PWD/late:$PATH
+                start() { rm -f asked; sh "$PWD/keep-wal" run printenv REPMGR_PRIMARY_HOST 2>/dev/null; }
+                start
+                cp -a data-1 first
+                start
+                rm -r first/*
+                start
+                """;
+            await ShellAsync(
+                $$"""
+                mkdir late
+                cat >late/psql <<'END'
+                #!/bin/sh
+                echo >>asked
+                [ "$(wc -l <asked)" -gt 12 ] && exec {{Programs}}/psql "$@"
+                END
+                chmod +x late/psql
+                """
+            );
+
+            var primaries = await ShellAsync($"PARTNER=127.0.0.1:{PortOf(2)}\n{Script}");
+
+            // A first installation does not wait. A standby does, and so does a pod whose clone has failed.
+            Assert.Equal(["first.localhost", "node-2.localhost", "node-2.localhost"], primaries.Trim().Split('\n'));
         }
 
         /// <summary>Starts the server that the last case has rejoined.</summary>

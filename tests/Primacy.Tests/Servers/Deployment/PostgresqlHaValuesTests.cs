@@ -52,7 +52,12 @@ public sealed class PostgresqlHaValuesTests
         Assert.Equal([$"{data}.rescue/hooks/rewind"], kept.Where(File.Exists));
         Assert.Single(Directory.GetDirectories($"{data}.rescue", "rescue-*"));
 
-        string[] KeptFiles() => Directory.GetFiles($"{data}.rescue", "*", SearchOption.AllDirectories);
+        string[] KeptFiles() =>
+            [
+                .. Directory
+                    .GetFiles($"{data}.rescue", "*", SearchOption.AllDirectories)
+                    .Except([$"{data}.rescue/guard-had-data"]),
+            ];
     }
 
     [Fact]
