@@ -21,7 +21,8 @@ internal sealed class GuardRetry(
     static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
     static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(15);
 
-    bool _hasSeenPrimary;
+    /// <summary>The refusal that has led to this process counts, too.</summary>
+    bool _hasSeenPrimary = File.Exists(StoredRefusal.PathIn(local.DataDirectory));
 
     public async Task<int> RunAsync(ClusterOptions cluster)
     {

@@ -8,10 +8,12 @@ namespace Primacy.DataDirectory;
 /// </summary>
 internal sealed class StoredRefusal(string data, ControlData control)
 {
-    public string FilePath { get; } = Path.Combine(data, $"{DataFiles.Temporary}.guard-refusal");
+    public string FilePath { get; } = PathIn(data);
 
     string Heading =>
         $"'primacy guard' has refused to start {control.System} on timeline {control.Timeline}, because of:";
+
+    public static string PathIn(string data) => Path.Combine(data, $"{DataFiles.Temporary}.guard-refusal");
 
     /// <summary>Stores the rivals among the answers, and returns the earlier ones that do not answer now.</summary>
     public MemberAnswer[] Update(MemberAnswer[] answers, Action<string> warn)

@@ -19,6 +19,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
     /// </summary>
     public const string RunGuard = """
         systemctl stop "primacy-guard-%n" 2>/dev/null; "$$@" && exit; code=$$?; \
+            [ $$code = 2 ] || [ $$code = 3 ] || exit $$code; \
             systemd-run --quiet --no-block --collect --unit "primacy-guard-%n" --description "Guard of %n" \
             -p "PartOf=%n" -p "After=%n" /bin/sh -c "$$0" "%n" "$$@" --retry; exit $$code' \
             '"$$@" && systemctl start --no-block "$$0"'
