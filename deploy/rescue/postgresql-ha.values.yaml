@@ -140,6 +140,7 @@ postgresql:
       # Succeeds if our standbys have followed us beyond the fork of the primary $1. An election chooses the standby with the
       # most WAL, so that primary is from an earlier split, in which this server may have had the clients.
       has_diverged_standby() {
+          [ "$timeline" -gt 0 ] || return
           fork=$(list successor 3,5 | grep "^$1 " | cut -d ' ' -f 2 | sort -n | tail -n 1)
           replayed=$(list 'promoting|elector|voter' 2 | sort -n | tail -n 1)
           [ "${replayed:-0}" -gt "$fork" ]
