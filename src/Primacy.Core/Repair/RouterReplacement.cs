@@ -168,11 +168,11 @@ internal sealed record RouterInspection(string Pod, RouterState State, bool? Rea
 /// <summary>The backends of a pgpool, in relation to the right primary.</summary>
 internal enum RouterState
 {
-    /// <summary>Its pcp port is closed, or does not answer.</summary>
+    /// <summary>Its pcp port is closed or does not answer, or it names no primary among attached backends.</summary>
     Unknown,
     UsesPrimary,
 
-    /// <summary>It has another primary, or is about to find the right one.</summary>
+    /// <summary>It has another primary.</summary>
     Elsewhere,
 
     /// <summary>

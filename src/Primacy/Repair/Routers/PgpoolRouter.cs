@@ -102,6 +102,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         {
             { IsAttached: true, IsPrimary: true } => RouterState.UsesPrimary,
             { IsAttached: false } when !HasPrimary(backends) => RouterState.Hanging,
+            // After a search that has timed out, pgpool sends writes to its first backend, which may be the right one.
+            _ when !HasPrimary(backends) => RouterState.Unknown,
             _ => RouterState.Elsewhere,
         };
         return (state, found.IsReachable);

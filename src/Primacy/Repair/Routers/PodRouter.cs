@@ -54,8 +54,9 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
     }
 
     /// <summary>
-    /// Checks the primary for a session of a pgpool that was used lately, or may have been. The connections of pgpool's
-    /// own checks are new. A pod that is not ready gets only probes, so the clients that have left it do not count.
+    /// Checks the primary for a session of a pgpool that is in a transaction, was used lately, or may have been. The
+    /// connections of pgpool's own checks are new. A pod that is not ready gets only probes, so the clients that have
+    /// left it do not count.
     /// </summary>
     async Task<bool> MayHaveSessionsAsync(RepairTarget primary, PgpoolAddress pod, CancellationToken cancellation)
     {
@@ -67,8 +68,9 @@ internal sealed partial class PodRouter(ServerLookup lookup, PgpoolRouter pcp, S
                AND (query = '<insufficient privilege>'
                     OR client_addr = '{IPAddress.Parse(pod.Address)}'
                        AND backend_start < now() - interval '1 s'
-                       AND (state = 'active' OR state_change > now() - interval '10 s')
-                       AND query !~ '^ *($|SET application_name{(pod.IsReady ? "" : "|DISCARD ALL")})')
+                       AND (state ~ '^(idle in transaction|disabled)'
+                            OR (state = 'active' OR state_change > now() - interval '10 s')
+                               AND query !~ '^ *($|SET application_name{(pod.IsReady ? "" : "|DISCARD ALL")})'))
             """;
         using var deadline = new Deadline(QueryTimeout, time, cancellation);
         try

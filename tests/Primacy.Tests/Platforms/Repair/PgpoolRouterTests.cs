@@ -192,7 +192,15 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         if (isPromoted)
             await Lab.PromoteAsync(3, Cancellation);
 
-        var output = await RunProbeAsync();
+        // On a busy machine, a server may answer too late for one probe. The kubelet repeats it, too.
+        var output = "";
+        await Eventually.Holds(
+            async () =>
+                (output = await RunProbeAsync()) is ""
+                    ? isPromoted
+                    : !output.Contains("not checked", StringComparison.Ordinal),
+            "the probe reaches all servers"
+        );
 
         Assert.Equal(1, await Lab.QueryScalarAsync<long>(1, Listed, Cancellation));
         Assert.Equal(isPromoted ? "" : "attach 2", output);
