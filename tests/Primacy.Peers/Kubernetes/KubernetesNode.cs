@@ -49,7 +49,7 @@ internal sealed class KubernetesNode : IAsyncDisposable
     /// <summary>Returns where a file of the node's /var/log is on this machine.</summary>
     public string LogPath(string name) => Path.Combine(Directory, "state/var/log", name);
 
-    /// <summary>Returns the complete lines in the logs of the pods whose NAMESPACE_NAME_UID matches a pattern.</summary>
+    /// <summary>Returns the complete lines of the logs of the pods that match NAMESPACE_NAME_UID.</summary>
     public IEnumerable<string> ReadLogs(string pods) =>
         from pod in System.IO.Directory.GetDirectories(LogPath("pods"), pods)
         from file in System.IO.Directory.GetFiles(pod, "*.log", SearchOption.AllDirectories)
