@@ -5,6 +5,7 @@ using Primacy.Notifications.Messages;
 using Primacy.Repair;
 using Primacy.Storage;
 using Primacy.Tests.Storage;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Notifications;
@@ -122,13 +123,38 @@ public sealed class IncidentMessageTests
     [InlineData("UrgentFence", "StandingOrder")]
     public void Effect_ThatAPersonHasToComplete_AsksForAnAction(string action, string authority)
     {
-        var view = Proofs.Split().View;
+        var view = action is "MoveRouter" ? WithRouterOnFencedPrimary(Proofs.Split().View) : Proofs.Split().View;
         var server = RepairCaseFinder.TargetOnAnyTimeline(view, view.Primaries[0]);
         var effect = new RepairEffect(Enum.Parse<RepairAction>(action), Enum.Parse<RepairAuthority>(authority), server);
 
         var entry = RepairMessages.Outcome(new(effect, EffectStatus.Failed, "It was refused."), null, view, null)!;
 
         Assert.Equal("ACTION NEEDED", MessageOf(new RepairProgress(entry.Text, entry.Next!, entry.Phase)).Heading);
+    }
+
+    static ClusterView WithRouterOnFencedPrimary(ClusterView view)
+    {
+        var primary = view.Primaries[0];
+        var state = primary.State! with { IsReadOnly = true, SynchronousStandbyNames = FenceSettings.Mark };
+        var fenced = primary with { Newest = primary.Newest! with { Outcome = new ProbeOutcome.Answered(state) } };
+        var pgpool = new ManagerReport
+        {
+            Manager = "pgpool",
+            Source = "pool:9999",
+            At = view.At,
+            IsRouter = true,
+            Members = [new(primary.Id.Name, null, null, ServerRole.Primary, "up")],
+        };
+        return new(
+            view.Cluster,
+            view.At,
+            view.System,
+            [.. view.Members.Select(one => one == primary ? fenced : one)],
+            view.Evidence with
+            {
+                ManagerReports = [pgpool],
+            }
+        );
     }
 
     static IncidentMessage MessageOf(RepairProgress repair)
