@@ -31,6 +31,13 @@ internal sealed class AlertJudge(Site site)
         site.Judge.Require(loss is null, $"false: no client has lost a commit, but an alert says '{loss?.Text}'");
     }
 
+    /// <summary>Call it after a split in which the customers have worked on the other primary.</summary>
+    public void CheckIsNotAdvised(string idle, double start)
+    {
+        var advice = PagedSince(start).FirstOrDefault(one => one.Description.Contains($"Keep {idle}", StringComparison.Ordinal));
+        site.Judge.Require(advice is null, $"advice: {idle} has no customers, but an alert says '{advice?.Text}'");
+    }
+
     ReceivedAlert? FindOutage(double start) => PagedSince(start).FirstOrDefault(one => one.Name == "NoPrimary");
 
     IEnumerable<ReceivedAlert> PagedSince(double start) =>

@@ -44,6 +44,12 @@ internal abstract class ClusterManager(Site site, ManagedStack stack)
     /// <summary>Stops the manager and the server of a member.</summary>
     public abstract Task StopAsync(string node);
 
+    /// <summary>Keeps the manager of a standby from acting, while its server runs.</summary>
+    public abstract Task SuspendAsync(string node);
+
+    /// <summary>Ends <see cref="SuspendAsync"/>.</summary>
+    public abstract Task ContinueAsync(string node);
+
     /// <summary>Starts all that a member's host starts when it boots.</summary>
     public virtual Task BootAsync(string node) => stack.BootAsync(node);
 

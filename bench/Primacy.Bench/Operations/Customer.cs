@@ -37,7 +37,7 @@ internal sealed class Customer(Site site, int number)
         for (var attempt = number; !_hasEnded; attempt++)
         {
             (IsAway, _reconnects) = (site.Shop.IsClosed, false);
-            if (!IsAway && site.Manager.Entrances is var entrances)
+            if (!IsAway && site.Shop.Entrances is var entrances)
                 await VisitAsync(entrances[attempt % entrances.Count]);
             await site.DelayAsync(0.5);
         }

@@ -5,6 +5,9 @@ namespace Primacy.Bench.Operations;
 /// <summary>The crashes and splits between the planned work. Only <see cref="OnCall"/> repairs their effects.</summary>
 internal static class Faults
 {
+    /// <summary>Long enough for an outage that needs an alert.</summary>
+    const int OutageSeconds = OutageJudge.SilenceSeconds + 10;
+
     public static Task CrashAsync(Site site) => CrashAsync(site, []);
 
     /// <summary>The standbys lack the last seconds, which the catch-up can supply.</summary>
@@ -80,6 +83,53 @@ internal static class Faults
         await site.Hosts.PlugAsync(StackHosts.Etcd);
     }
 
+    /// <summary>
+    /// Open sessions and replication go on, but no client can log in. Patroni keeps its leader, and repmgr fails over.
+    /// </summary>
+    public static async Task FreezePostmasterAsync(Site site)
+    {
+        var (old, postmaster) = (site.Primary, $"$(head -n 1 {site.Data}/postmaster.pid)");
+        site.Note($"the postmaster of {old} hangs");
+        await site.Systems.RunQuietlyAsync(old, $"kill -STOP {postmaster}");
+        site.Shop.Reconnect();
+        await site.DelayAsync(OutageSeconds);
+        await NotePromotionAsync(site, site.Standbys);
+        site.Note($"the postmaster of {old} resumes");
+        await site.Systems.TryRootAsync(old, $"kill -CONT {postmaster}");
+    }
+
+    /// <summary>The switchover works, but the customers' address stays at the old primary.</summary>
+    public static async Task KeepAddressAsync(Site site)
+    {
+        // Only a primary that has been busy for some time is missed.
+        await site.DelayAsync(20);
+        var (old, candidate) = (site.Primary, site.DrawStandby());
+        site.Note($"the address stays at {old}");
+        site.Shop.StuckAt = old;
+        await site.Manager.SwitchOverAsync(candidate);
+        await WaitForPromotionAsync(site);
+        await site.DelayAsync(OutageSeconds);
+        site.Note("the address moves");
+        site.Shop.StuckAt = null;
+    }
+
+    /// <summary>One standby misses the failover, and streams from the old primary again when that returns.</summary>
+    public static async Task StrandStandbyAsync(Site site)
+    {
+        var (old, stray, start) = (site.Primary, site.DrawStandby(), Timeline.Now);
+        site.Note($"the HA manager of {stray} stops working, and the cable of {old} is pulled");
+        await site.Manager.SuspendAsync(stray);
+        await site.Hosts.UnplugAsync(old);
+        await WaitForPromotionAsync(site);
+        await site.Shop.WaitForCustomersAsync();
+        await site.DelayAsync(20);
+        site.Note("the cable is back");
+        await site.Hosts.PlugAsync(old);
+        await site.DelayAsync(20);
+        site.Alerts.CheckIsNotAdvised(old, start);
+        await site.Manager.ContinueAsync(stray);
+    }
+
     static async Task CrashAsync(Site site, string[] cut)
     {
         var (old, recoversEarly) = (site.Primary, site.Random.Next(2) == 0);
@@ -103,15 +153,17 @@ internal static class Faults
     static async Task WaitForPromotionAsync(Site site)
     {
         var candidates = site.Standbys;
-        await site.Hosts.UntilAsync(
-            async () =>
-            {
-                var servers = await Task.WhenAll(candidates.Select(site.Stack.StateAsync));
-                site.Primary = servers.FirstOrDefault(one => one.Role is NodeRole.Primary)?.Node ?? site.Primary;
-                return candidates.Contains(site.Primary);
-            },
-            "a standby is promoted"
-        );
+        await site.Hosts.UntilAsync(() => NotePromotionAsync(site, candidates), "a standby is promoted");
+    }
+
+    /// <summary>Returns true if one of the candidates is a primary.</summary>
+    static async Task<bool> NotePromotionAsync(Site site, string[] candidates)
+    {
+        var servers = await Task.WhenAll(candidates.Select(site.Stack.StateAsync));
+        if (servers.FirstOrDefault(one => one.Role is NodeRole.Primary) is not { } promoted)
+            return false;
+        site.Primary = promoted.Node;
         site.Note($"{site.Primary} is promoted");
+        return true;
     }
 }

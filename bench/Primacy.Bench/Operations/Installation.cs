@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
@@ -19,6 +20,9 @@ internal sealed class Installation(Site site)
 
     /// <summary>False while the service is that of an earlier release.</summary>
     public bool IsCurrent => _package == site.Options.Package;
+
+    /// <summary>The maintenance windows that have ended.</summary>
+    public List<(double From, double To)> Windows { get; } = [];
 
     HostSystems Systems => site.Systems;
 
@@ -129,6 +133,7 @@ internal sealed class Installation(Site site)
     /// <summary>Does some work in a maintenance window.</summary>
     public async Task InWindowAsync(string comment, Func<Task> work)
     {
+        var start = Timeline.Now;
         await RunAsync($"primacy maintenance add orders --for 2h --comment '{comment}'");
         await work();
         await site.Hosts.WithinAsync(
@@ -138,6 +143,7 @@ internal sealed class Installation(Site site)
                 && $"{status["state"]?["verdict"] ?? status["verdict"]}" == "healthy"
         );
         await RunAsync("primacy maintenance end orders");
+        Windows.Add((start, Timeline.Now));
     }
 
     /// <summary>Runs a command as root on Primacy's host.</summary>

@@ -59,6 +59,10 @@ internal sealed class Patroni(Site site, StackOptions options)
         await Hosts.UntilAsync(async () => !await Hosts.IsRunningAsync(node, "patroni"), $"Patroni ends on {node}");
     }
 
+    public override Task SuspendAsync(string node) => Hosts.SignalAsync(node, HostSignal.Stop, "patroni");
+
+    public override Task ContinueAsync(string node) => Hosts.SignalAsync(node, HostSignal.Continue, "patroni");
+
     public override Task RestartAsync(string node) => ControlAsync($"restart orders {node} --force", "Success");
 
     public override Task SwitchOverAsync(string candidate) =>

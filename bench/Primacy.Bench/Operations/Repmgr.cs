@@ -73,6 +73,11 @@ internal sealed class Repmgr(Site site, StackOptions options)
         await RunAsync(node, "node service --action=stop");
     }
 
+    /// <summary>The election would wait for a frozen repmgrd, but leaves out one that has ended properly.</summary>
+    public override Task SuspendAsync(string node) => Hosts.SignalAsync(node, HostSignal.Terminate, "repmgrd");
+
+    public override Task ContinueAsync(string node) => Stack.BootAsync(node);
+
     public override async Task BootAsync(string node)
     {
         Hosts.PowerOn(node);

@@ -70,6 +70,16 @@ internal sealed class Shop(Site site) : IDisposable
 
     public bool IsClosed { get; private set; }
 
+    /// <summary>The times at which the application had stopped.</summary>
+    public List<double> ClosedAt { get; } = [];
+
+    /// <summary>The server at which the customers' address is stuck; null if it leads to the primary.</summary>
+    public string? StuckAt { get; set; }
+
+    /// <summary>The addresses that the customers try.</summary>
+    public IReadOnlyList<(string Host, int Port)> Entrances =>
+        StuckAt is { } node ? [(site.Hosts.Address(node), ManagedStack.Port)] : site.Manager.Entrances;
+
     public async Task CreateAsync()
     {
         await site.QueryAsync(Schema);
@@ -78,10 +88,11 @@ internal sealed class Shop(Site site) : IDisposable
     }
 
     /// <summary>Stops the application.</summary>
-    public Task CloseAsync()
+    public async Task CloseAsync()
     {
         IsClosed = true;
-        return site.Hosts.UntilAsync(() => _customers.TrueForAll(one => one.IsAway), "the customers have left");
+        await site.Hosts.UntilAsync(() => _customers.TrueForAll(one => one.IsAway), "the customers have left");
+        ClosedAt.Add(Timeline.Now);
     }
 
     public void Open() => IsClosed = false;

@@ -45,6 +45,7 @@ internal sealed class Site : IAsyncDisposable
         Manager = options.Manager is PeerKind.Patroni ? new Patroni(this, stack) : new Repmgr(this, stack);
         (Receiver, Installation, Shop, Reports) = (new(Timeline), new(this), new(this), new(this));
         (Backups, Subscriber, OnCall, Judge, Alerts) = (new(this), new(this), new(this), new(this), new(this));
+        Outages = new(this);
     }
 
     public YearOptions Options { get; }
@@ -76,6 +77,8 @@ internal sealed class Site : IAsyncDisposable
     public YearJudge Judge { get; }
 
     public AlertJudge Alerts { get; }
+
+    public OutageJudge Outages { get; }
 
     public ManagedStack Stack => Manager.Stack;
 

@@ -53,6 +53,9 @@ internal static class Year
         Fault("partition", Faults.PartitionAsync),
         Fault("crash", Faults.CrashAsync),
         Fault("standby-crash", Faults.CrashStandbyAsync),
+        Fault("hung-postmaster", Faults.FreezePostmasterAsync),
+        Fault("stuck-address", Faults.KeepAddressAsync),
+        Fault("stray-standby", Faults.StrandStandbyAsync),
     ];
 
     /// <summary>Returns the steps in a list such as "restore,crash"; null if one of them is unknown.</summary>

@@ -34,6 +34,8 @@ internal sealed class YearJudge(Site site)
             await site.Subscriber.WaitForSlotCopiesAsync();
         if (site.Installation.IsInstalled)
             await CheckStatusAsync();
+        if (site.Installation is { IsInstalled: true, IsCurrent: true })
+            await site.Outages.CheckAsync(start);
         await CheckRowsAsync(site.Primary);
         Require(
             await site.Hosts.WithinAsync(60, () => Task.FromResult(site.Reports.LastFinishedAt > start)),
