@@ -81,6 +81,7 @@ internal static class ClusterStateMachine
             FastPollingUntil = FastPolling.Until(state, view, now, policy),
             Fences = ObservedFence.Update(state.Fences, view),
             LastPrimary = LastPrimary.Update(state.LastPrimary, view),
+            ClientWrites = ClientWrites.Update(state.ClientWrites, state.Incidents, view),
             Incidents = ReportedFence.Apply(state.Incidents, state.ReportedFences, view),
         };
         var sites = observations.Sites is { } others
@@ -94,6 +95,7 @@ internal static class ClusterStateMachine
             state.Incidents
         );
         assessment = ObservedFence.Apply(assessment, next.Fences, view);
+        assessment = next.ClientWrites?.Apply(assessment, state.Incidents, view) ?? assessment;
         var outage = FenceOutage.Update(state.FenceOutage, assessment, state.Incidents, view);
         if (outage != next.FenceOutage)
             next = next with { FenceOutage = outage };
@@ -150,6 +152,8 @@ internal static class ClusterStateMachine
         {
             state = state with { FastPollingUntil = now + policy.FastPollingDuration };
             events = [.. events.Select(one => one with { Incident = one.Incident.WithKept(step.View) })];
+            if (state.ClientWrites is { } writes)
+                events = [.. events.Select(one => writes.AddToResolution(one, step.View))];
         }
         return CurrentAdvice.AddCorrection(
             step with

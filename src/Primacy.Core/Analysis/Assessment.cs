@@ -34,6 +34,13 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
     public Assessment With(VerdictCode code, Detection detection) =>
         new(Headline, [.. Findings.Select(finding => finding.Code == code ? new Finding(code, detection) : finding)]);
 
+    /// <summary>Adds a fault that no detector has found, and determines the headline again.</summary>
+    public Assessment WithFault(Verdict fault)
+    {
+        var findings = With(fault.Code, fault).With(VerdictCode.Healthy, Detection.None).Findings;
+        return new(findings.Select(one => one.Detection).OfType<Detection.Present>().First().Verdict, findings);
+    }
+
     /// <summary>
     /// Returns the assessment for a caller that does not wait for further evidence: what is still being determined
     /// stays undecided.

@@ -11,6 +11,8 @@ internal sealed record FailoverObstacle(string Code, InstanceId Instance, string
 /// <summary>Finds the obstacles to a failover from the only primary.</summary>
 internal static class FailoverObstacles
 {
+    public const string ManagerStopped = "manager-stopped";
+
     /// <summary>One WAL segment. Less is normal under load, also because servers are not read at one instant.</summary>
     const ulong LossBytesMax = 16 * 1024 * 1024;
 
@@ -34,6 +36,13 @@ internal static class FailoverObstacles
                 primary.Id,
                 $"{paused.Manager} is paused, and would promote no standby.",
                 PlatformAdvice.Resume(view.Platform)
+            );
+        foreach (var member in view.Members.Where(one => view.IsRepmgrdStopped(one.Id)))
+            yield return new(
+                ManagerStopped,
+                member.Id,
+                $"repmgrd does not run on {member.Id}, which therefore takes no part in a failover.",
+                $"Start repmgrd on {member.Id}."
             );
         if (best.LossBytes > LossBytesMax || best.MissingBytes > rules?.LagBytesMax)
             yield return new(

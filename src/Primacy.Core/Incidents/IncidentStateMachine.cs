@@ -1,5 +1,4 @@
 using Primacy.Analysis;
-using Primacy.Analysis.Detectors;
 
 namespace Primacy.Incidents;
 
@@ -105,7 +104,8 @@ internal static class IncidentStateMachine
     /// <summary>
     /// Checks for changes that affect what the operator does next: conflicting primaries, recommendation, the first
     /// data that would be lost, and proof of a cause that was only likely before. Growing numbers do not matter, nor
-    /// WAL without client transactions, nor which members of a mostly unreachable cluster come and go.
+    /// WAL without client transactions, nor which members of a mostly unreachable cluster come and go, nor the cause of
+    /// an outage.
     /// </summary>
     static bool IsRelevantChange(Verdict before, Verdict after) =>
         after.Code is not VerdictCode.Blind && IsDifferent(before, after);
@@ -114,7 +114,6 @@ internal static class IncidentStateMachine
         before.Subjects != after.Subjects
         || before.Primaries != after.Primaries
         || (IsLeaking(after) && !IsLeaking(before))
-        || (NoPrimary.HasCause(after) && !NoPrimary.HasCause(before))
         // An operator's choice is notified as the progress of its repair.
         || (after.Recommendation is not { Basis: RecommendationBasis.Chosen } && IsAdviceDifferent(before, after));
 

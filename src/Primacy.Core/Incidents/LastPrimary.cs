@@ -41,7 +41,7 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
         var cause = $"{Instance} was failing to archive its WAL before it stopped answering: check its free space.";
         // The reason why no standby is promoted comes first, because removing it ends the outage.
         var summary = OutageCause.Find(view) is null ? $"{cause} {outage.Summary}" : $"{outage.Summary} {cause}";
-        return WithOutage(assessment, outage with { Summary = summary });
+        return assessment.WithFault(outage with { Summary = summary });
     }
 
     /// <summary>
@@ -64,15 +64,8 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
         var detail =
             $"{NoPrimary.NoAnswer} {Instance}, which was writing steadily, and no standby has received anything "
             + $"from it since. {NoPrimary.MayStillRun}";
-        return WithOutage(
-            assessment.With(VerdictCode.PrimaryUnreachable, Detection.None),
-            NoPrimary.DescribeOutage(view, detail)
-        );
-    }
-
-    static Assessment WithOutage(Assessment assessment, Verdict outage)
-    {
-        var findings = assessment.With(VerdictCode.NoPrimary, outage).Findings;
-        return new(findings.Select(one => one.Detection).OfType<Detection.Present>().First().Verdict, findings);
+        return assessment
+            .With(VerdictCode.PrimaryUnreachable, Detection.None)
+            .WithFault(NoPrimary.DescribeOutage(view, detail));
     }
 }

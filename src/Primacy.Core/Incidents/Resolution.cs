@@ -6,6 +6,22 @@ namespace Primacy.Incidents;
 /// <summary>Describes the state at the end of an incident other than a split or a loss.</summary>
 internal static class Resolution
 {
+    /// <summary>Checks for an outage at whose end there was not exactly one primary that accepts writes.</summary>
+    public static bool IsInconclusive(Incident incident) =>
+        incident
+            is {
+                Phase: IncidentPhase.Resolved,
+                Code: VerdictCode.NoPrimary or VerdictCode.WritesBlocked,
+                Kept: null,
+                IsClusterRemoved: false,
+            };
+
+    /// <summary>Returns the end of an incident without <see cref="Incident.Kept"/>, as a sentence.</summary>
+    public static string DescribeWithoutPrimary(Incident resolved) =>
+        IsInconclusive(resolved)
+            ? $"The alert {resolved.Code.Slug} has ended, but Primacy cannot confirm that clients can write."
+            : $"The alert {resolved.Code.Slug} has ended.";
+
     /// <summary>Returns the state in a few words.</summary>
     /// <param name="primary">The name of <see cref="Incident.Kept"/>.</param>
     public static string TitleOf(Incident resolved, string primary) =>

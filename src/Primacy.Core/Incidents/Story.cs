@@ -83,6 +83,8 @@ internal sealed class Story(
             };
         if (verdict.Code is VerdictCode.IsolatedPrimarySuspected && subjects.Any(MayStillAcceptWrites))
             return new Detection.Undetermined("an old primary may still accept writes");
+        if (verdict.Code is VerdictCode.WritesBlocked && assessment.Of(VerdictCode.NoPrimary) is not Detection.Absent)
+            return new Detection.Undetermined("no member is known to accept writes");
         if (verdict.Code is VerdictCode.OutdatedPrimary && subjects.Any(MayStillServeClients))
             return new Detection.Undetermined("the outdated server may still serve clients");
         return detection;

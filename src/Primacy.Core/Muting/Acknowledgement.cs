@@ -58,6 +58,7 @@ internal static class VerdictEscalation
 {
     public static bool IsWorse(Verdict known, Verdict now) =>
         now.Code != known.Code
+        || now.Severity > known.Severity
         || now.Primaries.Except(known.Primaries).Any()
         || now.Subjects.Except(known.Subjects).Any()
         || HasMoreToLose(known, now)

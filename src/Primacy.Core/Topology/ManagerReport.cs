@@ -42,6 +42,9 @@ internal sealed record ManagerReport
     /// <summary>True if the manager does not control the servers at the moment (Patroni, repmgrd).</summary>
     public bool IsPaused { get; init; }
 
+    /// <summary>True if repmgrd does not run on the member that is the source. This is not stored.</summary>
+    public bool IsStopped { get; init; }
+
     /// <summary>
     /// True if the report covers only the servers it names, as with a Service for read access. Servers and primaries
     /// that it does not name are then not denied.
@@ -177,6 +180,12 @@ internal static class ManagerReports
     /// <summary>Checks whether Patroni answers on other members, but not on this one.</summary>
     public static bool IsPatroniSilent(this ClusterView view, InstanceId member) =>
         view.Evidence.ManagerReports.Any(report => report.IsFresh(view.At) && report.SilentMembers.Contains(member));
+
+    /// <summary>Checks whether a member's server reports that its repmgrd does not run.</summary>
+    public static bool IsRepmgrdStopped(this ClusterView view, InstanceId member) =>
+        view.Evidence.ManagerReports.Any(report =>
+            report.IsStopped && report.Source == member.Name && report.IsFresh(view.At)
+        );
 
     public static bool IsNamedPrimary(this ClusterView view, ManagerReport report, InstanceId instance) =>
         report.Members.Any(one => one.Role is ServerRole.Primary && view.FindMember(one)?.Id == instance);

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Primacy.Analysis;
+using Primacy.Failovers;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -43,6 +44,7 @@ internal static class StatusCommand
         else
             screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "PROTECTION", "STATE"], clusters.Select(Row));
         screen.Section("Partly protected", [.. DescribeGaps(clusters)]);
+        screen.Section("HA manager", [.. DescribeStoppedManagers(clusters)]);
         screen.Section("Hooks", [.. DescribeHooks(clusters)]);
         screen.Section("Guard", [.. DescribeMissingGuards(clusters)]);
         WriteNextSteps(screen, clusters);
@@ -74,6 +76,12 @@ internal static class StatusCommand
         where cluster is { Protection.Level: "partly", Severity: not "critical" }
         group cluster.Cluster by cluster.Protection!.Advice into same
         select $"{string.Join(", ", same)}: {same.Key}";
+
+    static IEnumerable<string> DescribeStoppedManagers(IReadOnlyList<ClusterReport> clusters) =>
+        from cluster in clusters
+        from obstacle in cluster.Failover?.Obstacles ?? []
+        where obstacle.Code is FailoverObstacles.ManagerStopped
+        select $"{cluster.Cluster}: {obstacle.Problem} {obstacle.Fix}";
 
     static IEnumerable<string> DescribeHooks(IReadOnlyList<ClusterReport> clusters) =>
         from cluster in clusters

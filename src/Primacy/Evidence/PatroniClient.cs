@@ -19,6 +19,12 @@ internal sealed class PatroniClient(
 {
     const int MembersMax = 256;
 
+    /// <summary>
+    /// Patroni reads its DCS for each /cluster, and every ten seconds by default. A failed request alone proves nothing
+    /// about the DCS, because an overloaded host causes it as well.
+    /// </summary>
+    const int DcsSilenceSecondsMin = 15;
+
     static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
 
     readonly PatroniHttpClient _api = new(options);
@@ -102,7 +108,12 @@ internal sealed class PatroniClient(
         using var deadline = new Deadline(timeout / 4, time, cancellation);
         try
         {
-            var (status, values) = await _api.GetAsync(leader, "config", PatroniJson.Default.Settings, deadline.Token);
+            var (status, values, _) = await _api.GetAsync(
+                leader,
+                "config",
+                PatroniJson.Default.Settings,
+                deadline.Token
+            );
             _rules = status == 200 ? new PatroniSettings(values).Rules : _rules;
         }
         catch (Exception fault) when (fault is ManagerClientException or OperationCanceledException)
@@ -134,18 +145,21 @@ internal sealed class PatroniClient(
     async Task<PatroniResponse> RequestAsync(Uri url, Action onLeader, CancellationToken cancellation)
     {
         PatroniStatus? own = null;
+        string? cause = null;
         // The response is as old as the request: there may be a promotion between the request and the response.
         var asked = time.GetUtcNow();
         try
         {
-            var (status, response) = await _api.GetAsync(
+            var (status, response, date) = await _api.GetAsync(
                 url,
                 "leader",
                 PatroniJson.Default.PatroniStatus,
                 cancellation
             );
             own = response;
-            var (_, cluster) = await _api.GetAsync(
+            if (date?.ToUnixTimeSeconds() - own.DcsLastSeen >= DcsSilenceSecondsMin)
+                cause = DcsUnreadable;
+            var (_, cluster, _) = await _api.GetAsync(
                 url,
                 "cluster",
                 PatroniJson.Default.PatroniClusterResponse,
@@ -160,19 +174,20 @@ internal sealed class PatroniClient(
         }
         catch (ManagerClientException fault)
         {
-            return NoResponse(url, own is { IsUnlocked: true } ? DcsUnreadable : fault.Message) with { Status = own };
+            return NoResponse(url, cause ?? fault.Message) with { Status = own };
         }
         catch (OperationCanceledException)
         {
-            // /leader is answered immediately, but /cluster not at all: the member waits for its DCS.
-            return NoResponse(url, own is null ? TimeoutError : DcsUnreadable) with { Status = own };
+            return NoResponse(url, cause ?? DescribeTimeout(own)) with { Status = own };
         }
     }
 
     const string DcsUnreadable = $"{ManagerReports.DcsFault}, and so does not know the leader";
 
-    string TimeoutError =>
-        $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?";
+    string DescribeTimeout(PatroniStatus? own) =>
+        own is null
+            ? $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?"
+            : $"did not list its members within {timeout.TotalSeconds:0.###} s";
 
     PatroniResponse NoResponse(Uri url, string fault) => new(url, time.GetUtcNow(), false, null, fault);
 

@@ -26,9 +26,9 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
     /// </summary>
     readonly ConcurrentDictionary<Uri, HttpClient> _clients = new();
 
-    /// <summary>Returns a document and the HTTP status.</summary>
+    /// <summary>Returns a document, the HTTP status, and the time of the response by the server's clock.</summary>
     /// <exception cref="ManagerClientException">There is no valid document.</exception>
-    public async Task<(int Status, T Document)> GetAsync<T>(
+    public async Task<(int Status, T Document, DateTimeOffset? Date)> GetAsync<T>(
         Uri url,
         string path,
         JsonTypeInfo<T> type,
@@ -43,7 +43,8 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
             var client = _clients.GetOrAdd(url, _ => CreateClient());
             using var response = await client.SendAsync(request, cancellation);
             await using var body = await response.Content.ReadAsStreamAsync(cancellation);
-            return ((int)response.StatusCode, await ReadAsync((int)response.StatusCode, body, type, cancellation));
+            var status = (int)response.StatusCode;
+            return (status, await ReadAsync(status, body, type, cancellation), response.Headers.Date);
         }
         catch (HttpRequestException fault)
         {
@@ -117,8 +118,7 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
             HttpRequestError.NameResolutionError => "cannot be reached: its host name does not resolve",
             HttpRequestError.SecureConnectionError =>
                 $"cannot be trusted: {DescribeTlsError(fault.GetBaseException())}",
-            HttpRequestError.ResponseEnded =>
-                $"closed the connection without a response, as it does when it {Topology.ManagerReports.DcsFault}",
+            HttpRequestError.ResponseEnded => "closed the connection without a response",
             HttpRequestError.ConfigurationLimitExceeded => $"returns more than {BodyBytesMax >> 10} KiB",
             HttpRequestError.InvalidResponse => "does not speak HTTP: is this its REST API?",
             _ => $"cannot be reached: {fault.GetBaseException().Message}",
@@ -211,8 +211,10 @@ internal sealed record PatroniSwitchover(DateTimeOffset At, string? To);
 /// <summary>The part of a member's own status that is used.</summary>
 /// <param name="IsUnlocked">The member sees no leader, or cannot read its DCS.</param>
 /// <param name="IsFailsafe">The member continues without its DCS because all members reach one another.</param>
+/// <param name="DcsLastSeen">The last successful read of its DCS, in seconds since 1970 by its own clock.</param>
 internal sealed record PatroniStatus(
     [property: JsonPropertyName("cluster_unlocked")] bool IsUnlocked,
     [property: JsonPropertyName("failsafe_mode_is_active")] bool IsFailsafe,
-    string? PostmasterStartTime = null
+    string? PostmasterStartTime = null,
+    long? DcsLastSeen = null
 );

@@ -21,21 +21,22 @@ internal sealed class RepmgrClient(
     /// </summary>
     static readonly string Query = $"""
         SELECT node_name::text, type::text, active, left(conninfo, 2000), greatest(priority, 0),
-            has_function_privilege(to_regprocedure('repmgr.repmgrd_is_paused()')::oid, 'EXECUTE')
+            has_function_privilege(to_regprocedure('repmgr.repmgrd_is_paused()')::oid, 'EXECUTE'),
+            has_function_privilege(to_regprocedure('repmgr.repmgrd_is_running()')::oid, 'EXECUTE')
         FROM repmgr.nodes ORDER BY node_id LIMIT {MembersMax}
         """;
 
     /// <summary>Ten minutes of polls. Each failed call is an error in the server's log.</summary>
-    const int PollsAfterPauseError = 300;
+    const int CallsAfterError = 600;
 
-    int _pollsWithoutPause;
+    int _callsToSkip;
 
     RepmgrEventReader Events => field ??= new(Connection, Time);
 
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
     {
         const string NoNodes = "has no nodes: repmgr.nodes is empty; is this the database in repmgr.conf's conninfo?";
-        await CheckOwnersAsync("repmgr", "nodes", ["events", "repmgrd_is_paused"], cancellation);
+        await CheckOwnersAsync("repmgr", "nodes", ["events", "repmgrd_is_paused", "repmgrd_is_running"], cancellation);
         var result = await Connection.QueryAsync(Query, cancellation);
         if (result.Rows.Count == 0)
             return empty with { Error = NoNodes };
@@ -43,25 +44,28 @@ internal sealed class RepmgrClient(
         return empty with
         {
             Members = nodes,
-            IsPaused = result.Rows[0] is [.., "t"] && await IsPausedAsync(cancellation),
+            IsPaused = result.Rows[0] is [.., "t", _] && await CallAsync("repmgrd_is_paused", cancellation) is "t",
+            IsStopped = result.Rows[0] is [.., "t"] && await CallAsync("repmgrd_is_running", cancellation) is "f",
             Promotion = await Events.ReadAsync(nodes, cancellation),
         };
     }
 
-    /// <summary>Reads the pause of this member's repmgrd, which is null if the library is not preloaded.</summary>
-    async Task<bool> IsPausedAsync(CancellationToken cancellation)
+    /// <summary>Reads a state of this member's repmgrd, which is null if the library is not preloaded.</summary>
+    async Task<string?> CallAsync(string function, CancellationToken cancellation)
     {
-        if (_pollsWithoutPause > 0 && --_pollsWithoutPause > 0)
-            return false;
+        if (_callsToSkip > 0 && --_callsToSkip > 0)
+            return null;
         try
         {
-            return (await Connection.QueryAsync("SELECT repmgr.repmgrd_is_paused()", cancellation)).Rows is [["t"]];
+            return (await Connection.QueryAsync($"SELECT repmgr.{function}()", cancellation)).Rows is [[var state]]
+                ? state
+                : null;
         }
         // The library is missing or has another version, so repmgrd cannot run here either.
         catch (ServerErrorException e) when (e.SqlState is ['4', '2', ..] or ['5', '8', ..] or ['X', 'X', ..])
         {
-            _pollsWithoutPause = PollsAfterPauseError;
-            return false;
+            _callsToSkip = CallsAfterError;
+            return null;
         }
     }
 

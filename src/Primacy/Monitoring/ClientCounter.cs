@@ -40,7 +40,11 @@ internal sealed class ClientCounter(TimeProvider time)
             },
             new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
             ReadManagers(row),
-            ReadReplayWait(row.Text(7))
+            ReadReplayWait(row.Text(7)),
+            // The age is negative after the server's clock was set back.
+            !row.IsNull(11) && row.GetDouble(11) is >= 0 and < int.MaxValue and var age
+                ? TimeSpan.FromSeconds(age)
+                : null
         );
     }
 
@@ -89,5 +93,6 @@ internal sealed record ClientUsage(
     ConnectionUsage Connections,
     ProbeSessions Sessions,
     HaManagers Managers,
-    ReplayWait ReplayWait
+    ReplayWait ReplayWait,
+    TimeSpan? NewestSessionAge
 );

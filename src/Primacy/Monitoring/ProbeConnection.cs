@@ -50,6 +50,7 @@ internal sealed class ProbeConnection(
     readonly ClientCounter _clients = new(time);
     readonly FullDiskCheck _disk = new(connection, time);
     readonly SenderTracker _senders = new(time);
+    readonly LoginWatch _logins = new(settings, connection.IsEncrypted, time);
     EquatableArray<string> _forbidden;
     SlowFacts? _slow;
     (long? ReadAt, string? Database) _missorted;
@@ -102,6 +103,8 @@ internal sealed class ProbeConnection(
 
     RollbackCounter Rollbacks => field ??= new(ReadBrieflyAsync, time);
 
+    ChangedRowCounter ChangedRows => field ??= new(ReadOptionalAsync, time);
+
     ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, new(ReadOptionalAsync), time);
 
     /// <summary>True if it takes the slot of a WAL sender although the server is no longer full.</summary>
@@ -110,6 +113,7 @@ internal sealed class ProbeConnection(
     public async Task<ServerState> QueryAsync(ProbeScope scope)
     {
         await Shutdown.CheckAsync();
+        await _logins.CheckAsync(_state);
         // The position does not show that databases were opened again.
         _areDetailsRequested |=
             scope is ProbeScope.Details or ProbeScope.Rollbacks || _state?.ClosedDatabases is not null;
@@ -137,6 +141,8 @@ internal sealed class ProbeConnection(
     bool AreDetailsDue(ProbeScope scope) =>
         scope is ProbeScope.Everything
         || IsOlder(_detailsReadAt, DetailsAgeMax)
+        || _logins.AreTimingOut != _state!.AreLoginsTimingOut
+        || ChangedRows.IsDue
         || (_areDetailsRequested && IsOlder(_detailsReadAt, _detailsTook * DetailsPauseFactor));
 
     /// <summary>Takes two round trips: the statements of the second depend on the role of the server.</summary>
@@ -154,7 +160,9 @@ internal sealed class ProbeConnection(
             count ??= CountClientsAsync();
         var usageReading = count is null ? Task.FromResult(_usage!) : CompleteUsageAsync(count, state);
         var slowReading = ReadSlowFactsAsync(state);
-        await QueryQueue.WhenAllAsync(usageReading, slowReading);
+        // The first answer on a connection does not wait for this count, because a fence may be due.
+        var rowsReading = _state is null ? Task.FromResult<long?>(null) : ChangedRows.ReadAsync(state);
+        await QueryQueue.WhenAllAsync(usageReading, slowReading, rowsReading);
         var (usage, slow) = (await usageReading, await slowReading);
         var isPausedByLimit = state.IsReplayPaused ? await ReadOptionalAsync(ProbeQuery.PausedByLimit) : null;
         var missorted = await ReadMissortedAsync(state);
@@ -174,6 +182,8 @@ internal sealed class ProbeConnection(
                     ReadOnlyDatabases = slow.ReadOnlyDatabases,
                     Rollbacks = rollbacks,
                 },
+            AreLoginsTimingOut = _logins.AreTimingOut,
+            ChangedRows = await rowsReading,
             ReplayWait = usage.ReplayWait,
             IsPausedByLimit = isPausedByLimit is null ? null : isPausedByLimit == "true",
             Setup = state.Setup! with
@@ -252,6 +262,8 @@ internal sealed class ProbeConnection(
         var sentAt = time.GetUtcNow();
         var usage = await ReadOneAsync(ProbeQuery.Clients, _clients.Read);
         _clientsReadAt = time.GetTimestamp();
+        if (usage.NewestSessionAge is { } age)
+            _logins.NoteLogin(age + (time.GetUtcNow() - sentAt).Duration());
         return usage with { Connections = usage.Connections with { CountedAt = sentAt } };
     }
 

@@ -4,7 +4,7 @@ namespace Primacy.Monitoring;
 
 /// <summary>
 /// Reads from postmaster.pid whether a server is shutting down. That costs the server far less than the new connection
-/// of <see cref="ShutdownCheck"/>, but needs a superuser or the function that <c>primacy init</c> creates.
+/// of <see cref="ServerPing"/>, but needs a superuser or the function that <c>primacy init</c> creates.
 /// </summary>
 /// <param name="read">Executes a prepared statement and returns its only value; null without the privilege.</param>
 internal sealed class ShutdownFlag(Func<string, Task<string?>> read)

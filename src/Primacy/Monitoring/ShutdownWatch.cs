@@ -51,6 +51,6 @@ internal sealed class ShutdownWatch(
         if (isShuttingDown)
             ServerSessions.Leave(settings);
         else
-            _isShuttingDown = ShutdownCheck.IsShuttingDownAsync(settings, connection.IsEncrypted);
+            _isShuttingDown = ServerPing.IsShuttingDownAsync(settings, connection.IsEncrypted);
     }
 }

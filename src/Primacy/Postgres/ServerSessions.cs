@@ -69,7 +69,7 @@ internal sealed class ServerSessions
         while (await timer.WaitForNextTickAsync() && FindUnprobed() is { } session)
         {
             if (
-                await ShutdownCheck.IsShuttingDownAsync(session.Settings, session.Connection.IsEncrypted)
+                await ServerPing.IsShuttingDownAsync(session.Settings, session.Connection.IsEncrypted)
                 && FindUnprobed() == session
             )
                 Leave(session.Settings);

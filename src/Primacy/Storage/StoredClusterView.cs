@@ -104,6 +104,9 @@ internal sealed record StoredServerState
 
     public StoredConnectionUsage? Usage { get; init; }
 
+    [JsonPropertyName("logins_time_out"), JsonIgnore(Condition = WhenWritingDefault)]
+    public bool AreLoginsTimingOut { get; init; }
+
     public IReadOnlyList<string>? NameAddresses { get; init; }
 
     [JsonPropertyName("behind_proxy"), JsonIgnore(Condition = WhenWritingDefault)]

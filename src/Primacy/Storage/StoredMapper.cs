@@ -165,6 +165,7 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(ServerState.Sessions))]
     [MapperIgnoreTarget(nameof(ServerState.Setup))]
+    [MapperIgnoreTarget(nameof(ServerState.ChangedRows))]
     [MapperIgnoreTarget(nameof(ServerState.IsFenceChosen))]
     [MapperIgnoreTarget(nameof(ServerState.ReceiverProcess))]
     private static partial ServerState ToState(StoredServerState stored);
@@ -179,6 +180,7 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(ManagerReport.SilentMembers))]
     [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
+    [MapperIgnoreTarget(nameof(ManagerReport.IsStopped))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
     [MapperIgnoreTarget(nameof(ManagerReport.RebuildCommand))]
     [MapperIgnoreTarget(nameof(ManagerReport.MissesBackend))]

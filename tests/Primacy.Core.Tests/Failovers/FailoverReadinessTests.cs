@@ -208,6 +208,7 @@ public sealed class FailoverReadinessTests
     [InlineData(0, 1, "", "Ready c 0")]
     [InlineData(0, 0, "", "NotReady no-candidate")]
     [InlineData(1, 1, "paused", "AtRisk b 0 manager-paused")]
+    [InlineData(1, 1, "stopped", "AtRisk b 0 manager-stopped")]
     [InlineData(2, 1, "synchronous", "Ready c 0")]
     [InlineData(1, 1, "strict", "AtRisk c 0 commits-would-wait")]
     [InlineData(1, 1, "lag", "AtRisk b 256 standby-behind")]
@@ -219,6 +220,7 @@ public sealed class FailoverReadinessTests
             Source = "a",
             At = default,
             IsPaused = mode is "paused",
+            IsStopped = mode is "stopped",
             Rules = mode is "synchronous" or "strict"
                 ? new(mode is "strict" ? 1 : 0, true)
                 : new(null, LagBytesMax: 255),

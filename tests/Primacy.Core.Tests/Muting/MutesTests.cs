@@ -93,6 +93,7 @@ public sealed class MutesTests
             Assert.False(VerdictEscalation.IsWorse(Split, verdict));
         var undecided = Split with { Recommendation = new PrimaryRecommendation.Undecidable("no majority") };
         Assert.False(VerdictEscalation.IsWorse(undecided, Split));
+        Assert.True(VerdictEscalation.IsWorse(Split with { IsUnconfirmed = true }, Split));
     }
 
     [Fact]

@@ -148,6 +148,12 @@ sealed record MemberLine
     /// <summary>The process ID of its WAL receiver; "receiver=".</summary>
     public int? Receiver { get; init; }
 
+    /// <summary>The rows that clients have changed on a primary; "rows=".</summary>
+    public long? ChangedRows { get; init; }
+
+    /// <summary>True if new connections get no response; "logins=timeout".</summary>
+    public bool AreLoginsTimingOut { get; init; }
+
     public bool IsAnswer => Kind is Primary or Standby;
 
     public static MemberLine Parse(string line)
@@ -203,6 +209,8 @@ sealed record MemberLine
         {
             "free" => this with { Free = int.Parse(value, CultureInfo.InvariantCulture) },
             "disk" => this with { IsDiskFull = value is "full" },
+            "rows" => this with { ChangedRows = long.Parse(value, CultureInfo.InvariantCulture) },
+            "logins" => this with { AreLoginsTimingOut = value is "timeout" },
             "waiting" => this with { Waiting = int.Parse(value, CultureInfo.InvariantCulture) },
             "waited" => this with { Waited = ScenarioDuration.Parse(value) },
             "sync-names" => this with { SynchronousNames = value.Replace('+', ' ') },

@@ -21,7 +21,7 @@ sealed class PollingSequence(string instances)
 
     public bool InPods { get; init; }
 
-    public ClusterState State { get; private set; } = ClusterState.Initial;
+    public ClusterState State { get; set; } = ClusterState.Initial;
 
     /// <summary>Returns the step of the next poll, half a second later, after applying these lines.</summary>
     public ClusterStep Look(params string[] lines)

@@ -7,7 +7,13 @@ internal static class OutageCause
 {
     /// <summary>Returns the reason as a sentence; null if none was observed.</summary>
     public static string? Find(ClusterView view) =>
-        view.Evidence.ManagerReports.Select(report => Find(view, report)).FirstOrDefault(cause => cause is not null);
+        view.Evidence.ManagerReports.Select(report => Find(view, report)).FirstOrDefault(cause => cause is not null)
+        ?? FindStoppedRepmgrd(view);
+
+    static string? FindStoppedRepmgrd(ClusterView view) =>
+        view.Standbys.Select(standby => standby.Id).Where(view.IsRepmgrdStopped).ToArray() is [_, ..] stopped
+            ? $"repmgrd does not run on {HumanReadable.List(stopped)}, so it promotes no standby there."
+            : null;
 
     static string? Find(ClusterView view, ManagerReport report) =>
         report switch
@@ -24,6 +30,9 @@ internal static class OutageCause
                 $"{report.Manager} is paused, and promotes no standby.",
             // The manager compares the standbys only when the lock of its leader has expired.
             _ when report.Members.Any(member => member.Role is ServerRole.Primary) => null,
+            { Rules.PromotesOnlySynchronous: true } when !report.Members.Any(member => member.IsSynchronous) =>
+                $"{report.Manager} has no synchronous standby, and with synchronous_mode it promotes no other, "
+                    + "which may lack commits.",
             { Rules.LagBytesMax: var limit } when AllLackMoreThan(limit, view) =>
                 $"Every reachable standby lacks more than the {HumanReadable.Bytes(limit)} of WAL that "
                     + $"{report.Manager} allows with maximum_lag_on_failover.",

@@ -36,7 +36,9 @@ internal static class WritesBlocked
             [] when view.Primaries is [var fenced, ..] => DescribeFence(view, fenced),
             [{ State: { Usage: { } usage } state } primary] => DescribeRefusal(primary.Id, usage)
                 ?? WaitingCommits.Describe(primary.Id, state, usage)
-                ?? DescribeFullServer(primary.Id, usage),
+                ?? DescribeFullServer(primary.Id, usage)
+                ?? DescribeTimeouts(primary),
+            [var primary] => DescribeTimeouts(primary),
             [] => FindPossiblePrimaries(view)
                 .Select(member => DescribeRejection(view, member))
                 .FirstOrDefault(found => found is not null),
@@ -52,6 +54,33 @@ internal static class WritesBlocked
             + $"{split.Split.OnlyWriter!.Instance}. {FenceDescription.Reroute(split)}.";
         return Describe(view, new(fenced[0], text)) with { Subjects = fenced };
     }
+
+    /// <summary>Describes a new primary that the clients have not reached, which only several polls can show.</summary>
+    internal static Verdict DescribeUnused(ClusterView view, Member primary)
+    {
+        var clients = view
+            .Members.Where(member => member.State?.Clients > 0)
+            .Select(member =>
+                member.State!.Usage?.ClientAddresses is { } addresses
+                    ? $"{member.Id} ({member.State.Clients} from {addresses})"
+                    : $"{member.Id} ({member.State.Clients})"
+            )
+            .ToArray();
+        var where =
+            clients.Length > 0 ? $" Clients are connected to {string.Join(" and ", clients)}."
+            : primary.State!.Clients is 0 ? " Primacy sees no client on any member that answers."
+            : "";
+        var text =
+            $"{Unused(primary.Id)}, although the cluster was writing steadily before.{where} Check that the virtual "
+            + $"address, DNS name, proxy or pooler of the application leads to {primary.Id}.";
+        return Describe(view, new(primary.Id, text));
+    }
+
+    /// <summary>Checks for a result of <see cref="DescribeUnused"/>.</summary>
+    internal static bool IsUnused(Verdict verdict, InstanceId primary) =>
+        verdict.Summary.StartsWith(Unused(primary), StringComparison.Ordinal);
+
+    static string Unused(InstanceId primary) => $"No client has committed on {primary} since it became the primary";
 
     /// <summary>The usual case allocates nothing, because every poll asks.</summary>
     static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
@@ -119,6 +148,16 @@ internal static class WritesBlocked
         usage.Free > 0
             ? null
             : new(primary, $"Clients cannot connect to {primary}: all its connections are in use. {FreeConnections}");
+
+    static EvidenceItem? DescribeTimeouts(Member primary) =>
+        primary.State!.AreLoginsTimingOut
+            ? new(
+                primary.Id,
+                $"Clients cannot connect to {primary.Id}: new logins keep timing out, although open sessions work. "
+                    + "Check whether its postmaster hangs, its host is overloaded, or a firewall drops new "
+                    + "connections. An HA manager may not notice this."
+            )
+            : null;
 
     /// <summary>Describes a primary that runs but rejects new sessions.</summary>
     static EvidenceItem? DescribeRejection(ClusterView view, Member member)

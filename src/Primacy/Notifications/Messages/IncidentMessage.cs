@@ -268,6 +268,7 @@ internal static class Headline
         incident.Cluster == TestIncident.Cluster ? "nothing is broken, this tests notifications"
         : StateOf(incident) is { } status ? TextSanitizer.ToSingleLine(status.Headline, SplitMax)
         : incident is { Phase: IncidentPhase.Resolved, Kept: { } kept } ? Resolution.TitleOf(incident, NameOf(kept))
+        : Resolution.IsInconclusive(incident) ? $"{incident.Code.Slug} has ended, but writes may still fail"
         : incident.Code.Descriptor.Title(incident.Verdict, NameOf);
 
     static string NameOf(InstanceId member) => TextSanitizer.ToSingleLine(member.Name, NameMax);
@@ -290,7 +291,7 @@ internal static class Headline
             _ when StateOf(incident) is { } status => status.Headline,
             { IsClusterRemoved: true } or { Cluster: TestIncident.Cluster } => null,
             { Kept: { } kept } => Resolution.Describe(incident, NameOf(kept)),
-            _ => $"Resolved: {Of(incident)}.",
+            _ => Resolution.DescribeWithoutPrimary(incident),
         };
 
     /// <summary>Returns the next step of the on-call engineer.</summary>
@@ -299,6 +300,7 @@ internal static class Headline
         {
             ({ Cluster: TestIncident.Cluster }, _) => "No action is needed, this is a test.",
             ({ Repair: { } repair, ResolvedAt: null }, _) => repair.Next,
+            _ when Resolution.IsInconclusive(incident) => "Check that clients can write, and the other alerts.",
             ({ ResolvedAt: not null, Code: not (VerdictCode.MultiplePrimaries or VerdictCode.LostCommits) }, _)
             or (_, { Next: null }) => incident.OtherFindings is null
                 ? "No action is needed."

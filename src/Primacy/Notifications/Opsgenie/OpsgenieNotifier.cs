@@ -51,35 +51,44 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
             ? $"answered without a request ID, which is not the API of {(options.IsJira ? "Jira" : "Opsgenie")}"
             : null;
 
-    /// <summary>
-    /// Returns the requests for an event. An open alert ignores what a further creation contains, so that the text of a
-    /// changed or repeated notification is sent in addition.
-    /// </summary>
+    /// <summary>Returns the requests for an event. A warning is closed only after its critical alert exists.</summary>
     IEnumerable<(HttpMethod Method, string Path, JsonObject Body)> Requests(Delivery delivery, IncidentMessage message)
     {
-        var alias = AliasOf(message.Incident);
         var text = TextSanitizer.Truncate(message.Text, DescriptionMax);
-        if (message.IsResolved)
-        {
-            yield return (HttpMethod.Post, PathOf("close"), Note(text));
-            yield break;
-        }
+        var opening = AlertKeys.ToOpen(message.Incident) is { } key ? Open(delivery, message, AliasOf(key), text) : [];
+        var note = message.IsResolved ? text : "This warning has become a critical alert.";
+        return opening.Concat(
+            AlertKeys
+                .ToClose(message.Incident)
+                .Select(one => (HttpMethod.Post, PathOf(AliasOf(one), "close"), Note(note)))
+        );
+    }
+
+    /// <summary>
+    /// Returns the requests that create or update an alert. An open alert ignores what a further creation contains, so
+    /// that the text of a changed or repeated notification is sent in addition.
+    /// </summary>
+    IEnumerable<(HttpMethod Method, string Path, JsonObject Body)> Open(
+        Delivery delivery,
+        IncidentMessage message,
+        string alias,
+        string text
+    )
+    {
         var title = TextSanitizer.ToSingleLine(message.CustomTitle ?? message.Subject, MessageMax);
         yield return (HttpMethod.Post, "", Create(message, alias, title, text));
         if (delivery is { IsRepeat: false, Event.Kind: IncidentEventKind.Fired })
             yield break;
         if (options.IsJira)
         {
-            yield return (HttpMethod.Post, PathOf("notes"), Note($"{message.Title}\n\n{text}"));
+            yield return (HttpMethod.Post, PathOf(alias, "notes"), Note($"{message.Title}\n\n{text}"));
             yield break;
         }
-        if (message.Incident.Loss is { IsEscalated: true })
-            yield return (HttpMethod.Put, PathOf("priority"), new JsonObject { ["priority"] = "P1" });
-        yield return (HttpMethod.Put, PathOf("message"), new JsonObject { ["message"] = title });
-        yield return (HttpMethod.Put, PathOf("description"), new JsonObject { ["description"] = text });
-
-        string PathOf(string action) => $"/{alias}/{action}?identifierType=alias";
+        yield return (HttpMethod.Put, PathOf(alias, "message"), new JsonObject { ["message"] = title });
+        yield return (HttpMethod.Put, PathOf(alias, "description"), new JsonObject { ["description"] = text });
     }
+
+    static string PathOf(string alias, string action) => $"/{alias}/{action}?identifierType=alias";
 
     static JsonObject Note(string text) => new() { ["source"] = "Primacy", ["note"] = text };
 
@@ -107,11 +116,11 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
     }
 
     /// <summary>
-    /// Returns the alias by which alerts are deduplicated and closed: a hash of the incident's key, because the slashes
+    /// Returns the alias by which alerts are deduplicated and closed: a hash of the alert's key, because the slashes
     /// of a key do not fit into a path.
     /// </summary>
-    internal static string AliasOf(Incident incident) =>
-        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(incident.Key)).AsSpan(0, 16));
+    internal static string AliasOf(string key) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)).AsSpan(0, 16));
 }
 
 /// <summary>An integration of Jira Service Management or Opsgenie.</summary>

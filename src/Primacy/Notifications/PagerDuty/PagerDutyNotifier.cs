@@ -22,25 +22,35 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
     {
         if (!options.RoutingKey.TryRead(out var key, out var error))
             return new DeliveryOutcome.Rejected(error);
-        using var request = JsonRequests.Post(options.Url, Message(IncidentMessage.Of(delivery, context), key));
-        return await _sender.SendAsync(
-            request,
-            [key],
-            body => body.Field("status") is null ? "answered without a status, which is not PagerDuty's API" : null
-        );
+        var message = IncidentMessage.Of(delivery, context);
+        JsonObject[] trigger = AlertKeys.ToOpen(message.Incident) is { } alert
+            ? [Event(message, key, "trigger", alert)]
+            : [];
+        var resolutions = AlertKeys.ToClose(message.Incident).Select(one => Event(message, key, "resolve", one));
+        foreach (var body in trigger.Concat(resolutions))
+        {
+            using var request = JsonRequests.Post(options.Url, body);
+            var outcome = await _sender.SendAsync(request, [key], FindError);
+            if (outcome is not DeliveryOutcome.Delivered)
+                return outcome;
+        }
+        return DeliveryOutcome.Accepted;
     }
 
     public void Dispose() => _sender.Dispose();
 
-    /// <summary>Builds the event. PagerDuty de-duplicates by the incident's key, however often it is sent.</summary>
-    static JsonObject Message(IncidentMessage message, string routingKey)
+    static string? FindError(ResponseBody body) =>
+        body.Field("status") is null ? "answered without a status, which is not PagerDuty's API" : null;
+
+    /// <summary>Builds an event. PagerDuty de-duplicates by the alert's key, however often it is sent.</summary>
+    static JsonObject Event(IncidentMessage message, string routingKey, string action, string alertKey)
     {
         var incident = message.Incident;
         var payload = new JsonObject
         {
             ["routing_key"] = routingKey,
-            ["event_action"] = message.IsResolved ? "resolve" : "trigger",
-            ["dedup_key"] = incident.Key,
+            ["event_action"] = action,
+            ["dedup_key"] = alertKey,
             ["payload"] = new JsonObject
             {
                 ["summary"] = AdviceText.ToSingleLine(message.CustomTitle ?? Summary(message), SummaryMax),

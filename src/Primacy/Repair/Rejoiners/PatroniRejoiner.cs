@@ -100,7 +100,7 @@ internal sealed class PatroniRejoiner(ServerLookup lookup, TimeProvider time) : 
             try
             {
                 var type = PatroniServerJson.Default.PatroniServer;
-                var (_, own) = await api.GetAsync(url, "patroni", type, deadline.Token);
+                var (_, own, _) = await api.GetAsync(url, "patroni", type, deadline.Token);
                 return own.Is(server, wasFound: known == (server.StartedAt, url)) ? url : null;
             }
             catch (Exception fault) when (fault is ManagerClientException or OperationCanceledException)

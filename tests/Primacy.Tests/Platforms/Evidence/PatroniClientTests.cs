@@ -155,11 +155,13 @@ public sealed class PatroniClientTests : IClassFixture<PatroniFixture>, IAsyncDi
         await _cluster.KillEtcdAsync(Cancellation);
         try
         {
-            var report = await UntilAsync(c => c.Error is { }, _client);
+            var report = await UntilAsync(
+                c => c.Error?.Contains("cannot read its DCS", StringComparison.Ordinal) is true,
+                _client
+            );
 
             Assert.False(report.HasQuorum);
             Assert.Empty(report.Members);
-            Assert.Contains("cannot read its DCS", report.Error, StringComparison.Ordinal);
         }
         finally
         {

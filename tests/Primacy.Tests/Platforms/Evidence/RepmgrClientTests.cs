@@ -73,6 +73,26 @@ public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
     }
 
     [Fact]
+    public async Task Report_RepmgrdHasEnded_IsStopped()
+    {
+        var primary = await GrantedAsync();
+        await Eventually.Holds(async () => !(await ReadReportAsync(primary)).IsStopped, "repmgrd runs");
+        // A crashed repmgrd leaves the ID of a process that does not exist, as one above the limit of Linux.
+        await _cluster.ExecuteAsync(primary, MovePid('+'), Cancellation);
+        try
+        {
+            Assert.True(await ReadReportAsync(primary) is { Error: null, IsStopped: true });
+        }
+        finally
+        {
+            await _cluster.ExecuteAsync(primary, MovePid('-'), Cancellation);
+        }
+
+        static string MovePid(char sign) =>
+            $"SELECT repmgr.set_repmgrd_pid(repmgr.get_repmgrd_pid() {sign} 5000000, '')";
+    }
+
+    [Fact]
     public async Task Report_MissingPrivileges_ErrorContainsGrants()
     {
         var primary = await GrantedAsync();

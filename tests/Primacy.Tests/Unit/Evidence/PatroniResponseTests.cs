@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
 using Primacy.Evidence;
 using Primacy.Tests.Monitoring;
 using Primacy.Topology;
@@ -206,6 +207,38 @@ public sealed class PatroniResponseTests
         Assert.StartsWith(
             "did not answer within 0.4 s",
             (await client.GetReportAsync(Cancellation)).Error,
+            StringComparison.Ordinal
+        );
+    }
+
+    /// <summary>The age is taken from Patroni's own clock, which is years behind here.</summary>
+    [Theory]
+    [InlineData(3, false)]
+    [InlineData(40, true)]
+    [InlineData(null, false)]
+    public async Task Report_MembersNotListed_BlamesTheDcsOnlyIfItWasNotSeenForLong(int? seconds, bool isBlamed)
+    {
+        var now = DateTimeOffset.FromUnixTimeSeconds(1_600_000_000);
+        var seen = seconds is null ? "" : $",\"dcs_last_seen\":{now.ToUnixTimeSeconds() - seconds}";
+        var isAsked = new TaskCompletionSource();
+        await using var server = await StartAsync(context =>
+        {
+            if (context.Request.Path == "/cluster" && isAsked.TrySetResult())
+                return Task.Delay(-1, context.RequestAborted);
+            context.Response.GetTypedHeaders().Date = now;
+            return context.Response.WriteAsync($$"""{"cluster_unlocked":true{{seen}}}""");
+        });
+        var time = new FakeTimeProvider();
+        var options = new PatroniOptions { Urls = [UrlOf(server)] };
+        await using var client = new PatroniClient(options, ProbeExtensions.GenerousTimeout, time);
+
+        var reading = client.GetReportAsync(Cancellation);
+        await isAsked.Task.WaitAsync(ProbeExtensions.GenerousTimeout, Cancellation);
+        time.Advance(ProbeExtensions.GenerousTimeout);
+
+        Assert.StartsWith(
+            isBlamed ? ManagerReports.DcsFault : "did not list its members",
+            (await reading).Error,
             StringComparison.Ordinal
         );
     }

@@ -36,7 +36,12 @@ public sealed class WebhookMessageTests
 
         var message = Readable(TestIncidents.ResolvedEvent(resolved));
 
-        Assert.Contains("Resolved: no primary, writes fail.", message, StringComparison.Ordinal);
+        Assert.Contains(
+            "The alert no-primary has ended, but Primacy cannot confirm that clients can write.",
+            message,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain("No action is needed", message, StringComparison.Ordinal);
         Assert.DoesNotContain("Start db1", message, StringComparison.Ordinal);
     }
 

@@ -169,7 +169,7 @@ public sealed class SmartShutdownTests
             Cancellation
         );
         var before = (await File.ReadAllTextAsync(fixture.Loser.LogFile, Cancellation)).Length;
-        Assert.False(await ShutdownCheck.IsShuttingDownAsync(fixture.Settings, scrape.IsEncrypted));
+        Assert.False(await ServerPing.IsShuttingDownAsync(fixture.Settings, scrape.IsEncrypted));
 
         fixture.Servers.Lab.BeginSmartShutdown(1);
 

@@ -1,0 +1,56 @@
+using System.Net.Sockets;
+
+namespace Primacy.Postgres;
+
+/// <summary>
+/// Finds out how a server treats new connections, which SQL does not show. Like pg_isready, it starts a connection and
+/// ends it at the request for a password.
+/// </summary>
+internal static class ServerPing
+{
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>The least time between two checks of the process, which may watch thousands of idle servers.</summary>
+    static readonly TimeSpan Spacing = TimeSpan.FromMilliseconds(5);
+
+    static readonly SemaphoreSlim s_turn = new(1);
+
+    /// <summary>Checks for a smart shutdown. Probes and scrapes report all other errors.</summary>
+    /// <param name="isEncrypted">Whether the server has admitted a session with TLS, or one without.</param>
+    public static async Task<bool> IsShuttingDownAsync(ConnectionSettings settings, bool isEncrypted) =>
+        await TryAsync(settings, isEncrypted, networkTimeout: null)
+            is ServerErrorException { SqlState: SqlStates.CannotConnectNow };
+
+    /// <summary>Checks for a server that does not respond. Once its queue is full, the kernel drops packets.</summary>
+    public static async Task<bool> TimesOutAsync(ConnectionSettings settings, bool isEncrypted) =>
+        await TryAsync(settings, isEncrypted, Timeout)
+            is TimeoutException
+                or SocketException { SocketErrorCode: SocketError.TimedOut };
+
+    /// <summary>Returns the error; null if the server would admit a session.</summary>
+    static async Task<Exception?> TryAsync(ConnectionSettings settings, bool isEncrypted, TimeSpan? networkTimeout)
+    {
+        await s_turn.WaitAsync();
+        await Task.Delay(Spacing, TimeProvider.System);
+        s_turn.Release();
+        using var deadline = new CancellationTokenSource(Timeout);
+        var isResolved = false;
+        try
+        {
+            // A name server that does not respond says nothing about the database server.
+            if (!settings.IsSocket)
+                await HostAddresses.ResolveAsync(settings.Host, deadline.Token);
+            isResolved = true;
+            var session = new SessionParameters(SessionKind.Queries, Timeout, Timeout)
+            {
+                NetworkTimeout = networkTimeout,
+            };
+            await new ConnectionStartup(settings, session, TimeProvider.System).PingAsync(isEncrypted, deadline.Token);
+            return null;
+        }
+        catch (Exception fault)
+        {
+            return isResolved && deadline.IsCancellationRequested ? new TimeoutException() : fault;
+        }
+    }
+}

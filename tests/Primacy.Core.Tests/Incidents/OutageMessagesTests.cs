@@ -1,0 +1,188 @@
+using Primacy.Analysis;
+using Primacy.Scenarios;
+using Xunit;
+
+namespace Primacy.Incidents;
+
+/// <summary>All notifications of outages, including those in which every member has the right role.</summary>
+public sealed class OutageMessagesTests
+{
+    const string Unused = "No client has committed on b since it became the primary";
+    const string NewPrimary = "b primary tl=2 lsn=0/5000 recovered=0/5000";
+    const string Follower = "c standby of=b tl=2 lsn=0/5000";
+    const string Rejoined = "a standby of=b tl=2 lsn=0/5000 started=9m";
+
+    static readonly string[] Crash = ["a refused", "b standby tl=1 lsn=0/5000", "c standby tl=1 lsn=0/5000"];
+    static readonly string[] Switchover = [$"{NewPrimary} rows=0", Follower, $"{Rejoined} clients=3"];
+
+    readonly PollingSequence _polls = new("a,b,c");
+    readonly List<IncidentEvent> _sent = [];
+    Assessment? _assessment;
+    int _rows;
+
+    public OutageMessagesTests() => Pass(5, "a primary tl=1 lsn=0/5000 rows=0", "b standby of=a", "c standby of=a");
+
+    string Sent => string.Join(", ", _sent.Select(one => $"{one.Kind} {one.Incident.Code}"));
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("hidden")]
+    public void Primary_WhoseLoginsTimeOut_IsOneAlert(string privileges)
+    {
+        Pass(16, $"a primary tl=1 logins=timeout {privileges}");
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Assert.Contains("new logins keep timing out", _sent[0].Incident.Verdict.Summary, StringComparison.Ordinal);
+
+        Pass(400);
+        Pass(10, "a primary tl=1");
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void BlockedPrimary_IsStopped_ResolvesOnlyWhenAMemberAcceptsWrites()
+    {
+        Pass(16, "a primary tl=1 logins=timeout");
+        Pass(60, Crash);
+        Assert.Equal("Fired WritesBlocked, Fired NoPrimary", Sent);
+
+        Pass(200, NewPrimary, Follower, Rejoined);
+        Assert.Equal("Fired WritesBlocked, Fired NoPrimary, Resolved NoPrimary, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void Switchover_WhoseClientsStay_AlertsWithinAMinute_UntilOneCommits()
+    {
+        Write(70);
+        Pass(52, Switchover);
+
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Assert.StartsWith(Unused, _assessment!.Headline.Summary, StringComparison.Ordinal);
+        Assert.Contains("connected to a (3).", _sent[0].Incident.Verdict.Summary, StringComparison.Ordinal);
+        Assert.IsType<Detection.Absent>(_assessment.Of(VerdictCode.Healthy));
+
+        Pass(600, $"{Rejoined} clients=7");
+        Assert.Equal("Fired WritesBlocked", Sent);
+
+        Pass(6, $"{NewPrimary} rows=1");
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+        Assert.Equal(VerdictCode.Healthy, _assessment.Headline.Code);
+    }
+
+    [Fact]
+    public void Failover_WhoseAddressDoesNotMove_TakesFourMessages_AndClaimsNoEnd()
+    {
+        Write(70);
+        Pass(31, Crash);
+        Pass(25, $"{NewPrimary} rows=0", Follower);
+
+        Assert.Equal("Fired NoPrimary, Resolved NoPrimary, Fired WritesBlocked", Sent);
+        Assert.StartsWith(
+            "Primacy has not yet seen a client commit on b.",
+            _sent[1].Incident.OtherFindings,
+            StringComparison.Ordinal
+        );
+
+        Pass(300, Rejoined);
+        Pass(60, $"{NewPrimary} rows=9");
+        Assert.Equal("Fired NoPrimary, Resolved NoPrimary, Fired WritesBlocked, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void PowerCut_WhoseAddressDoesNotMove_TakesAtMostSixMessages()
+    {
+        Write(70);
+        Pass(31, "a timed-out", Crash[1], Crash[2]);
+        Pass(360, $"{NewPrimary} rows=0", Follower);
+        Assert.Contains(_sent, one => one.Incident.Verdict.Summary.StartsWith(Unused, StringComparison.Ordinal));
+
+        Pass(60, $"{NewPrimary} rows=9");
+        Pass(200, Rejoined);
+        Assert.True(_sent.Count <= 6, Sent);
+        Assert.Empty(_polls.State.Incidents);
+    }
+
+    [Theory]
+    [InlineData(0, 600)]
+    [InlineData(40, 0)]
+    [InlineData(600, 20)]
+    public void Switchover_OfAnIdleClusterOrAfterABatch_SendsNothing(int busySeconds, int idleSeconds)
+    {
+        Pass(60);
+        Write(busySeconds);
+        Pass(idleSeconds);
+        Pass(300, Switchover);
+
+        Assert.Equal("", Sent);
+    }
+
+    [Theory]
+    [InlineData("rows=1")]
+    [InlineData("")]
+    public void Switchover_WithOneLateCommitOrWithoutACount_SendsNothing(string count)
+    {
+        Write(70);
+        Pass(30, Switchover);
+        Assert.Equal(VerdictCode.Healthy, _assessment!.Headline.Code);
+
+        Pass(300, $"{NewPrimary} {count}");
+        Assert.Equal("", Sent);
+    }
+
+    [Fact]
+    public void Clients_StopWithoutAChangeOfThePrimary_SendsNothing()
+    {
+        Write(600);
+        Pass(600);
+
+        Assert.Equal("", Sent);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void UnusedPrimary_IsCountedOnANewConnection_ResolvesOnlyWithNewRows(bool isRestarted)
+    {
+        Write(70);
+        Pass(60, Switchover);
+        if (isRestarted)
+            _polls.State = new(_polls.State.LastKnown, _polls.State.Incidents);
+
+        Pass(10, NewPrimary);
+        Pass(60, $"{NewPrimary} rows=12");
+        Assert.Equal("Fired WritesBlocked", Sent);
+
+        Pass(6, $"{NewPrimary} rows=13");
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void Outage_WhoseCauseKeepsChanging_PagesOnce_AndShowsTheNewestCause()
+    {
+        Pass(15, Crash);
+        foreach (var report in (string[])["paused", "silent", "no-dcs", "silent", "sync-mode", "silent", "paused"])
+            Pass(15, $"claim Patroni {report}");
+
+        var outage = _polls.State.Incidents.Single(one => one.Code is VerdictCode.NoPrimary);
+        Assert.StartsWith("Patroni is paused", outage.Verdict.Summary, StringComparison.Ordinal);
+
+        Pass(200, NewPrimary, Follower, Rejoined, "claim Patroni quorum a=standby b=primary c=standby");
+        Assert.Equal("Fired NoPrimary, Resolved NoPrimary", Sent);
+    }
+
+    /// <summary>Lets clients write on a, whose rows are counted every five seconds.</summary>
+    void Write(int seconds)
+    {
+        for (var count = 0; count < seconds / 5; count++)
+            Pass(5, $"a primary tl=1 rows={++_rows}");
+    }
+
+    void Pass(double seconds, params string[] changes)
+    {
+        for (var end = _polls.Now.AddSeconds(seconds); _polls.Now < end; changes = [])
+        {
+            var step = _polls.Look(changes);
+            _assessment = step.Assessment;
+            _sent.AddRange(step.Events.Where(one => one.IsNotified));
+        }
+    }
+}
