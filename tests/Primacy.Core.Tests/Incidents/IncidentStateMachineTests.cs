@@ -17,12 +17,12 @@ public sealed class IncidentStateMachineTests
     static readonly Verdict Verdict = new() { Code = VerdictCode.NoPrimary, Summary = "none" };
 
     [Fact]
-    public void Cause_that_shows_after_the_alert_is_notified()
+    public void Cause_that_shows_after_the_alert_updates_it_without_a_notification()
     {
         var bare = Verdict with { Summary = "No reachable member accepts writes." };
         var caused = new Detection.Present(bare with { Summary = $"Patroni is paused. {bare.Summary}" });
 
-        var (_, kind) = IncidentStateMachine.Step(
+        var (next, kind) = IncidentStateMachine.Step(
             Current("firing")! with
             {
                 Verdict = bare,
@@ -34,7 +34,8 @@ public sealed class IncidentStateMachineTests
             Policy
         );
 
-        Assert.Equal(IncidentEventKind.Changed, kind);
+        Assert.Null(kind);
+        Assert.Equal(caused.Verdict, next!.Verdict);
     }
 
     [Theory]
