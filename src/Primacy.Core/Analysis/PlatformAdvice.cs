@@ -13,7 +13,10 @@ internal static class PlatformAdvice
     const string CloneAfterRewind =
         "Clone it only if it cannot start after its rewind, and 'primacy hooks check' there lists that rewind's copy.";
 
-    /// <summary>Returns how to save the commits that only a stopped member has.</summary>
+    /// <summary>
+    /// Returns how to save the commits that only a stopped member has. The step includes their merge, because the
+    /// service may learn only of that.
+    /// </summary>
     public static (string Next, string Command) SaveRows(ClusterPlatform platform, string cluster, InstanceId member)
     {
         if (platform.IsPods())
@@ -29,7 +32,7 @@ internal static class PlatformAdvice
             _ => "that server is stopped",
         };
         return (
-            $"Save the rows on the host of {member}, while {stopped}",
+            $"Save the rows on the host of {member}, while {stopped}, and then run the merge that this prints",
             "primacy rescue -D DIR --primary CONNINFO --export OUT"
         );
     }
@@ -70,9 +73,11 @@ internal static class PlatformAdvice
     /// <summary>Returns how a fenced primary becomes a standby of the kept one.</summary>
     public static string Rejoin(ClusterPlatform platform, InstanceId loser, Instance keep)
     {
+        // The pg_hba.conf of repmgr's manual admits only this login between the members.
+        var login = platform is ClusterPlatform.Repmgr ? "user=repmgr dbname=repmgr" : "user=postgres";
         var rejoin =
             "as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
-            + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} user=postgres'. It stops {loser}, keeps "
+            + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} {login}'. It stops {loser}, keeps "
             + $"its changes, and makes it a standby of {keep.Id}.";
         return platform switch
         {
@@ -83,13 +88,25 @@ internal static class PlatformAdvice
                 $"Patroni makes {loser} a standby of {keep.Id}, unless it is paused or hangs. End a pause with "
                     + $"'patronictl resume' in a pod. If it hangs, delete the pod {loser} once its rows are saved, but keep its volume.",
             // The command refuses a server that repmgrd watches.
-            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} Then start repmgrd.",
+            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} Then start repmgrd. "
+                + "If the conninfo in repmgr.conf has another user or dbname, use those.",
             ClusterPlatform.Pods =>
                 $"{OnceSaved(loser)} make it a standby of {keep.Id} in the way that its operator or "
                     + "chart documents. Until then, keep its volume.",
             _ => $"On the host of {loser}, {rejoin}",
         };
     }
+
+    /// <summary>Returns how to replace the data of a standby, as the end of a sentence.</summary>
+    public static string Rebuild(ClusterPlatform platform) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni => "rebuild it with 'patronictl reinit'",
+            ClusterPlatform.PatroniPods => "rebuild it with 'patronictl reinit' in its pod",
+            ClusterPlatform.Repmgr => "stop it, and rebuild it with 'repmgr standby clone --force'",
+            ClusterPlatform.Pods => "rebuild it on a new volume",
+            _ => "stop it, and rebuild it with pg_basebackup -R",
+        };
 
     public static string Resume(ClusterPlatform platform) =>
         platform switch

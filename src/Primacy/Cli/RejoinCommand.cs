@@ -2,7 +2,9 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using Primacy.DataDirectory;
+using Primacy.Hooks;
 using Primacy.Postgres;
+using Primacy.Topology;
 
 namespace Primacy.Cli;
 
@@ -66,13 +68,13 @@ internal static class RejoinCommand
 
     static readonly Option<string?> Stop = new("--stop-command")
     {
-        Description = "Stop the server with this shell command. Default: pg_ctl stop.",
+        Description = "Stop the server with this shell command. Default: that of repmgr.conf, else pg_ctl stop.",
         HelpName = "COMMAND",
     };
 
     static readonly Option<string?> Start = new("--start-command")
     {
-        Description = "Start the server with this shell command. Default: pg_ctl start.",
+        Description = "Start the server with this shell command. Default: that of repmgr.conf, else pg_ctl start.",
         HelpName = "COMMAND",
     };
 
@@ -172,7 +174,31 @@ internal static class RejoinCommand
             StopCommand = call.GetValue(Stop),
             StartCommand = call.GetValue(Start),
         };
+        if (primary is not null && options is { StopCommand: null, StartCommand: null, DataDirectory: not "" })
+            options = options with { ManagerCommands = await FindManagerCommandsAsync(options, call.Cancellation) };
         return await RunAsync(call, options, primary);
+    }
+
+    /// <summary>Under systemd, repmgr needs these settings, and the owner of the server may run them.</summary>
+    static async Task<(string Stop, string Start)?> FindManagerCommandsAsync(
+        RejoinOptions options,
+        CancellationToken cancellation
+    )
+    {
+        try
+        {
+            var member = await new MemberSearch(cancellation).FindAsync(options.DataDirectory, configFile: null);
+            return
+                member.Manager is HaManagers.Repmgr
+                && member.GetSetting("service_stop_command") is { } stop
+                && member.GetSetting("service_start_command") is { } start
+                ? (stop, start)
+                : null;
+        }
+        catch (Exception fault) when (fault is HookException or IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
     }
 
     /// <summary>Returns the settings of the only server in the connection string; null after printing errors.</summary>

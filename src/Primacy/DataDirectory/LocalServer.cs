@@ -8,6 +8,8 @@ namespace Primacy.DataDirectory;
 /// <summary>The server on this host that is made a standby, as its files describe it.</summary>
 internal sealed partial class LocalServer(string dataDirectory, string programs, EquatableArray<string> options)
 {
+    const string ConfigFileName = "postgresql.conf";
+
     public string DataDirectory { get; } = dataDirectory;
 
     /// <summary>PostgreSQL's programs of the server's version.</summary>
@@ -18,6 +20,9 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     /// of it.
     /// </summary>
     public EquatableArray<string> Options { get; } = options;
+
+    /// <summary>Whether it was started with the directory of its configuration, as by Pacemaker on Debian.</summary>
+    public bool HasConfigDirectory => Options.Contains("-D");
 
     /// <summary>The options that set a parameter by its name. Single-user mode does not accept all others.</summary>
     public IEnumerable<string> Settings =>
@@ -208,7 +213,7 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
             dataDirectory,
             Path.GetFullPath(found),
             configFile is null
-                ? [.. WithoutDirectory([.. words.Skip(1)])]
+                ? [.. ToOptions([.. words.Skip(1)])]
                 : ["-c", $"config_file={Path.GetFullPath(configFile)}"]
         );
     }
@@ -234,6 +239,10 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     public async Task<string> ReadSettingAsync(string name, CancellationToken cancellation)
     {
         var result = await Programs.RunAsync("postgres", ["-C", name, "-D", DataDirectory, .. Options], cancellation);
+        if (!result.IsSuccess && !HasConfigFile(Options) && !File.Exists(Path.Combine(DataDirectory, ConfigFileName)))
+            throw new RejoinException(
+                $"{DataDirectory} has no {ConfigFileName}, and its last start names none: add --config-file FILE"
+            );
         return result.Check().Output.Trim();
     }
 
@@ -305,9 +314,23 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
                 .Select(word => word.Value.Trim('"')),
         ];
 
-    /// <summary>Removes the data directory from the options, which changes while the server is rebuilt.</summary>
-    static IEnumerable<string> WithoutDirectory(string[] words) =>
-        words.Where((word, at) => word != "-D" && (at == 0 || words[at - 1] != "-D"));
+    /// <summary>
+    /// Removes -D from the arguments if it names a data directory, which changes while the server is rebuilt. A
+    /// directory with only the configuration stays, because PostgreSQL also looks for pg_hba.conf there.
+    /// </summary>
+    static List<string> ToOptions(string[] words)
+    {
+        var options = words.Where((word, at) => word != "-D" && (at == 0 || words[at - 1] != "-D")).ToList();
+        if (words.Where((_, at) => at > 0 && words[at - 1] is "-D").LastOrDefault() is not ['/', ..] directory)
+            return options;
+        var file = Path.Combine(directory, ConfigFileName);
+        if (!File.Exists(file) || File.Exists(Path.Combine(directory, "PG_VERSION")))
+            return options;
+        return [.. options, .. HasConfigFile(options) ? [] : (string[])["-c", $"config_file={file}"], "-D", directory];
+    }
+
+    static bool HasConfigFile(IEnumerable<string> options) =>
+        options.Any(word => word.Replace('-', '_').Contains("config_file=", StringComparison.Ordinal));
 
     [GeneratedRegex(@"(postgresql|patroni|repmgr)[^/\n]*\.service")]
     private static partial Regex Unit();

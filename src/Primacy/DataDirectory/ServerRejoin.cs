@@ -148,7 +148,7 @@ internal sealed class ServerRejoin(
         if (!options.IsDryRun)
             _directories.Lock();
         _local = LocalServer.Open(Data, options.ProgramDirectory, options.ConfigFile);
-        _stop = new(_local, options.StopCommand, report, time);
+        _stop = new(_local, options, report, time);
         _work = RejoinWorkspace.FindOpen(Data) ?? new(Data, _directories.Suffix);
         if (options.IsDryRun || !Directory.Exists(_work.Root))
             return;
@@ -460,7 +460,7 @@ internal sealed class ServerRejoin(
             Kept.Report();
             return;
         }
-        await _start.StartAsync(options.StartCommand, cancellation);
+        await _start.StartAsync(options.StartCommand ?? options.ManagerCommands?.Start, cancellation);
         if (await _start.WaitAsync(cancellation) is { } failure)
             throw new RejoinException(failure);
         report("The server is a standby of the primary and replays its WAL.");
@@ -517,4 +517,7 @@ internal sealed record RejoinOptions
 
     /// <summary>The command that stops the server; null for pg_ctl.</summary>
     public string? StopCommand { get; init; }
+
+    /// <summary>The commands with which repmgr stops and starts the server, which replace pg_ctl; or null.</summary>
+    public (string Stop, string Start)? ManagerCommands { get; init; }
 }

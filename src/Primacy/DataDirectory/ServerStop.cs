@@ -3,7 +3,7 @@ using Primacy.Postgres;
 namespace Primacy.DataDirectory;
 
 /// <summary>Brings a server to a clean shutdown without losing what only it has.</summary>
-internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<string> report, TimeProvider time)
+internal sealed class ServerStop(LocalServer local, RejoinOptions options, Action<string> report, TimeProvider time)
 {
     /// <summary>For processes to end after a stop, and for a supervisor to restart a server that has ended.</summary>
     public static readonly TimeSpan ProcessTimeout = TimeSpan.FromSeconds(15);
@@ -18,9 +18,10 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
                 "the server is the main process of this container, which would end with it: stop the container, "
                     + "and run this command in another one with the same volume"
             );
-        if (stopCommand is not null || !local.IsRunning)
+        if (options.StopCommand is not null || !local.IsRunning)
             return;
-        if ((await local.FindManagerAsync(cancellation) ?? local.FindUnit()) is { } owner)
+        var unit = options.ManagerCommands is null ? local.FindUnit() : null;
+        if ((await local.FindManagerAsync(cancellation) ?? unit) is { } owner)
             throw new RejoinException(
                 owner.StartsWith("postgresql", StringComparison.Ordinal)
                     ? $"systemd runs the server as {owner}: add --stop-command 'sudo systemctl stop {owner}' and --start-command "
@@ -40,7 +41,7 @@ internal sealed class ServerStop(LocalServer local, string? stopCommand, Action<
             await local.ReloadAsync(cancellation);
             await WaitForReloadAsync(cancellation);
             report("Stopping the server.");
-            var result = stopCommand is { } command
+            var result = (options.StopCommand ?? options.ManagerCommands?.Stop) is { } command
                 ? await PostgresPrograms.RunShellAsync(command, cancellation)
                 // Fast and not smart: sessions that stay open could commit for minutes.
                 : await local.Programs.RunAsync(

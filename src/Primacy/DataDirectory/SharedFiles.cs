@@ -45,7 +45,7 @@ internal sealed class SharedFiles
         if (origins is [] && Environment.GetEnvironmentVariable("PGDATA") is [_, ..] usual)
             origins.Add(usual);
         var configured = await local.ReadConfiguredDirectoryAsync(cancellation);
-        if (configured != local.DataDirectory)
+        if (configured != local.DataDirectory || local.HasConfigDirectory)
             origins.Add(configured);
         var files = new SharedFiles(local.DataDirectory, origins);
         if (!files.IsOriginal)

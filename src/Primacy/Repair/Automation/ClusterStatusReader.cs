@@ -58,7 +58,8 @@ internal sealed class ClusterStatusReader(
         }
         // Pages and metrics report errors of the journal elsewhere.
         catch (JournalException) { }
-        return (IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot)), null, null);
+        var status = IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot));
+        return (MergedStandby.Apply(status, snapshot.View, headline, losses.Of(snapshot.Cluster)), null, null);
     }
 
     /// <summary>The warning after a merge shows before it is notified: a rewind may destroy the rest.</summary>

@@ -1,7 +1,9 @@
 using CliWrap;
 using CliWrap.Buffered;
+using Primacy.Analysis;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Hooks;
@@ -41,6 +43,50 @@ public sealed class GuardHookTests
         await hosts.UntilAsync(service.HasDecodedFetchedWal, "the WAL that the guard has saved is decoded");
         Assert.Equal(0, await service.RunCommandAsync("recover", "orders", "--yes"));
         await HasRowsAsync(stack, "lost", "new");
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Rejoin_AsAdvised_UsesRepmgrsLoginAndStartCommand()
+    {
+        await using var hosts = CreateHosts();
+        var stack = await StartAsync(hosts);
+        // It stays stopped, because the repmgrd of another test would make the command refuse a running server.
+        await hosts.RunAsync("db1", "sh ctl stop");
+        await PromoteAsync(stack);
+        await hosts.RunAsync(
+            "db2",
+            "sed -i '1i host all,replication postgres all reject' data/pg_hba.conf; sh ctl reload"
+        );
+        var advice = PlatformAdvice.Rejoin(
+            ClusterPlatform.Repmgr,
+            new("db1"),
+            new(new("db2"), hosts.Address("db2"), 5432)
+        );
+        var options = advice.Split("primacy rejoin -D DIR ")[1].Split(". ")[0];
+        await hosts.RunAsync(
+            "db1",
+            """
+            mkdir etc
+            sed /^service_st/d repmgr.conf >etc/repmgr.conf
+            for step in stop start; do
+                echo "service_${step}_command='touch $HOME/did-$step; sh $HOME/ctl $step'" >>etc/repmgr.conf
+            done
+            """
+        );
+
+        await AsRootAsync(
+            hosts,
+            $"""
+            mount --bind etc /etc/postgresql
+            runuser -u "$(stat -c %U data)" -- env HOME="$PWD" PATH="{hosts.ProgramDirectory}:$PATH" \
+                {TestedProgram.Path} rejoin -D data {options}
+            ls did-start
+            """
+        );
+
+        await CheckWithRepmgrAsync(stack);
+        await HasRowsAsync(stack, "new");
     }
 
     [Fact]

@@ -36,6 +36,33 @@ public sealed class RescueTests
     }
 
     [Fact]
+    public async Task RescueAndRejoin_ServerStartedWithItsConfigurationDirectory_NeedNoOption()
+    {
+        await using var failover = await LossyFailover.StartAsync();
+        var server = failover.Server;
+        await failover.Lab.StopAsync(1, Cancellation);
+        await server.ShellAsync(
+            $"""
+            mkdir etc && mv node-1/postgresql.conf node-1/pg_hba.conf node-1/pg_ident.conf node-1/upstream.conf etc
+            echo "data_directory = '{server.DirectoryOf(1)}'" >>etc/postgresql.conf
+            """
+        );
+        Assert.Contains("add --config-file", await failover.RescueAsync(1, 1, "none"), StringComparison.Ordinal);
+        await server.ShellAsync(
+            $"""
+            {server.Programs}/pg_ctl start -w -D "$PWD/etc" -l etc/log
+            {server.Programs}/pg_ctl stop -w -m immediate -D node-1
+            """
+        );
+
+        await failover.RescueAsync(1, 0, "rows");
+        await server.RunAsync(1, 2, 0, "--no-copy");
+
+        await failover.AssertMergesAsync("rows");
+        await server.AssertFollowsAsync(1, 2);
+    }
+
+    [Fact]
     public async Task Rescue_KilledWhileAStandbyReplays_HoldsOffStartsAndLeavesItRewindable()
     {
         await using var failover = await LossyFailover.StartAsync(3);
