@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Cli;
 using Spectre.Console;
 
 namespace Primacy.Lab.Cli;
@@ -7,6 +8,9 @@ namespace Primacy.Lab.Cli;
 internal sealed class DemoOutput(TextWriter output, TimeProvider time) : IProgress<string>
 {
     const int MarginWidth = 20;
+
+    /// <summary>The width at which primacy wraps its output in a pipe.</summary>
+    const int ProgramWidth = 80;
 
     static readonly TimeSpan ReadingTime = TimeSpan.FromSeconds(3);
 
@@ -24,7 +28,13 @@ internal sealed class DemoOutput(TextWriter output, TimeProvider time) : IProgre
     public void WriteDetail(string sentence) => Write("", sentence.EscapeMarkup());
 
     /// <summary>Prints a line of a table or of another program, with its own spaces.</summary>
-    public void WriteVerbatim(string line) => output.WriteLine($"{"", MarginWidth}{line}".TrimEnd());
+    public void WriteVerbatim(string line)
+    {
+        var width = _console.Profile.Out.IsTerminal ? _console.Profile.Width : int.MaxValue;
+        var margin = new string(' ', Math.Clamp(width - ProgramWidth, 0, MarginWidth));
+        foreach (var part in TextLayout.Wrap((margin + line).TrimEnd(), width))
+            output.WriteLine(part);
+    }
 
     /// <summary>Prints a question with its answer. A person who watches gets time to read it.</summary>
     public async Task WriteAnswerAsync(string question, string answer, CancellationToken cancellation)

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Topology;
 
@@ -26,6 +27,16 @@ internal sealed record FailoverAttribution(Incident Observed, LastKnownState For
             {
                 Verdict = Observed.Verdict with { Summary = $"{Observed.Verdict.Summary} {Cause}" },
             };
+
+    /// <summary>Returns the cause with which the summary of a record ends; null if it has none.</summary>
+    public static string? FindCause(Verdict record) =>
+        record.Summary.Split(". ")[^1] is var last
+        && (
+            last.StartsWith("It was ", StringComparison.Ordinal)
+            || last.StartsWith("A switchover", StringComparison.Ordinal)
+        )
+            ? last
+            : null;
 
     /// <summary>Takes the cause from the reports in a view, if one of them is about this failover.</summary>
     public FailoverAttribution After(ClusterView view)

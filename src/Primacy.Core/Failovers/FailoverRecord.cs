@@ -20,6 +20,11 @@ internal static class FailoverRecord
         var course = loss is null
             ? "after both had accepted writes; the incident of the split has the details"
             : $"after at most {HumanReadable.Elapsed(at - since)} without a primary; " + DescribeLoss(loss);
+        var time = Promotion.Of(view, successor)?.Time ?? new(at, at);
+        var promoted =
+            time.Length > TimeSpan.Zero
+                ? $"between {time.From:HH:mm:ss} and {time.Until:HH:mm:ss}"
+                : $"at {time.From:HH:mm:ss}";
         var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $" It {received}." : "";
         return Record(
             view,
@@ -28,7 +33,7 @@ internal static class FailoverRecord
             new Verdict
             {
                 Code = VerdictCode.Failover,
-                Summary = $"{successor.Id} took over from {former.Instance} at {at:HH:mm:ss} UTC, {course}.{catchUp}",
+                Summary = $"{successor.Id} took over from {former.Instance} {promoted} UTC, {course}.{catchUp}",
                 Primaries = [successor.Id],
                 Subjects = [former.Instance],
                 Evidence = [.. EvidenceOf(succession, view, successor)],

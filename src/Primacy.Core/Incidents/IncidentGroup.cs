@@ -19,6 +19,12 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
 
     public IEnumerable<Incident> Splits => Members.Where(one => one.Code is VerdictCode.MultiplePrimaries);
 
+    public IEnumerable<Incident> Outages => Members.Where(IsOutage);
+
+    /// <summary>The failovers in which no primary may have accepted writes. The end of a split is not one.</summary>
+    public IEnumerable<Incident> FailoversWithoutSplit =>
+        Members.Where(one => one.Code is VerdictCode.Failover && !Splits.Any(split => Overlap(split, one)));
+
     /// <param name="candidates">The incidents of its cluster, also those that have never fired.</param>
     public static IncidentGroup Of(Incident incident, IEnumerable<Incident> candidates)
     {
@@ -47,24 +53,6 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
     public static bool IsWithdrawn(Incident incident) => incident is { FiredAt: null, ResolvedAt: not null };
 
     public bool IsReopened(Incident loss) => IsReopened(loss, Members);
-
-    /// <summary>Returns the separate periods in which no primary may have accepted writes, in order.</summary>
-    public IReadOnlyList<(DateTimeOffset From, DateTimeOffset Until)> ListOutages(DateTimeOffset now)
-    {
-        List<(DateTimeOffset From, DateTimeOffset Until)> periods = [];
-        foreach (var outage in Members.Where(one => IsOutage(one) || IsFailoverWithoutSplit(one)))
-        {
-            var until = outage.ResolvedAt is null ? now : outage.LastSeen;
-            if (periods is not [.., var last] || last.Until < outage.Since)
-                periods.Add((outage.Since, until));
-            else if (until > last.Until)
-                periods[^1] = (last.From, until);
-        }
-        return periods;
-    }
-
-    bool IsFailoverWithoutSplit(Incident one) =>
-        one.Code is VerdictCode.Failover && !Splits.Any(split => Overlap(split, one));
 
     static bool CanJoin(Incident one) =>
         IsDisruption(one)
@@ -108,6 +96,11 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
     static Incident? FindCause(Incident effect, List<Incident> all)
     {
         var earlier = all.Where(one => one.Since <= effect.Since);
+        // Writes that fail on a new primary continue the outage of its failover. Their alert takes some time.
+        if (effect.Code is VerdictCode.WritesBlocked)
+            return earlier
+                .Where(one => one.Code is VerdictCode.Failover && effect.Since - one.LastSeen < 2 * Story.SettleTime)
+                .MaxBy(one => one.Since);
         if (IsDisruption(effect) || IsReopened(effect, all) || earlier.Any(one => IsLossOf(effect, one)))
             return null;
         var causes = effect.Loss?.Branch is { Revert: not null, SeenAt: var seen }

@@ -78,7 +78,7 @@ internal sealed record ManagerReport
     /// </summary>
     public bool HasNeverAnswered { get; init; }
 
-    /// <summary>The declared members whose own Patroni has not answered. They are not stored.</summary>
+    /// <summary>The declared members whose own Patroni has not answered.</summary>
     public EquatableArray<InstanceId> SilentMembers { get; init; }
 
     /// <summary>Servers known to the manager.</summary>

@@ -13,6 +13,9 @@ internal sealed record SupplementaryEvidence
 
     /// <summary>The newest report of each HA manager.</summary>
     public EquatableArray<ManagerReport> ManagerReports { get; init; }
+
+    /// <summary>The commits around the last promotion; null if they were not read.</summary>
+    public CommitPause? CommitPause { get; init; }
 }
 
 /// <summary>A request for evidence that probes do not provide. The caller collects it in the background.</summary>

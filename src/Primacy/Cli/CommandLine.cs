@@ -237,14 +237,14 @@ internal sealed class CommandHelpAction(IReadOnlyList<HelpSection> rootSections)
     public override int Invoke(ParseResult parseResult)
     {
         var output = parseResult.InvocationConfiguration.Output;
-        var width = ConsoleOutput.IsTerminal(output) ? Math.Min(ConsoleOutput.TerminalWidth, WidthMax) : WidthMax;
+        var columns = new ConsoleOutput(output).Columns ?? int.MaxValue;
         if (parseResult.CommandResult.Command is not RootCommand)
-            output.Write(FormatUsage(parseResult, width));
+            output.Write(FormatUsage(parseResult, Math.Min(columns, WidthMax)));
         foreach (var section in SectionsOf(parseResult.CommandResult.Command))
         {
             output.WriteLine($"{section.Title}:");
-            foreach (var line in section.Text.Split('\n'))
-                output.WriteLine(line.Length == 0 ? "" : $"  {line}");
+            foreach (var line in TextLayout.WrapHelp(section.Lines, columns))
+                output.WriteLine(line);
             output.WriteLine();
         }
         return ExitCodes.Success;
@@ -274,7 +274,10 @@ internal sealed class CommandHelpAction(IReadOnlyList<HelpSection> rootSections)
 }
 
 /// <summary>A section of a command's help, such as examples or exit codes.</summary>
-internal sealed record HelpSection(string Title, string Text);
+internal sealed record HelpSection(string Title, string Text)
+{
+    public IEnumerable<string> Lines => Text.Split('\n').Select(line => line.Length == 0 ? "" : $"  {line}");
+}
 
 /// <summary>The dependencies of the commands. Tests replace them to run a command without servers.</summary>
 internal sealed record CliServices

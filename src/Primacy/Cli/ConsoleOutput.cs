@@ -24,7 +24,10 @@ internal sealed class ConsoleOutput(TextWriter output)
     /// <summary>True for texts with values of rows, of which no part may look like a command to copy.</summary>
     public bool ShowsValues { get; init; }
 
-    int TextWidth => _isTerminal ? TerminalWidth : 80;
+    /// <summary>The width of the terminal; null for a file or a pipe.</summary>
+    public int? Columns { get; init; } = IsTerminal(output) ? TerminalWidth : null;
+
+    int TextWidth => Columns ?? 80;
 
     /// <summary>See https://no-color.org.</summary>
     bool IsColoured => _isTerminal && string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"));
@@ -68,7 +71,7 @@ internal sealed class ConsoleOutput(TextWriter output)
         if (lines.Count == 0)
             return;
         Line();
-        Line(title);
+        Sentences(title);
         foreach (var line in lines)
             write(line);
     }
@@ -99,6 +102,15 @@ internal sealed class ConsoleOutput(TextWriter output)
             Line(label + line.TrimEnd());
             label = margin;
         }
+    }
+
+    /// <summary>Writes sentences as one line, or as a paragraph if that is too wide for the terminal.</summary>
+    public void Sentences(string text, string label = "")
+    {
+        if (label.Length + text.Length > Columns)
+            Paragraph(text, label);
+        else
+            Line(label + text);
     }
 
     /// <summary>Writes the next action, and the command for it as the last line; nothing if there is none.</summary>
@@ -189,7 +201,7 @@ internal sealed class ConsoleOutput(TextWriter output)
                 Out = new AnsiConsoleOutput(text),
             }
         );
-        console.Profile.Width = width ?? (_isTerminal ? TerminalWidth : WidthWithoutTerminal);
+        console.Profile.Width = width ?? Columns ?? WidthWithoutTerminal;
         console.Write(content);
         return text.ToString();
     }

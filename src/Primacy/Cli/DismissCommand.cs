@@ -72,11 +72,11 @@ internal static class DismissCommand
             ApiJson.Readable.LossReport,
             (screen, dismissed) =>
             {
-                screen.Line(dismissed.State.Headline);
+                screen.Sentences(dismissed.State.Headline);
                 if (dismissed.ToConfirm is > 0 and var count)
                     screen.Line($"Accepted the loss of {HumanReadable.Count(count, "transaction")}.");
                 if (dismissed is { Merged: false } && (dismissed.ExportPath ?? dismissed.RecordingPath) is not null)
-                    screen.Line(AdviseUndo(dismissed));
+                    screen.Sentences(AdviseUndo(dismissed));
             }
         );
     }

@@ -117,7 +117,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
                 call.GetValue(Data),
                 call.GetValue(ManagerConfig)
             );
-            call.Screen.Line(
+            call.Screen.Sentences(
                 $"Found {member.ManagerName} with {member.Configuration.Path}, for {member.DataDirectory}"
             );
             await run(new(call, member));
@@ -158,8 +158,10 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     /// <summary>The guard can keep a server from starting, so --yes alone does not install it.</summary>
     async Task OfferGuardAsync(bool isDialogue)
     {
-        _screen.Line("Under repmgr, an old primary that boots after a failover becomes a second primary.");
-        _screen.Line("The guard saves its lost rows and starts it as a standby. If in doubt, it leaves it stopped.");
+        _screen.Sentences("Under repmgr, an old primary that boots after a failover becomes a second primary.");
+        _screen.Sentences(
+            "The guard saves its lost rows and starts it as a standby. If in doubt, it leaves it stopped."
+        );
         if (!isDialogue || await ConfirmGuardAsync() is not { } changes)
         {
             _screen.Line("To add the guard, run: primacy hooks install --guard");
@@ -181,13 +183,13 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         }
         catch (HookException obstacle)
         {
-            _screen.Line($"It cannot be installed now: {obstacle.Message}");
+            _screen.Sentences($"It cannot be installed now: {obstacle.Message}");
             return null;
         }
     }
 
     async Task TestAsync(IHook hook) =>
-        _screen.Line($"The {hook.Name} hook {await hook.TestAsync(member, call.Cancellation)}");
+        _screen.Sentences($"The {hook.Name} hook {await hook.TestAsync(member, call.Cancellation)}");
 
     async Task CheckAsync()
     {
@@ -231,7 +233,9 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         if (!call.GetValue(DryRun))
             await Account.Current.RunAsync("rmdir", [member.HookDirectory, member.KeptDirectory], call.Cancellation);
         foreach (var kept in stays[true])
-            _screen.Line($"{kept.Path} stays, because it may be the only copy of lost commits. --purge deletes it.");
+            _screen.Sentences(
+                $"{kept.Path} stays, because it may be the only copy of lost commits. --purge deletes it."
+            );
     }
 
     /// <summary>The service expects the hooks that a cluster has had, until it sees these notes.</summary>
@@ -252,7 +256,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     {
         _screen.Line(changes.Count == 0 ? "Nothing needs to be changed." : "Changes:");
         foreach (var change in changes)
-            _screen.Line($"  {change.Description}");
+            _screen.Sentences(change.Description, "  ");
     }
 
     /// <summary>Shows the changes, asks if there is a terminal, and makes them.</summary>

@@ -8,6 +8,9 @@ namespace Primacy.Cli;
 /// <summary><c>primacy incidents</c> lists the incidents of a running service.</summary>
 internal static class IncidentsCommand
 {
+    /// <summary>On a narrower terminal, the other columns of the table leave no room for the summary.</summary>
+    const int TableColumnsMin = 160;
+
     /// <summary>Hidden, because the help of a subcommand would list it as an argument of its own.</summary>
     static readonly Argument<string?> Cluster = new("CLUSTER")
     {
@@ -53,15 +56,37 @@ internal static class IncidentsCommand
         return ExitCodes.Success;
     }
 
-    static void Write(ConsoleOutput screen, IReadOnlyList<IncidentReport> incidents)
+    public static void Write(ConsoleOutput screen, IReadOnlyList<IncidentReport> incidents)
     {
         if (incidents.Count == 0)
             screen.Line("No incidents.");
+        else if (screen.Columns < TableColumnsMin)
+            WriteList(screen, incidents);
         else
             screen.Table(
                 ["PHASE", "CLUSTER", "VERDICT", "SINCE (UTC)", "RESOLVED (UTC)", "MUTED", "SUMMARY"],
                 incidents.Select(Row)
             );
+    }
+
+    static void WriteList(ConsoleOutput screen, IReadOnlyList<IncidentReport> incidents)
+    {
+        foreach (var (index, incident) in incidents.Index())
+        {
+            if (index > 0)
+                screen.Line();
+            WriteHeading(screen, incident);
+            screen.Paragraph(incident.Summary, "  ");
+            if (incident.Muted is { } mute)
+                screen.Paragraph($"Muted: {mute.Kind} by {mute.By} until {Time(mute.Until)} UTC.", "  ");
+        }
+    }
+
+    static void WriteHeading(ConsoleOutput screen, IncidentReport incident)
+    {
+        screen.Headline(incident.Phase, $" - {incident.Cluster}: {incident.Verdict}");
+        var end = incident.ResolvedAt is { } resolved ? $" until {Time(resolved)}" : "";
+        screen.Line($"  Since {Time(incident.Since)}{end} UTC.");
     }
 
     static string[] Row(IncidentReport incident) =>
@@ -158,14 +183,14 @@ internal static class IncidentsShowCommand
             $" - {incident.Cluster}: {incident.Verdict}, {incident.Severity}, since {Time(incident.Since)} UTC"
                 + (incident.ResolvedAt is { } end ? $" until {Time(end)} UTC" : "")
         );
-        screen.Line(ConsoleOutput.Sanitize(incident.Summary));
+        screen.Sentences(ConsoleOutput.Sanitize(timeline.Headline ?? incident.Summary));
         screen.Section("Summary:", [.. (timeline.Summary ?? []).Select(line => $"{line.Name}: {line.Text}")]);
         screen.Commands("To list each lost row, and what became of it:", timeline.ReportCommands ?? []);
         screen.Commands("Other incidents of this event:", [.. (timeline.Incidents ?? []).Except([incident.Key])]);
         screen.Line();
         screen.Table(["TIME (UTC)", "KIND", "EVENT"], timeline.Moments.Select(Row));
         foreach (var gap in timeline.Gaps)
-            screen.Line(gap);
+            screen.Sentences(gap);
     }
 
     static string[] Row(TimelineEntryReport entry) =>

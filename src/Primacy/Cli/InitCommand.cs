@@ -93,9 +93,11 @@ internal sealed class InitCommand(CommandCall call)
         foreach (var one in survey.Members)
         {
             var role = one == survey.Primary ? ", the primary" : "";
-            _screen.Line($"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}");
+            _screen.Sentences(
+                $"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}"
+            );
         }
-        _screen.Line("If a standby is missing here, run this command again when that standby streams.");
+        _screen.Sentences("If a standby is missing here, run this command again when that standby streams.");
         foreach (var limit in LimitedExtensions.Describe(survey.Primary["libraries"] ?? ""))
             _screen.Paragraph(limit);
         var files = await WriteFilesAsync(survey);
@@ -149,7 +151,7 @@ internal sealed class InitCommand(CommandCall call)
         var (environment, name) = (call.Services.Environment, call.GetValue(Name) ?? "main");
         var usual = environment.IsRoot ? "/etc/primacy" : Path.Combine(environment.HomeDirectory, ".config/primacy");
         var directory = Path.GetFullPath(call.GetValue(Dir) ?? usual);
-        var files = new SetupFiles(directory, environment.IsRoot, _screen.Line);
+        var files = new SetupFiles(directory, environment.IsRoot, line => _screen.Sentences(line));
         if (File.Exists(files.Configuration))
         {
             _isRepeated = true;
@@ -209,7 +211,7 @@ internal sealed class InitCommand(CommandCall call)
         var result = checklist.LacksHook ? "Only the hook on the members is missing." : "Nothing is missing.";
         _screen.Commands($"{result} Start the service{(_isRepeated ? ", unless it runs" : "")}:", [start]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
-            _screen.Line($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
+            _screen.Sentences($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return true;
     }
 

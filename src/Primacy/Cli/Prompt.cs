@@ -27,7 +27,8 @@ internal sealed class Prompt(CommandCall call)
     {
         if (call.Services.ReadLine is not { } readLine)
             return null;
-        call.Output.Write($"\n{question} ");
+        var lines = question.Split('\n').SelectMany(line => TextLayout.Wrap(line, call.Screen.Columns ?? int.MaxValue));
+        call.Output.Write($"\n{string.Join('\n', lines)} ");
         return (await ReadAsync(readLine))?.Trim();
     }
 

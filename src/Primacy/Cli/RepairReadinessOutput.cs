@@ -13,7 +13,7 @@ internal static class RepairReadinessOutput
         {
             screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} becomes a second primary:");
             foreach (var one in member)
-                screen.Line($"    {one.State, -8} {one.Name, -10} {ConsoleOutput.Sanitize(one.Detail)}");
+                screen.Sentences(ConsoleOutput.Sanitize(one.Detail), $"    {one.State, -8} {one.Name, -10} ");
         }
         // A released service does not send the field.
         if (report.Automation is { Count: > 0 } kinds)
@@ -30,7 +30,7 @@ internal static class RepairReadinessOutput
             if (outcomes.Count > 1)
                 foreach (var kind in outcome)
                     screen.Line($"  when {Describe(kind)}:");
-            screen.Line($"    {ConsoleOutput.Sanitize(outcome.Key)}");
+            screen.Sentences(ConsoleOutput.Sanitize(outcome.Key), "    ");
         }
     }
 

@@ -157,7 +157,14 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             : "missing";
         _isReady &= point.IsMet || point.IsOptional;
         foreach (var (index, line) in point.Detail.Split('\n').Index())
-            screen.Line($"{(index == 0 ? $"  {state, -8} {point.Name}" : ""), -21}{ConsoleOutput.Sanitize(line)}");
+        {
+            var label = $"{(index == 0 ? $"  {state, -8} {point.Name}" : ""), -21}";
+            // Further lines are copied into a file or into psql, unless they are sentences.
+            if (index == 0 || line.EndsWith('.'))
+                screen.Sentences(ConsoleOutput.Sanitize(line), label);
+            else
+                screen.Line(label + ConsoleOutput.Sanitize(line));
+        }
     }
 
     static RepairRequirement Advice(string name, string detail) => new(name, false, detail) { IsOptional = true };

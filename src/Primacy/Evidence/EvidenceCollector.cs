@@ -25,15 +25,22 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
     /// </summary>
     static readonly TaskPause MissingPrivilegePause = new(TimeSpan.FromMinutes(1));
 
+    /// <summary>The WAL has the times of commits, so their reading can wait for more urgent logins.</summary>
+    static readonly TaskPause CommitPausePause = new(TimeSpan.FromSeconds(5));
+
+    readonly ThrottledBackgroundTask<CommitPause> _commitPause = new(_ => CommitPausePause, time);
     readonly Dictionary<InstanceId, ThrottledBackgroundTask<TimelineHistory>> _histories = [];
     readonly Dictionary<(InstanceId, InstanceId), ThrottledBackgroundTask<WalComparison>> _comparisons = [];
     readonly CancellationTokenSource _stop = new();
     (InstanceId, DateTimeOffset?)? _prepared;
     Task _preparation = Task.CompletedTask;
+    CommitPauseReader? _pauseReader;
 
     public EquatableArray<TimelineHistory> Histories { get; private set; }
 
     public EquatableArray<WalComparison> Comparisons { get; private set; }
+
+    public CommitPause? CommitPause => _commitPause.LatestResult;
 
     /// <summary>Completes when a comparison has a result that was not collected; null if none is under way.</summary>
     public Task? NextComparison =>
@@ -59,7 +66,7 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
                 .Values.Select(task => task.LatestResult)
                 .OfType<WalComparison>()
                 .ToEquatableArray();
-        return histories + comparisons > 0;
+        return _commitPause.TryTakeResult() || histories + comparisons > 0;
     }
 
     /// <summary>
@@ -110,6 +117,26 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
         });
     }
 
+    /// <summary>Reads the new WAL of a promoted primary, until a client has committed there.</summary>
+    public void FollowPromotion(ClusterView view)
+    {
+        if (
+            view.Primaries is not [{ LastKnown: { RoleChanged: true, RoleSince: var since }, State: { } state } primary]
+            || view.At - since < CommitPausePause.Duration
+            || view.At - since > CommitPause.SearchTime
+            || state is { IsFenced: true } or { Usage.Free: <= 0 }
+            || view.HistoryOf(primary)?.Switches is not [.., var fork]
+            || _commitPause.IsPending
+        )
+            return;
+        if (_pauseReader?.Promotion != (primary.Id, fork.At))
+            _pauseReader = reader.CreatePauseReader(primary.Id, fork.At);
+        var isRead =
+            CommitPause is { } last && (last.Instance, last.Fork) == (primary.Id, fork.At) && last.To >= state.Lsn;
+        if (_pauseReader is { IsDone: false } next && !isRead)
+            _commitPause.StartIfDue(_ => next.ReadAsync(_stop.Token), routineReads);
+    }
+
     /// <summary>Shortens the delay after a comparison that has found no fork, because the pair has one now.</summary>
     public void Hurry(InstanceId one, InstanceId other)
     {
@@ -137,6 +164,7 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
     Task Idle() =>
         Task.WhenAll([
             _preparation,
+            _commitPause.Completion,
             .. _histories.Values.Select(task => task.Completion),
             .. _comparisons.Values.Select(task => task.Completion),
         ]);

@@ -34,6 +34,20 @@ internal sealed class WalEvidenceReader(
     public Task<TimelineHistory?> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
         new TimelineHistoryReader(instance, instances[instance], time).ReadAsync(cancellation);
 
+    /// <summary>Returns a reader of the commits around the promotion of a primary.</summary>
+    public CommitPauseReader CreatePauseReader(InstanceId primary, Lsn fork)
+    {
+        return new(primary, instances[primary], fork, ReadBookkeepingAsync, time);
+
+        async Task<Bookkeeping> ReadBookkeepingAsync(ComparedServer server, CancellationToken cancellation) =>
+            new(
+                _prepared is { } known && known.Is(server)
+                    ? known.Files
+                    : await new BookkeepingReader(Bookkeeping, time).ReadAsync([server], cancellation),
+                OperatorWrites
+            );
+    }
+
     /// <summary>
     /// Reads the bookkeeping of a primary in advance. That takes a login for each database, for which a fence would
     /// wait. It stays valid, because only files from before the fork are on both sides.

@@ -84,6 +84,7 @@ internal sealed class ClusterObserver(
         // Only an urgent fence waits for a comparison.
         if (cluster.Repair is RepairMode.Protect)
             _evidenceCollector.Prepare(step.View);
+        _evidenceCollector.FollowPromotion(step.View);
         _evidenceCollector.Request(
             step.EvidenceRequests,
             isUrgent: step.Assessment.Headline.Severity is Severity.Critical
@@ -143,6 +144,7 @@ internal sealed class ClusterObserver(
                 TimelineHistories = _evidenceCollector.Histories,
                 WalComparisons = _evidenceCollector.Comparisons,
                 ManagerReports = reports,
+                CommitPause = _evidenceCollector.CommitPause,
             }
             : _evidence;
 

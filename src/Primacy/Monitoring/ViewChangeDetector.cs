@@ -88,6 +88,8 @@ internal static class ViewChangeDetector
             HasChanged(evidence.TimelineHistories, before.TimelineHistories, IgnoreVolatile)
             || HasChanged(evidence.WalComparisons, before.WalComparisons, IgnoreVolatile)
             || HasChanged(evidence.ManagerReports, before.ManagerReports, IgnoreVolatile)
+            || evidence.CommitPause?.Fork != before.CommitPause?.Fork
+            || evidence.CommitPause?.FirstAfter != before.CommitPause?.FirstAfter
         );
 
     static bool HasChanged<T>(EquatableArray<T> items, EquatableArray<T> before, Func<T, T> ignoreVolatile)

@@ -177,7 +177,9 @@ internal static partial class StoredMapper
 
     private static partial SupplementaryEvidence ToEvidence(StoredSupplementaryEvidence stored);
 
-    [MapperIgnoreTarget(nameof(ManagerReport.SilentMembers))]
+    [MapProperty(nameof(report.SilentMembers), nameof(report.SilentMembers), Use = nameof(NullIfNone))]
+    private static partial StoredManagerReport ToStored(ManagerReport report);
+
     [MapperIgnoreTarget(nameof(ManagerReport.Rules))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsLock))]
     [MapperIgnoreTarget(nameof(ManagerReport.RebuildCommand))]
@@ -264,6 +266,9 @@ internal static partial class StoredMapper
 
     [UserMapping(Default = false)]
     static string? NullIfBlank(string text) => text.Length == 0 ? null : text;
+
+    [UserMapping(Default = false)]
+    static IReadOnlyList<string>? NullIfNone(EquatableArray<InstanceId> names) => NullIfEmpty(names, one => one.Name);
 
     [UserMapping(Default = false)]
     static bool? NullIfFalse(bool value) => value ? true : null;

@@ -6,7 +6,18 @@ namespace Primacy.Storage;
 internal sealed record StoredSupplementaryEvidence(
     [property: JsonPropertyName("lineages")] IReadOnlyList<StoredTimelineHistory> TimelineHistories,
     [property: JsonPropertyName("comparisons")] IReadOnlyList<StoredWalComparison> WalComparisons,
-    [property: JsonPropertyName("claims")] IReadOnlyList<StoredManagerReport> ManagerReports
+    [property: JsonPropertyName("claims")] IReadOnlyList<StoredManagerReport> ManagerReports,
+    StoredCommitPause? CommitPause = null
+);
+
+internal sealed record StoredCommitPause(
+    string Instance,
+    string Fork,
+    string To,
+    DateTimeOffset At,
+    DateTimeOffset? LastBefore = null,
+    bool WasSteady = false,
+    DateTimeOffset? FirstAfter = null
 );
 
 internal sealed record StoredManagerReport
@@ -38,6 +49,8 @@ internal sealed record StoredManagerReport
     public bool CanBeMoved { get; init; }
 
     public required IReadOnlyList<StoredReportedMember> Members { get; init; }
+
+    public IReadOnlyList<string>? SilentMembers { get; init; }
 
     [JsonPropertyName("fault")]
     public string? Error { get; init; }

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Kubernetes;
 using Primacy.Losses;
@@ -6,7 +7,7 @@ using Primacy.Notifications.Messages;
 
 namespace Primacy.Timelines;
 
-/// <summary>The start of a post-mortem: how long writes failed, what was lost, and what came back.</summary>
+/// <summary>The start of a post-mortem: how long writes failed and why, what was lost, and what came back.</summary>
 internal static class EventSummary
 {
     const int TablesMax = 8;
@@ -15,21 +16,24 @@ internal static class EventSummary
     /// <summary>Returns nothing for an incident that is only a warning.</summary>
     public static IReadOnlyList<SummaryLine> Of(
         IncidentGroup group,
-        IEnumerable<IncidentEvent> events,
+        IReadOnlyList<IncidentEvent> events,
+        EventObservations observed,
         DateTimeOffset now
     )
     {
-        var outages = group.ListOutages(now);
-        if (outages is [] && !group.Splits.Any() && !group.Losses.Any())
+        var outage = WriteOutage.Of(group, observed, now);
+        if (outage is null && !group.Splits.Any() && !group.Losses.Any())
             return [];
         var failovers = group.Members.Where(one => one.Code is VerdictCode.Failover);
         SummaryLine[] lines =
         [
-            new("Writes failed", DescribeOutages(outages, failovers.Any(), now)),
-            .. failovers.TakeLast(IncidentsMax).Select(DescribeFailover),
+            new("Writes failed", DescribeOutage(outage, now)),
+            .. EventCause.Describe(group, events).Select(cause => new SummaryLine("Cause", cause)),
+            .. failovers.TakeLast(IncidentsMax).Select(one => DescribeFailover(one, group, observed)),
             .. group.Splits.TakeLast(IncidentsMax).Select(split => DescribeSplit(split, now)),
             .. DescribeFences(group, events),
             .. group.Losses.SelectMany(DescribeLoss).DefaultIfEmpty(DescribeUnrecordedLoss(group)),
+            .. DescribeUnwatched(group, observed, now),
         ];
         return
         [
@@ -51,28 +55,65 @@ internal static class EventSummary
         return $"{program} recover {cluster}{selection} --dry-run --output html > {cluster}.html";
     }
 
-    /// <param name="hasFailover">True if it is measured from the last answer of the old primary.</param>
-    static string DescribeOutages(
-        IReadOnlyList<(DateTimeOffset From, DateTimeOffset Until)> outages,
-        bool hasFailover,
+    static string DescribeOutage(WriteOutage? outage, DateTimeOffset now)
+    {
+        if (outage is not { Periods: [{ From: var from }, ..] and [.., { Until: var until }] })
+            return "No outage was observed.";
+        var total = Duration(outage.Length) + (outage.Periods.Count > 1 ? $" in {outage.Periods.Count} periods" : "");
+        return outage.Bound switch
+        {
+            _ when until == now => $"For at least {total} so far, since {HumanReadable.Utc(from)}.",
+            OutageBound.Exact => $"For {total}, {Period(from, until)}, between two commits of clients.",
+            OutageBound.UpTo => $"For up to {total}, {Period(from, until)}, when a client committed again.",
+            _ => $"For at least {total}, {Period(from, until)}. Clients may have been unable to write for longer.",
+        };
+    }
+
+    static SummaryLine DescribeFailover(Incident failover, IncidentGroup group, EventObservations observed)
+    {
+        var verdict = failover.Verdict;
+        // The record that ends a split has the time of that end. The split outlasts the stored views.
+        var promotedAt = group.FailoversWithoutSplit.Contains(failover)
+            ? failover.LastSeen
+            : group
+                .Splits.SelectMany(split => split.Verdict.Split?.Sides ?? [])
+                .LastOrDefault(side => verdict.Primaries.Contains(side.Instance))
+                ?.PromotedAt;
+        var time = (observed.Find(failover)?.Time, promotedAt) switch
+        {
+            ({ From: var from, Until: var until }, _) when from < until =>
+                $"between {HumanReadable.Utc(from)} and {HumanReadable.Utc(until)}",
+            ({ From: var at }, _) => $"at {HumanReadable.Utc(at)}",
+            (_, { } seen) => $"by {HumanReadable.Utc(seen)}",
+            _ => "at an unknown time",
+        };
+        var cause = FailoverAttribution.FindCause(verdict) is { } reported ? $" {reported}" : "";
+        return new(
+            "Failover",
+            $"{HumanReadable.List(verdict.Primaries)} took over from {HumanReadable.List(verdict.Subjects)} "
+                + $"{time}.{cause}"
+        );
+    }
+
+    /// <summary>A loss can stay open for days, in which an outage of Primacy hides nothing of the event.</summary>
+    static IEnumerable<SummaryLine> DescribeUnwatched(
+        IncidentGroup group,
+        EventObservations observed,
         DateTimeOffset now
     )
     {
-        if (outages is [])
-            return "No outage was observed.";
-        var total = HumanReadable.Elapsed(TimeSpan.FromTicks(outages.Sum(one => (one.Until - one.From).Ticks)));
-        var parts = outages.Count > 1 ? $" in {outages.Count} periods" : "";
-        return outages[^1].Until == now
-            ? $"For about {total}{parts} so far, since {HumanReadable.Utc(outages[0].From)}."
-            : $"For {(hasFailover ? "up to" : "about")} {total}{parts}, {Period(outages[0].From, outages[^1].Until)}.";
+        var course = group
+            .Members.Where(one => one.Loss is null)
+            .Select(one => new Period(one.Since, one.ResolvedAt ?? now))
+            .ToList();
+        return observed
+            .Unwatched.Where(gap => course.Exists(gap.Overlaps))
+            .Take(IncidentsMax)
+            .Select(gap => new SummaryLine(
+                "Not watched",
+                $"Primacy was not watching for up to {Duration(gap.Length)}, {Period(gap.From, gap.Until)}."
+            ));
     }
-
-    static SummaryLine DescribeFailover(Incident failover) =>
-        new(
-            "Failover",
-            $"{HumanReadable.List(failover.Verdict.Primaries)} took over from "
-                + $"{HumanReadable.List(failover.Verdict.Subjects)} at {HumanReadable.Utc(failover.LastSeen)}."
-        );
 
     static SummaryLine DescribeSplit(Incident split, DateTimeOffset now)
     {
@@ -108,6 +149,10 @@ internal static class EventSummary
             group.Splits.LastOrDefault() switch
             {
                 null => "No loss is recorded.",
+                { ResolvedAt: null, Verdict: { Recommendation: PrimaryRecommendation.Keep keep } verdict }
+                    when SplitLoss.Of(verdict, keep.Instance) is { Count: > 0 } loss =>
+                    $"{(loss.IsFinal ? "" : "At least ")}{HumanReadable.Count(loss.Count, "transaction")}, "
+                        + $"if {keep.Instance} is kept.",
                 { ResolvedAt: null } => "Not known until the split is decided.",
                 var split => IncidentStatus.Of(split).Headline,
             }
@@ -118,7 +163,11 @@ internal static class EventSummary
         var (loss, status) = (incident.Loss!, IncidentStatus.Of(incident));
         if (!loss.IsCounted || loss.Outcome?.Kind is LossEnding.Restored)
         {
-            yield return new("Lost", status.Headline);
+            var isRestored = loss.Outcome?.Kind is LossEnding.Restored;
+            yield return new(
+                "Lost",
+                isRestored ? $"Nothing is left to recover here. {status.Headline}" : status.Headline
+            );
             yield break;
         }
         var amount = (loss.IsExact ? "" : "At least ") + HumanReadable.Count(loss.Transactions ?? 0, "transaction");
@@ -159,6 +208,12 @@ internal static class EventSummary
 
     static string ListCounts(params (long Count, string Word)[] counts) =>
         string.Join(", ", counts.Where(one => one.Count > 0).Select(one => $"{one.Count} {one.Word}"));
+
+    /// <summary>"33 s", "6 min 12 s", "2 h 0 min 5 s".</summary>
+    static string Duration(TimeSpan time) =>
+        time.TotalMinutes < 2
+            ? HumanReadable.Elapsed(time)
+            : $"{(time.TotalHours < 1 ? "" : $"{(long)time.TotalHours} h ")}{time.Minutes} min {time.Seconds} s";
 
     static string Period(DateTimeOffset from, DateTimeOffset until)
     {

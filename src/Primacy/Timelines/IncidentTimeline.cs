@@ -17,6 +17,9 @@ internal sealed record IncidentTimeline
     /// <summary>The incidents of the group that have entries, oldest first.</summary>
     public required IReadOnlyList<Incident> Incidents { get; init; }
 
+    /// <summary>The state changes of these incidents.</summary>
+    public required IReadOnlyList<IncidentEvent> Events { get; init; }
+
     public required IReadOnlyList<SummaryLine> Summary { get; init; }
 
     /// <summary>End of the incident, or the current time while it is open.</summary>
@@ -40,7 +43,18 @@ internal sealed record IncidentTimeline
             one is not { Kind: TimelineEntryKind.Notification, Mark: ExplanationMark.Good, Details: [] }
         );
 
-    public IncidentStatus Status => IncidentStatus.Of(Incident);
+    /// <summary>The state of the incident. The last text of an ended alert would have outdated advice.</summary>
+    public IncidentStatus Status =>
+        Incident switch
+        {
+            { ResolvedAt: null } or { Loss: not null } => IncidentStatus.Of(Incident),
+            { Code: VerdictCode.MultiplePrimaries } => StatusAfterSplit(),
+            { Code: VerdictCode.Failover } => new(EventCause.FindingOf(Incident.Verdict), NextAction.None),
+            { ResolvedAt: { } end } => new(
+                $"Ended at {HumanReadable.Utc(end)}. The finding was: {EventCause.FindingOf(Incident.Verdict)}",
+                NextAction.None
+            ),
+        };
 
     /// <summary>The incident that has the sides and the cause: a split, if the event has one.</summary>
     public Incident Lead => Incident.Verdict.Split is null ? Group.Splits.LastOrDefault(Incident) : Incident;
@@ -72,15 +86,31 @@ internal sealed record IncidentTimeline
             yield return ("Rows", rows);
         if (Actions.LastOrDefault(one => one.Action is "repair.end")?.Reason is { } outcome)
             yield return ("Repair", outcome);
-        if (verdict is { SubKind: { } kind, Split: { } split })
-            yield return ("Cause", $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}: {split.Reason}");
+        if (EventCause.FindBest(Lead, Events) is { SubKind: not null, Split: not null } explained)
+            yield return ("Cause", EventCause.DescribeKind(explained, ": "));
         if (verdict.Recommendation is { } recommendation)
-            yield return ("Advice", SplitDescription.Recommendation(recommendation));
+            yield return (
+                Lead.ResolvedAt is null ? "Advice" : "Advice at the time",
+                SplitDescription.Recommendation(recommendation)
+            );
         yield return ("First seen", HumanReadable.Utc(Incident.Since));
         if (Incident.FiredAt is { } fired)
             yield return ("Fired", HumanReadable.Utc(fired));
         if (Incident.ResolvedAt is { } end)
             yield return ("Resolved", HumanReadable.Utc(end));
+    }
+
+    /// <summary>The count of a split is from its end. Its losses also have the later merges.</summary>
+    IncidentStatus StatusAfterSplit()
+    {
+        var status = IncidentStatus.Of(Incident);
+        if (status.Action is not NextAction.Recover || Incident.Kept is null)
+            return status;
+        var loss = Group.Losses.OrderBy(one => one.ResolvedAt is null).LastOrDefault();
+        if (loss is null or { ResolvedAt: null, Loss.Merges: [] })
+            return status;
+        var current = IncidentStatus.Of(loss);
+        return current with { Headline = $"One primary again. {current.Headline}" };
     }
 
     public bool IsOver => Incident.Phase is IncidentPhase.Resolved;

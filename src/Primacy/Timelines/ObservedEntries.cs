@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Explaining;
+using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Notifications.Messages;
 using Primacy.Topology;
@@ -32,6 +33,8 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
     /// <summary>Extent of the observations read so far.</summary>
     public ObservationRange Range { get; private set; }
 
+    public EventObservations Observations { get; private set; } = EventObservations.None;
+
     /// <summary>
     /// Returns true if reading can continue. An incident that has been resolved meanwhile is read again from the start,
     /// since its end changes the entries. So is one whose period a later event has cut short.
@@ -46,8 +49,12 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
     /// <summary>Reads the observations that are new since the last call.</summary>
     public void ReadNew(IIncidentHistory history, DateTimeOffset from, DateTimeOffset until)
     {
+        var unwatched = Observations.Unwatched;
         var newer = history.ReadObservations(incident.Cluster, _previous?.At.AddTicks(1) ?? from, until, Visit);
         Range = new(Range.First ?? newer.First, Range.Omitted + newer.Omitted);
+        // Omitted observations look like an outage of Primacy.
+        if (newer.Omitted > 0)
+            Observations = Observations with { Unwatched = unwatched };
     }
 
     /// <summary>Compares an observation with the previous one and adds entries for the changes.</summary>
@@ -55,6 +62,7 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
     {
         if (_all.Count >= EntriesMax || view.At <= _previous?.At)
             return;
+        Observations = Observations.With(view, _previous);
         if (_previous is { } previous)
         {
             Add(view, MemberChanges.Between(previous, view));

@@ -1,6 +1,8 @@
 using Primacy.Analysis;
+using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Notifications.Muting;
+using Primacy.Topology;
 
 namespace Primacy.Timelines;
 
@@ -15,9 +17,6 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
 
     /// <summary>Period after the incident to include, in which a stopped primary often returns as a standby.</summary>
     static readonly TimeSpan After = TimeSpan.FromMinutes(2);
-
-    /// <summary>The journal stores an observation at least this often.</summary>
-    static readonly TimeSpan StoredEvery = TimeSpan.FromSeconds(45);
 
     /// <summary>Number of incidents whose observations are cached.</summary>
     const int ReadersMax = 16;
@@ -82,12 +81,15 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
                 .Select(one => one.Entry),
         ];
         var range = new ObservationRange(readers.Min(one => one.Range.First), readers.Max(one => one.Range.Omitted));
+        var events = records.SelectMany(one => one.Events).ToList();
+        var observed = readers.Aggregate(EventObservations.None, (all, one) => all.With(one.Observations));
         return new IncidentTimeline
         {
             Incident = incident,
             Group = group,
             Incidents = records.ConvertAll(one => one.Incident),
-            Summary = EventSummary.Of(group, records.SelectMany(one => one.Events), now),
+            Events = events,
+            Summary = EventSummary.Of(group, events, WithLateCommits(observed, group, now), now),
             Until = EndOf(incident, now),
             // The sort is stable: entries of the same time and kind keep their order.
             Entries = [.. entries.OrderBy(one => one.At).ThenBy(one => one.Kind)],
@@ -95,6 +97,24 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
             Actions = actions,
             Gaps = [.. Gaps(records, range, others.Count + 1 - records.Count, now)],
         };
+    }
+
+    /// <summary>The first commit on a new primary may come long after the timeline. Each later view has it.</summary>
+    EventObservations WithLateCommits(EventObservations observed, IncidentGroup group, DateTimeOffset now)
+    {
+        foreach (var failover in group.FailoversWithoutSplit.TakeLast(IncidentsMax))
+        {
+            if (observed.Find(failover) is not { FirstCommit: null })
+                continue;
+            var at = group
+                .Neighbours.Concat(group.Members)
+                .Where(one => one.Code is VerdictCode.Failover && one.Since > failover.LastSeen)
+                .Select(one => one.Since)
+                .Concat([now, failover.LastSeen + CommitPause.SearchTime])
+                .Min();
+            history.ReadObservations(failover.Cluster, at, at, view => observed = observed.With(view, previous: null));
+        }
+        return observed;
     }
 
     /// <summary>A loss may be merged behind a fence before its alert fires.</summary>
@@ -145,7 +165,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
             yield return $"The timeline omits {HumanReadable.Count(omitted, "further incident")} of this event.";
         if (range.First is null)
             yield return "No observations of the cluster are stored for this period.";
-        else if (range.First > records[0].Incident.Since + StoredEvery)
+        else if (range.First > records[0].Incident.Since + EventObservations.StoredEvery)
             yield return $"Observations before {HumanReadable.Utc(range.First.Value)} are not stored.";
         if (range.Omitted > 0)
             yield return $"{range.Omitted} observations in the middle are omitted; 'primacy explain CLUSTER --at 03:12:05' shows the one at that time.";

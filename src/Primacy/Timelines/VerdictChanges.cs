@@ -19,7 +19,7 @@ internal sealed class VerdictChanges(VerdictCode code)
     static readonly TimeSpan WritesReportMinimum = TimeSpan.FromSeconds(25);
 
     readonly Dictionary<string, string> _votes = [];
-    string? _cause;
+    (SubKind Kind, bool IsProven, bool IsOfPatroni)? _cause;
     string? _keep;
     EquatableArray<string>? _writes;
     Detection? _previous;
@@ -70,9 +70,9 @@ internal sealed class VerdictChanges(VerdictCode code)
     {
         if (verdict is not { SubKind: { } kind, Split: { } split })
             yield break;
-        var cause = $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}";
+        var cause = (kind, split.IsProven, EventCause.IsOfPatroni(verdict));
         if (cause != _cause)
-            yield return new($"Cause: {cause}. {split.Reason.TrimEnd('.')}.");
+            yield return new($"Cause: {EventCause.DescribeKind(verdict, ". ").TrimEnd('.')}.");
         _cause = cause;
     }
 

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Xunit;
@@ -65,8 +66,18 @@ public sealed class IncidentGroupTests
             []
         );
 
-        Assert.Equal([(At(0), At(12)), (At(52), At(70))], group.ListOutages(At(70)));
+        Assert.Equal(
+            [new Period(At(0), At(12)), new Period(At(52), At(70))],
+            WriteOutage.Of(group, EventObservations.None, At(70))!.Periods
+        );
     }
+
+    [Fact]
+    public void BlockedWrites_SoonAfterAFailover_JoinIt() =>
+        AssertEvents(
+            [Of(VerdictCode.Failover, 0, 5), Of(VerdictCode.WritesBlocked, 40, 400)],
+            [Of(VerdictCode.WritesBlocked, 500, 600)]
+        );
 
     static void AssertEvents(params Incident[][] events)
     {
@@ -77,9 +88,9 @@ public sealed class IncidentGroupTests
             );
     }
 
-    static DateTimeOffset At(int second) => DateTimeOffset.UnixEpoch.AddSeconds(second);
+    internal static DateTimeOffset At(int second) => DateTimeOffset.UnixEpoch.AddSeconds(second);
 
-    static Incident LossOf(int since, string server, uint timeline, Incident? split = null) =>
+    internal static Incident LossOf(int since, string server, uint timeline, Incident? split = null) =>
         Of(VerdictCode.LostCommits, since, 900, server) with
         {
             Loss = new Loss(new(server), new("db3"), new(timeline), new(timeline * 100))
@@ -88,7 +99,7 @@ public sealed class IncidentGroupTests
             },
         };
 
-    static Incident Of(VerdictCode code, int since, int until, string subject = "db1") =>
+    internal static Incident Of(VerdictCode code, int since, int until, string subject = "db1") =>
         new()
         {
             Key = Incident.KeyOf("shop", code, At(since)),

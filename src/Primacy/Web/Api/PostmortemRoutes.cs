@@ -75,6 +75,9 @@ internal sealed record TimelineEntryReport
 
 internal sealed record IncidentTimelineReport
 {
+    /// <summary>The state of the incident, without outdated advice; null up to version 0.7.</summary>
+    public string? Headline { get; init; }
+
     /// <summary>The outage, the loss and the merges of the event, for people; null before version 0.7.</summary>
     public IReadOnlyList<SummaryLine>? Summary { get; init; }
 
@@ -107,6 +110,7 @@ internal sealed record IncidentTimelineReport
     public static IncidentTimelineReport From(IncidentTimeline timeline, IncidentReport incident) =>
         new()
         {
+            Headline = timeline.Status.Headline,
             Summary = timeline.Summary,
             ReportCommands = timeline.ReportCommands,
             Incidents = [.. timeline.Incidents.Select(one => one.Key)],

@@ -159,7 +159,7 @@ public sealed class FailoverServiceTests
         );
     }
 
-    static Task ShowsAsync(WatchProcess watcher, string path, string text) =>
+    internal static Task ShowsAsync(WatchProcess watcher, string path, string text) =>
         watcher.HoldsAsync(
             async () => (await watcher.GetAsync(path))?.Contains(text, StringComparison.Ordinal) is true,
             $"{path} shows {text}"

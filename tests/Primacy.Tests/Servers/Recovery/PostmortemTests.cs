@@ -112,6 +112,8 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         await service.PageShowsAsync("/api/v1/losses", "lost-commits");
         var seen = service.Cycle;
         await Eventually.Holds(() => service.Cycle > seen + 3, "the new primary is seen to serve clients");
+        var failover = Uri.EscapeDataString((await ListAsync(service, "failovers"))[0]);
+        await service.PageShowsAsync($"/api/v1/incidents/{failover}/report", "when a client committed again");
         await Lab.StartAsync(1, Cancellation);
         await service.NotifiedAsync("node-1 stays fenced");
         return service;

@@ -104,6 +104,30 @@ public sealed class HelpTests
     }
 
     [Fact]
+    public void Sections_At80Columns_FitAndKeepTheirWords()
+    {
+        var commands = CommandLine.Create(CliServices.Create(reload: null)).Subcommands.Append(LabCommand.Create());
+        var sections = commands.SelectMany(one => one.Subcommands.Append(one)).OfType<CliCommand>();
+
+        foreach (var section in sections.SelectMany(one => one.Sections))
+        {
+            var lines = TextLayout.WrapHelp(section.Lines, 80).ToList();
+            Assert.All(lines, line => Assert.True(line.Length <= 80, line));
+            Assert.Equal(WordsOf(section.Lines), WordsOf(lines));
+        }
+
+        static string[] WordsOf(IEnumerable<string> lines) =>
+            [.. lines.SelectMany(line => line.Split(' ')).Where(word => word is not ("" or "\\"))];
+    }
+
+    [Fact]
+    public void Example_TooWide_IsContinuedOutsideOfQuotes() =>
+        Assert.Equal(
+            ["  primacy rejoin -D DIR \\", "          --primary 'host=db1 user=postgres'"],
+            TextLayout.WrapHelp(["  primacy rejoin -D DIR --primary 'host=db1 user=postgres'"], 50)
+        );
+
+    [Fact]
     public async Task Help_OfTheProgram_ListsEachCommandOnce()
     {
         var help = (await CliRun.Of("--help")).Out;

@@ -1,11 +1,13 @@
 using System.Text.Json;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Analysis;
+using Primacy.Cli;
 using Primacy.Incidents;
 using Primacy.Tests.Storage;
 using Primacy.Tests.Timelines;
 using Primacy.Tests.Web;
 using Primacy.Topology;
+using Primacy.Web.Api;
 using Xunit;
 
 namespace Primacy.Tests.Cli;
@@ -28,6 +30,25 @@ public sealed class IncidentsShowCommandTests
         Golden.Verify("incidents-show", text.Out);
         Assert.StartsWith("# orders: multiple-primaries\n", markdown.Out, StringComparison.Ordinal);
         Golden.Verify("incidents-show-json", json.Out);
+    }
+
+    [Fact]
+    public async Task List_At80Columns_BreaksNoWord()
+    {
+        var time = new FakeTimeProvider(JournaledSplitBrain.Start);
+        await using var server = await WebServer.Start(time, "orders");
+        new JournaledSplitBrain(server.Journal, time).WriteAll();
+        var json = (await CliRun.Of(["incidents", "--all", "--url", server.Url, "-o", "json"])).Out;
+        var incidents = JsonSerializer.Deserialize(json, ApiJson.Compact.IReadOnlyListIncidentReport)!;
+        await using var output = new StringWriter();
+
+        IncidentsCommand.Write(new(output) { Columns = 80 }, incidents);
+
+        var lines = output.ToString().Split('\n');
+        Assert.All(lines, line => Assert.True(line.Length <= 80, line));
+        Assert.Contains("resolved - orders: multiple-primaries", lines);
+        var text = string.Join(' ', lines.Select(line => line.Trim()));
+        Assert.All(incidents, one => Assert.Contains(one.Summary, text, StringComparison.Ordinal));
     }
 
     [Fact]

@@ -1,0 +1,118 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+
+namespace Primacy.Failovers;
+
+/// <summary>
+/// The time of an event in which writes failed. Around a promotion, it runs from the last commit of a client to the
+/// next one. Otherwise it is the time for which the outage was observed, which is a lower bound.
+/// </summary>
+/// <param name="Periods">Its separate parts, in order.</param>
+internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bound)
+{
+    /// <summary>Clients that had stopped writing earlier than this before a failover were idle.</summary>
+    static TimeSpan IdleTime => TimeSpan.FromMinutes(1);
+
+    /// <summary>The time by which polls and clients may be behind a server.</summary>
+    static TimeSpan Delay => TimeSpan.FromSeconds(10);
+
+    public TimeSpan Length => TimeSpan.FromTicks(Periods.Sum(one => one.Length.Ticks));
+
+    /// <summary>Returns null if no outage was observed.</summary>
+    public static WriteOutage? Of(IncidentGroup group, EventObservations observed, DateTimeOffset now)
+    {
+        var parts = group.FailoversWithoutSplit.Select(one => OfFailover(one, group, observed)).ToList();
+        var measured = parts.Where(one => one.Bound is not OutageBound.AtLeast).SelectMany(one => one.Periods).ToList();
+        foreach (var outage in group.Outages)
+        {
+            var period = PeriodOf(outage, observed, now);
+            if (!measured.Exists(one => Includes(one, period, outage)))
+                parts.Add(AtLeast(period, observed));
+        }
+        return parts is []
+            ? null
+            : new(Period.Unite(parts.SelectMany(one => one.Periods)), parts.Max(one => one.Bound));
+    }
+
+    /// <summary>The alert about an unused primary ends some seconds after the first commit there.</summary>
+    static Period PeriodOf(Incident outage, EventObservations observed, DateTimeOffset now)
+    {
+        var until = outage.ResolvedAt is null ? now : outage.LastSeen;
+        return
+            outage.Verdict.Summary.Contains("No client has committed on", StringComparison.Ordinal)
+            && observed.Promotions.Where(one => one.SeenAt <= outage.Since).MaxBy(one => one.SeenAt)?.FirstCommit
+                is { } first
+            && first < until
+            ? new(first < outage.Since ? first : outage.Since, first)
+            : new(outage.Since, until);
+    }
+
+    /// <summary>A primary that Primacy cannot reach may serve clients. A commit that waits is in the WAL.</summary>
+    static bool Includes(Period measured, Period alert, Incident outage) =>
+        measured.Overlaps(alert)
+        && alert.Until <= measured.Until + Delay
+        && (outage.Code is VerdictCode.NoPrimary || alert.From >= measured.From - Delay);
+
+    static WriteOutage OfFailover(Incident failover, IncidentGroup group, EventObservations observed)
+    {
+        var promotion = observed.Find(failover);
+        var roles = new Period(failover.Since, Later(failover.Since, promotion?.Time.From ?? failover.LastSeen));
+        var isWatched = !observed.Unwatched.Any(roles.Overlaps);
+        if (promotion is not null && FindStart(failover, group, promotion, isWatched) is var (start, bound))
+        {
+            if (promotion.FirstCommit is { } first)
+                return new([new(start, Later(start, first))], bound);
+            if (isWatched && promotion.UnusedUntil > start)
+                return new([new(start, promotion.UnusedUntil.Value)], OutageBound.AtLeast);
+        }
+        // A later commit of clients that write only now and then does not show when they could have written.
+        if (isWatched && promotion?.FirstCommit is { } soon && soon - roles.Until <= Delay)
+            return new([new(roles.From, Later(roles.From, soon))], OutageBound.UpTo);
+        return AtLeast(roles, observed);
+    }
+
+    /// <summary>Returns the last commit on the old primary; null unless clients were writing steadily.</summary>
+    static (DateTimeOffset At, OutageBound Bound)? FindStart(
+        Incident failover,
+        IncidentGroup group,
+        Promotion promotion,
+        bool isWatched
+    )
+    {
+        if (promotion.LastSteadyCommit is not { } replicated)
+            return null;
+        var loss = group
+            .Losses.Select(one => one.Loss!)
+            .FirstOrDefault(one =>
+                one.Branch.SeenAt >= failover.Since && failover.Verdict.Subjects.Contains(one.Instance)
+            );
+        var last = Later(replicated, loss?.Count.Period?.Last ?? replicated);
+        // The last lost commit is unknown, or the old primary has had more after its return.
+        if (loss is { IsCertain: true, Count.Period: null } || last > promotion.FirstCommit)
+            return isWatched ? (Later(replicated, failover.Since), OutageBound.UpTo) : null;
+        if (failover.Since - last > IdleTime)
+            return null;
+        return (last, loss is { Outcome: null, IsExact: false } ? OutageBound.UpTo : OutageBound.Exact);
+    }
+
+    /// <summary>Writes may have worked while Primacy was not watching.</summary>
+    static WriteOutage AtLeast(Period period, EventObservations observed)
+    {
+        var watched = period.Without(observed.Unwatched).Where(one => one.Length > TimeSpan.Zero);
+        return new([.. watched.DefaultIfEmpty(period with { Until = period.From })], OutageBound.AtLeast);
+    }
+
+    static DateTimeOffset Later(DateTimeOffset one, DateTimeOffset other) => one > other ? one : other;
+}
+
+/// <summary>The relation of a measured outage to the real one. A sum has the last kind of its parts.</summary>
+internal enum OutageBound
+{
+    Exact,
+
+    /// <summary>It ends with an observed commit, but the last commit before it may be later than is known.</summary>
+    UpTo,
+
+    /// <summary>The first commit after it was not observed.</summary>
+    AtLeast,
+}

@@ -1,0 +1,73 @@
+using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
+using Primacy.Incidents;
+
+namespace Primacy.Timelines;
+
+/// <summary>Finds the best cause that the alerts of an event have named. Their last state often has lost it.</summary>
+internal static class EventCause
+{
+    /// <summary>Returns the cause of the first outage of each kind, and that of a split.</summary>
+    public static IEnumerable<string> Describe(IncidentGroup group, IEnumerable<IncidentEvent> events)
+    {
+        var outages = group.Outages.Where(one => !IncidentGroup.IsWithdrawn(one)).DistinctBy(one => one.Code).ToList();
+        foreach (var outage in outages)
+            yield return DescribeOutage(outage, events);
+        if (outages is [] && group.FailoversWithoutSplit.Select(FindFailure).FirstOrDefault() is { } failure)
+            yield return failure;
+        if (group.Splits.LastOrDefault() is { } split && FindBest(split, events) is { Split: { } details } verdict)
+            yield return $"{(details.IsProven ? "" : "Not proven: ")}{DescribeSplit(verdict)}";
+    }
+
+    /// <summary>Returns the verdict of a split that explains it best.</summary>
+    public static Verdict FindBest(Incident split, IEnumerable<IncidentEvent> events) =>
+        ListStates(split, events)
+            .Select(one => one.Verdict)
+            .OrderBy(one => (one.Split is not null, IsOfPatroni(one), one.Split?.IsProven))
+            .Last();
+
+    /// <summary>Returns the kind of a split with its explanation.</summary>
+    public static string DescribeKind(Verdict split, string separator) =>
+        IsOfPatroni(split)
+            ? DescribeSplit(split)
+            : $"{(split.Split!.IsProven ? "" : "perhaps ")}{split.SubKind?.Slug}{separator}{split.Split.Reason}";
+
+    /// <summary>Returns the first sentence of an alert, which has its finding and no advice.</summary>
+    public static string FindingOf(Verdict verdict) =>
+        $"{verdict.Summary.Split([". ", ": check ", ": start "], 2, StringSplitOptions.None)[0].TrimEnd('.')}.";
+
+    /// <summary>Checks for a split that only looks like a partition.</summary>
+    public static bool IsOfPatroni(Verdict split) =>
+        split is { SubKind: SubKind.Partition, Split.Sides: var sides } && sides.Any(side => side.IsPatroniSilent);
+
+    static string DescribeSplit(Verdict split) =>
+        string.Concat(
+            split
+                .Split!.Sides.Where(side => side.IsPatroniSilent)
+                .Select(side => $"Patroni on {side.Instance} does not answer")
+                .Where(text => !split.Split.Reason.Contains(text, StringComparison.Ordinal))
+                .Select(text => $"{text}. ")
+                .Append(split.Split.Reason)
+        );
+
+    static string DescribeOutage(Incident outage, IEnumerable<IncidentEvent> events)
+    {
+        var best = ListStates(outage, events).OrderBy(one => NoPrimary.HasCause(one.Verdict)).Last();
+        return $"As seen at {best.At.UtcDateTime:HH:mm:ss} UTC: {FindingOf(best.Verdict)}";
+    }
+
+    static string? FindFailure(Incident failover) =>
+        failover
+            .Verdict.Evidence.Select(one => one.Text)
+            .FirstOrDefault(text => text.StartsWith("First failed probe", StringComparison.Ordinal));
+
+    static IEnumerable<(DateTimeOffset At, Verdict Verdict)> ListStates(
+        Incident incident,
+        IEnumerable<IncidentEvent> events
+    ) =>
+        events
+            .Select(one => one.Incident)
+            .Where(one => one.Key == incident.Key)
+            .Append(incident)
+            .Select(one => (one.LastSeen, one.Verdict));
+}

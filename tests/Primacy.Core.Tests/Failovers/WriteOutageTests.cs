@@ -1,0 +1,84 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Xunit;
+using static Primacy.Incidents.IncidentGroupTests;
+
+namespace Primacy.Failovers;
+
+/// <summary>The old primary last answers at second 100, and the new one is promoted at second 130.</summary>
+public sealed class WriteOutageTests
+{
+    [Theory]
+    [InlineData(99, 490, 391, "Exact")]
+    [InlineData(70, 131, 61, "Exact")]
+    // No client has committed yet.
+    [InlineData(99, null, 201, "AtLeast")]
+    // The clients were idle, so a late commit is not the end of an outage.
+    [InlineData(null, 490, 30, "AtLeast")]
+    [InlineData(10, 490, 30, "AtLeast")]
+    [InlineData(null, 133, 33, "UpTo")]
+    public void Failover_IsMeasuredByTheCommitsOfClients(int? last, int? first, int seconds, string bound) =>
+        Assert.Equal((seconds, bound), Measure(Observed(last, first), Of(VerdictCode.NoPrimary, 101, 129)));
+
+    [Fact]
+    public void Failover_WithLostCommits_BeginsWithTheLastOfThem()
+    {
+        var incident = LossOf(131, "db1", timeline: 1);
+        var loss = incident.Loss! with { Branch = incident.Loss.Branch with { SeenAt = At(100) } };
+        var exported = loss with
+        {
+            Count = new()
+            {
+                Commits = 9,
+                ReachesEnd = true,
+                Period = new(At(6), At(120)),
+            },
+        };
+
+        Assert.Equal((40, "UpTo"), Measure(Observed(5, 140), incident with { Loss = loss }));
+        Assert.Equal((20, "Exact"), Measure(Observed(5, 140), incident with { Loss = exported }));
+    }
+
+    [Fact]
+    public void CommitsThatWaitOnTheNewPrimary_AddALowerBound() =>
+        Assert.Equal((92, "AtLeast"), Measure(Observed(99, 131), Of(VerdictCode.WritesBlocked, 140, 200)));
+
+    [Fact]
+    public void AlertAboutAnUnusedPrimary_EndsWithTheFirstCommit()
+    {
+        var alert = Of(VerdictCode.WritesBlocked, 140, 505);
+        alert = alert with { Verdict = alert.Verdict with { Summary = "No client has committed on db2 since then." } };
+
+        Assert.Equal((391, "Exact"), Measure(Observed(99, 490), alert));
+    }
+
+    [Fact]
+    public void TimeInWhichPrimacyWasDown_CountsOnlyByCommits()
+    {
+        EquatableArray<Period> unwatched = [new(At(105), At(130))];
+
+        Assert.Equal((5, "AtLeast"), Measure(Observed(null, 131) with { Unwatched = unwatched }));
+        Assert.Equal((12, "Exact"), Measure(Observed(103, 115) with { Unwatched = unwatched }));
+    }
+
+    static EventObservations Observed(int? last, int? first) =>
+        new(
+            [
+                new(new("db2"), At(130), new(At(130), At(130)))
+                {
+                    LastSteadyCommit = last is { } before ? At(before) : null,
+                    FirstCommit = first is { } after ? At(after) : null,
+                    UnusedUntil = At(300),
+                },
+            ],
+            []
+        );
+
+    static (int Seconds, string Bound) Measure(EventObservations observed, params Incident[] others)
+    {
+        var failover = Of(VerdictCode.Failover, 100, 130);
+        failover = failover with { Verdict = failover.Verdict with { Primaries = [new("db2")] } };
+        var outage = WriteOutage.Of(new([failover, .. others], []), observed, At(1000))!;
+        return ((int)outage.Length.TotalSeconds, $"{outage.Bound}");
+    }
+}
