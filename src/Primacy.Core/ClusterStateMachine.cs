@@ -52,9 +52,11 @@ internal static class ClusterStateMachine
         ClusterPolicy policy
     )
     {
+        state = ClockStep.Apply(state, observations.ClockStep, now);
+        observations = ClockStep.Apply(observations, state.LastKnown, now);
         if (RoutineChanges.IsCreatedAgain(state.LastKnown, observations.Newest, now, policy.Incidents))
             state = state with { LastKnown = LastKnownCluster.Empty, DeletedSystem = state.LastKnown.System };
-        var previous = state.LastKnown.ClampTo(now);
+        var previous = state.LastKnown;
         // A single server cannot outvote the former system, but a person has replaced all members by it.
         if (!policy.InPods && declared is [var only] && previous.IsReplacedBy(only.Id))
             previous = previous with { System = null };

@@ -304,6 +304,12 @@ internal sealed class PrimarySelection(
         if (candidates.FirstOrDefault(HasMajority) is not { } keep)
             return null;
         var support = $"{CountVotes(keep)} of {view.Members.Count} members are on its side";
+        if (ClientWork.FindBusierRival(view, divergences, keep.Id) is { } busier)
+            return new PrimaryRecommendation.Undecidable(
+                $"{CountVotes(keep)} of {view.Members.Count} members support {keep.Id}, but clients have done most of "
+                    + $"their work on {busier}",
+                Basis: RecommendationBasis.ClientsElsewhere
+            );
         var isCounted = divergences.All(d => d.IsCounted);
         if (!isCounted && FindUsedRival(keep) is { } other)
             return ClientsElsewhere($"{CountVotes(keep)} of {view.Members.Count} members support {keep.Id}", other);

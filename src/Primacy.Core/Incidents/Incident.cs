@@ -90,7 +90,7 @@ internal sealed record Incident
 
     /// <summary>
     /// Checks for the first moments of a split, in which its WAL is compared. A fence waits for that, and a server
-    /// admits one replication login at a time, so other readers stand back.
+    /// admits one replication login at a time, so exports stand back.
     /// </summary>
     public bool IsBeingCompared(DateTimeOffset now) =>
         Verdict.Recommendation is { IsPending: true } && (now - Since).Duration() < TimeSpan.FromSeconds(2);

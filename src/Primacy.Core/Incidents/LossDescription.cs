@@ -107,6 +107,9 @@ internal static class LossDescription
         {
             { Origin: LossOrigin.RewindLabel } =>
                 $"{loss.Instance} was rewound after a promotion that Primacy did not see.",
+            { State: LossState.Possible, WasUnused: true } => loss.Count.To >= loss.Branch.Reached
+                ? $"No client had committed on {loss.Instance} until the last probe."
+                : $"No client was seen to commit on {loss.Instance} until the last probe.",
             { Branch.LowestSetting: CommitSetting.Off, Branch.Split: null } =>
                 "With synchronous_commit = off, the last commits before a crash are in no WAL.",
             { Branch.WasSynchronous: true, IsCertain: true } =>

@@ -138,8 +138,8 @@ internal static class StandingRecommendation
         );
 
     /// <summary>
-    /// Checks whether clients have committed on another side since then, or a manager that named this primary with a
-    /// quorum answers and no longer does.
+    /// Checks whether clients have since done work on another side that the rule does not allow for, or a manager that
+    /// named this primary with a quorum answers and no longer does.
     /// </summary>
     static bool IsRefuted(RecommendationBasis basis, Verdict split, InstanceId kept, ClusterView view) =>
         basis switch
@@ -151,6 +151,12 @@ internal static class StandingRecommendation
             RecommendationBasis.Acknowledging => split.Primaries.Any(other =>
                 other != kept && BlockedPrimary.HasAcknowledged(view, view[other]!, kept, split.Divergences)
             ),
+            RecommendationBasis.Majority => ClientWork.FindBusierRival(
+                view,
+                Contenders.PairsOf(view, split).Where(pair => pair.IsCounted),
+                kept
+            )
+                is not null,
             RecommendationBasis.Quorum => view.Evidence.ManagerReports.Any(report =>
                 report.CanHaveQuorum && report.IsFresh(view.At)
             ),

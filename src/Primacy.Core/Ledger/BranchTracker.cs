@@ -15,6 +15,9 @@ internal sealed record BranchTracker
     /// <summary>The time to wait for the history of a new primary, which has the exact fork.</summary>
     static readonly TimeSpan HistoryTimeout = TimeSpan.FromSeconds(5);
 
+    /// <summary>After a longer time without an answer, clients may have come and gone.</summary>
+    static readonly TimeSpan ProbeGapMax = TimeSpan.FromSeconds(15);
+
     public static BranchTracker None { get; } = new();
 
     public EquatableArray<LiveBranch> Branches { get; init; }
@@ -160,12 +163,18 @@ internal sealed record BranchTracker
         if (primary.LastKnown is not { } known)
             return this;
         var others = Branches.Where(one => !one.IsWrittenBy(known)).ToList();
-        var own = Branches.FirstOrDefault(one => one.IsWrittenBy(known)) ?? LiveBranch.Of(known);
+        var own =
+            Branches.FirstOrDefault(one => one.IsWrittenBy(known))
+            ?? LiveBranch.Of(known) with
+            {
+                HadNoClient = known.SeenAt - known.OtherRoleSeenAt <= ProbeGapMax,
+            };
         own = own.At(known) with
         {
             Lineage = Lineage.Of(view, primary) ?? own.Lineage,
             IsWatched = true,
             WasSeenToStop = false,
+            HadNoClient = own.HadNoClient && StaysUnused(view, primary, own),
             Synchronous = SynchronousCommits.After(own.Synchronous, primary.State, view.At),
         };
         if (own.Lineage is not { Switches.Count: > 0 } lineage || Histories.Contains(lineage))
@@ -182,6 +191,13 @@ internal sealed record BranchTracker
             Histories = [.. Histories.Where(one => one.Switches.Except(lineage.Switches).Any()), lineage],
         };
     }
+
+    /// <summary>Checks a second primary for clients. The session that has promoted it may stay for a moment.</summary>
+    static bool StaysUnused(ClusterView view, Member primary, LiveBranch branch) =>
+        view.Primaries.Count > 1
+        && primary is { LastKnown: { } known, State.Clients: { } clients }
+        && known.SeenAt - branch.SeenAt <= ProbeGapMax
+        && clients <= (known.SeenAt - known.RoleSince <= ForkDetection.UnobservedMax ? 1 : 0);
 
     /// <summary>Adds the branch of a <see cref="StrandedStandby"/>, unless it is accounted for.</summary>
     BranchTracker WithStranded(ClusterView view, Member standby)

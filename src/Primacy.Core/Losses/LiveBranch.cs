@@ -28,6 +28,9 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     /// <inheritdoc cref="LostBranch.WasSeenToStop"/>
     public bool WasSeenToStop { get; init; }
 
+    /// <inheritdoc cref="LostBranch.HadNoClient"/>
+    public bool HadNoClient { get; init; }
+
     public SynchronousCommits? Synchronous { get; init; }
 
     /// <summary>Its part in a split that is not settled yet; null if there is none.</summary>
@@ -126,6 +129,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 Reached = Reached,
                 SeenAt = SeenAt,
                 WasSeenToStop = WasSeenToStop,
+                HadNoClient = HadNoClient,
                 Revert = revert,
                 RecoveryTarget = target,
                 IsDisplacedByRestore = revert is not null || IsOlderCopy(view, primary, fork),

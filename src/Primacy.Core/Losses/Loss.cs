@@ -123,15 +123,18 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if commits or WAL are known to be lost; otherwise that is only not ruled out.</summary>
     public bool IsCertain => State is not (LossState.Possible or LossState.UnknownEnd);
 
-    /// <summary>
-    /// True for a synchronous primary, and for a side of a split that had no client until its last count.
-    /// </summary>
+    /// <summary>True for a second primary on which neither a probe nor a count has found a client.</summary>
+    public bool WasUnused =>
+        Count.Commits is { } commits && Branch.Split is not null ? commits == 0 : Branch.HadNoClient;
+
+    /// <summary>True for a synchronous primary, and for a second primary without clients.</summary>
     bool ExpectsNoCommit =>
-        Branch.Split is null
-            ? Branch.WasSynchronous
-                && !IsOfRestore
-                && Branch.LowestSetting is CommitSetting.Unknown or CommitSetting.Remote
-            : Count.Commits == 0;
+        WasUnused
+        || (
+            Branch
+                is { Split: null, WasSynchronous: true, LowestSetting: CommitSetting.Unknown or CommitSetting.Remote }
+            && !IsOfRestore
+        );
 
     /// <summary>True if it may have shut down at the fork. A server that answered there was started again.</summary>
     public bool MayBeSwitchover => Fork is not null && !(Branch.Reached >= Fork) && !IsCertain;

@@ -60,6 +60,7 @@ internal static class LossEvidence
         var hasContinued = other.Branch.Reached > loss.Branch.Reached && !(other.Branch.Reached <= loss.Count.To);
         var isOutdated = loss.Branch.Reached > other.Branch.Reached && !(loss.Branch.Reached <= other.Count.To);
         var named = loss.Branch.Reached is null && other.Branch.Reached is not null ? other : loss;
+        var latest = hasContinued ? other.Branch : named.Branch;
         var combined = loss with
         {
             Instance = named.Instance,
@@ -71,8 +72,9 @@ internal static class LossEvidence
                 Reached = Later(loss.Branch.Reached, other.Branch.Reached),
                 SeenAt = other.Branch.SeenAt ?? loss.Branch.SeenAt,
                 Split = other.Branch.Split ?? loss.Branch.Split,
-                WasSynchronous = hasContinued ? other.Branch.WasSynchronous : named.Branch.WasSynchronous,
-                WasSeenToStop = hasContinued ? other.Branch.WasSeenToStop : named.Branch.WasSeenToStop,
+                WasSynchronous = latest.WasSynchronous,
+                WasSeenToStop = latest.WasSeenToStop,
+                HadNoClient = latest.HadNoClient,
                 CaughtUp = Math.Max(loss.Branch.CaughtUp, other.Branch.CaughtUp),
             },
             // Only the replica that has counted a revert has compared its WAL.
@@ -196,11 +198,15 @@ internal static class LossEvidence
                 Bookkeeping = isSame ? loss.Count.Bookkeeping : 0,
                 To = Later(loss.Count.To, to < loss.Fork ? loss.Fork : to),
                 ReachesEnd = isExact || (loss.Count.ReachesEnd && (isSame || to <= loss.Count.To)),
-                Tables = tables.Count > (isSame ? loss.Count.Tables.Count : 0) ? tables : loss.Count.Tables,
+                Tables = isSame || tables is [] ? Larger(loss.Count.Tables, tables) : tables,
                 Databases = isSame ? [.. loss.Count.Databases.Union(databases)] : databases,
             },
         };
     }
+
+    /// <summary>Selects the list with more tables, or else more rows. The other may be of an earlier count.</summary>
+    static EquatableArray<LostTable> Larger(EquatableArray<LostTable> known, EquatableArray<LostTable> other) =>
+        new[] { known, other }.MaxBy(list => (list.Count, list.Sum(one => one.Inserted + one.Updated + one.Deleted)));
 
     /// <summary>
     /// Adds the minimum recovery point of the former primary, which streams again. A crashed primary that starts as a

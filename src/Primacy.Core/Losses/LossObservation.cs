@@ -22,7 +22,7 @@ internal static class LossObservation
             .DivergedMembers.Where(one =>
                 loss.Branch.Revert is null && one.Timeline == loss.Timeline && one.OtherPrimary == loss.Kept
             )
-            .Where(one => view[one.Instance] is { } member && !HasOtherHistory(loss, view, member))
+            .Where(one => view[one.Instance] is { } member && IsOfLoss(loss, view, member, one))
             .ToArray();
         var remaining = loss.Copies.Holders.Where(id =>
             view[id] is { } member ? !HasLeftBranch(loss, view, member) : !IsRetired(view, id)
@@ -143,8 +143,19 @@ internal static class LossObservation
         && state.StartedAt - state.ClockOffset > revert.At
         && view.HistoryOf(standby)?.WalFiles?.OldestFileAt - state.ClockOffset > revert.At;
 
-    static bool HasOtherHistory(Loss loss, ClusterView view, Member member) =>
-        loss.Branch.Lineage is not null && member.State is not null && Lineage.Of(view, member) != loss.Branch.Lineage;
+    /// <summary>
+    /// Checks a diverged member by its history, or else by its fork: each standby that is promoted beside one primary
+    /// takes the same timeline number. A holder has an earlier fork if the loss is only the rest of its branch.
+    /// </summary>
+    static bool IsOfLoss(Loss loss, ClusterView view, Member member, DivergedMember diverged)
+    {
+        if (loss.Branch.Lineage is { } lineage && member.State is not null)
+            return Lineage.Of(view, member) == lineage;
+        if (loss.Fork is null || diverged.Fork == loss.Fork)
+            return true;
+        return !(diverged.Fork > loss.Fork)
+            && (diverged.BranchPrimary == loss.Instance || loss.Copies.Holders.Contains(member.Id));
+    }
 
     static bool IsOnBranch(Loss loss, Member member) =>
         member.State is { } state && state.Timeline == loss.Timeline && !(state.Lsn < loss.Branch.Reached);

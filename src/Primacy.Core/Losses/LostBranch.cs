@@ -46,6 +46,9 @@ internal sealed record LostBranch
     /// <summary>True if it was down right after that answer, and so has not continued behind a partition.</summary>
     public bool WasSeenToStop { get; init; }
 
+    /// <summary>True for a second primary that was probed from its promotion on, and never showed a client.</summary>
+    public bool HadNoClient { get; init; }
+
     /// <summary>Whether the record before the fork is a shutdown checkpoint; null if it was not read.</summary>
     public bool? IsShutdownAtFork { get; init; }
 

@@ -11,7 +11,7 @@ internal sealed record RecordingNeed(Lsn From)
     /// <summary>The WAL senders that stay free for a backup, which takes two, and for a repair.</summary>
     public const int SpareSenders = 3;
 
-    /// <summary>How long to wait for the exact fork, before an estimate is used.</summary>
+    /// <summary>How long to wait for the exact fork, before an estimate is final.</summary>
     static readonly TimeSpan ForkTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>True in a split; false if a member only lacks WAL.</summary>
@@ -52,16 +52,18 @@ internal sealed record RecordingNeed(Lsn From)
         if (wal is not null && FindForkOfSites(view, primary) is { } start)
             return new(start) { IsFork = true };
         // The recording of a kept primary ends with the split. If it lacks a standby, the next decision starts another.
-        if (current is { IsSplit: true })
+        if (current is { IsSplit: true } && (split is null || current.IsFork || view.Primaries.Count < 2))
             return split is null ? null : current;
         if (split is null || view.Primaries.Count < 2)
             return ForUnreplicated(wal, isContinuous);
         var pairs = split.Verdict.Divergences;
-        if (split.IsBeingCompared(view.At) || (pairs.Any(pair => !pair.IsExact) && view.At - split.Since < ForkTimeout))
-            return current ?? ForUnreplicated(wal, isContinuous);
+        var awaitsFork = pairs.Any(pair => !pair.IsExact) && view.At - split.Since < ForkTimeout;
+        // The server may be gone before the fork is known. An estimate can be too late, so it replaces no other start.
+        if (awaitsFork && (current ?? ForUnreplicated(wal, isContinuous)) is { } earlier)
+            return earlier;
         var fork = pairs.Where(pair => pair.Older == primary || pair.Newer == primary).Min(pair => pair.Fork);
         return (fork ?? current?.From ?? view[primary]?.State?.Lsn) is { } from
-            ? new(from) { IsSplit = true, IsFork = fork is not null }
+            ? new(from) { IsSplit = true, IsFork = fork is not null && !awaitsFork }
             : null;
     }
 

@@ -2,26 +2,12 @@ namespace Primacy.Topology;
 
 /// <summary>
 /// Updates the last known state of a cluster from observations, and creates views from it. It is pure. The observations
-/// of an instance arrive in order; their timestamps are not compared, because that would freeze the state after the
-/// clock is set back.
+/// of an instance arrive in order.
 /// </summary>
 internal static class LastKnownClusterUpdater
 {
     /// <summary>pg_upgrade writes the definitions of all objects, but no rows.</summary>
     const ulong UpgradeBytesMax = 1UL << 30;
-
-    /// <summary>Corrects times that are in the future because the clock was set back.</summary>
-    internal static LastKnownCluster ClampTo(this LastKnownCluster lastKnown, DateTimeOffset now)
-    {
-        LastKnownState[]? changed = null;
-        for (var i = 0; i < lastKnown.Instances.Count; i++)
-        {
-            var updated = lastKnown.Instances[i].ClampTo(now);
-            if (!ReferenceEquals(updated, lastKnown.Instances[i]))
-                (changed ??= [.. lastKnown.Instances])[i] = updated;
-        }
-        return changed is null ? lastKnown : lastKnown with { Instances = [.. changed] };
-    }
 
     /// <summary>Applies successful probes; failed ones keep the last known state.</summary>
     public static LastKnownCluster Update(
@@ -224,12 +210,16 @@ internal static class LastKnownClusterUpdater
             Source = previous?.Source,
             SideChangedAt = previous?.SideChangedAt,
             SameServerAs = previous?.SameServerAs,
+            WasFenced = HasLedFenced(previous, state),
             FenceChosenAfter = FindFenceChosenAfter(previous, state),
             Address = state.Address ?? previous?.Address,
             ApplicationName =
                 state.Upstream?.ApplicationName ?? previous?.ApplicationName ?? NullIfEmpty(state.ClusterName),
         }.WithPreviousValues(previous);
     }
+
+    static bool HasLedFenced(LastKnownState? previous, ServerState state) =>
+        state.Role is ServerRole.Primary ? state.IsFenced : previous is { WasFenced: true };
 
     /// <summary>A fence that is there at the first answer may have any age.</summary>
     static DateTimeOffset? FindFenceChosenAfter(LastKnownState? previous, ServerState state) =>

@@ -112,6 +112,9 @@ internal sealed record LastKnownState
     /// </summary>
     public bool IsOutdated { get; init; }
 
+    /// <summary>True if it was fenced at its last answer as a primary. A restart forgets it.</summary>
+    public bool WasFenced { get; init; }
+
     /// <summary>Time of its last answer before a fence that a person has approved; null without such a fence.</summary>
     public DateTimeOffset? FenceChosenAfter { get; init; }
 
@@ -130,33 +133,24 @@ internal sealed record LastKnownState
             };
     }
 
-    /// <summary>
-    /// Corrects times that are in the future because the clock was set back. The order of earlier times is kept, or
-    /// discarded where two times become equal.
-    /// </summary>
-    internal LastKnownState ClampTo(DateTimeOffset now) =>
-        HasTimesAfter(now)
-            ? this with
-            {
-                SeenAt = Earlier(SeenAt, now),
-                LsnAdvancedAt = Earlier(LsnAdvancedAt, now),
-                ReplayPendingSince = ReplayPendingSince > now ? now : ReplayPendingSince,
-                RoleSince = Earlier(RoleSince, now),
-                FenceChosenAfter = FenceChosenAfter > now ? now : FenceChosenAfter,
-                ReachableSince = ReachableSince > now ? now : ReachableSince,
-                PreviouslyReachableUntil =
-                    ReachableSince > now || PreviouslyReachableUntil > now ? null : PreviouslyReachableUntil,
-                StartObservedAt = StartObservedAt > now ? now : StartObservedAt,
-                PreviousPostmasterSeenAt =
-                    StartObservedAt > now || PreviousPostmasterSeenAt > now ? null : PreviousPostmasterSeenAt,
-                OtherRoleSeenAt = RoleSince > now || OtherRoleSeenAt > now ? null : OtherRoleSeenAt,
-            }
-            : this;
-
-    bool HasTimesAfter(DateTimeOffset now) =>
-        SeenAt > now || RoleSince > now || StartObservedAt > now || ReachableSince > now;
-
-    static DateTimeOffset Earlier(DateTimeOffset one, DateTimeOffset other) => one < other ? one : other;
+    /// <summary>Moves all times that are by Primacy's clock.</summary>
+    internal LastKnownState Shift(TimeSpan step) =>
+        this with
+        {
+            LsnAdvancedAt = LsnAdvancedAt + step,
+            ReplayPendingSince = ReplayPendingSince + step,
+            Awaits = Awaits is null ? null : Awaits with { Since = Awaits.Since + step },
+            RoleSince = RoleSince + step,
+            ReachableSince = ReachableSince + step,
+            PreviouslyReachableUntil = PreviouslyReachableUntil + step,
+            UnwatchedSince = UnwatchedSince + step,
+            StartObservedAt = StartObservedAt + step,
+            PreviousPostmasterSeenAt = PreviousPostmasterSeenAt + step,
+            OtherRoleSeenAt = OtherRoleSeenAt + step,
+            SideChangedAt = SideChangedAt + step,
+            SeenAt = SeenAt + step,
+            FenceChosenAfter = FenceChosenAfter + step,
+        };
 }
 
 /// <summary>The end of a standby's WAL, and the time since which it has received no more although there is.</summary>
@@ -188,11 +182,12 @@ internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray
         };
     }
 
-    /// <summary>Keeps refused connections and logins across the reload that a new pod causes.</summary>
+    /// <summary>Keeps refused connections, logins and fences across the reload that a new pod causes.</summary>
     public LastKnownCluster WithRefusalsOf(LastKnownCluster former)
     {
         var rejected = former.Instances.Where(one => one.HasRejectedLogin).Select(one => one.Instance).ToHashSet();
         var refused = former.Instances.Where(one => one.HasRefused).Select(one => one.Instance).ToHashSet();
+        var fenced = former.Instances.Where(one => one.WasFenced).Select(one => one.Instance).ToHashSet();
         return this with
         {
             Instances =
@@ -202,6 +197,7 @@ internal sealed record LastKnownCluster(SystemIdentifier? System, EquatableArray
                     {
                         HasRefused = refused.Contains(one.Instance),
                         HasRejectedLogin = rejected.Contains(one.Instance),
+                        WasFenced = fenced.Contains(one.Instance),
                     }
                 ),
             ],

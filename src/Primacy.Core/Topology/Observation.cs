@@ -30,6 +30,9 @@ internal sealed record ClusterObservations(IReadOnlyCollection<Observation> Newe
     /// <summary>True after the start of monitoring, until every member has had the time to answer.</summary>
     public bool IsStarting { get; init; }
 
+    /// <summary>The time by which Primacy's clock was set since the last step; negative if it was set back.</summary>
+    public TimeSpan ClockStep { get; init; }
+
     /// <summary>The other sites of the database; null if it never had any.</summary>
     public OtherSites? Sites { get; init; }
 }

@@ -31,6 +31,7 @@ internal sealed class ClusterObserver(
         time
     );
     readonly ClusterPolicy _policy = cluster.Policy.ForPolling(cluster.Interval, cluster.Timeout);
+    readonly ClockStepDetector _clock = new(time);
     SupplementaryEvidence _evidence = SupplementaryEvidence.None;
     Task _nextQuorum = Task.CompletedTask;
 
@@ -131,6 +132,7 @@ internal sealed class ClusterObserver(
             {
                 IsStarting = _probes.IsStarting,
                 Sites = FindSites?.Invoke(state.LastKnown.System),
+                ClockStep = _clock.TakeStep(),
             },
             time.GetUtcNow(),
             _policy

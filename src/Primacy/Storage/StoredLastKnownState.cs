@@ -49,6 +49,9 @@ internal sealed record StoredLastKnownState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsOutdated { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool WasFenced { get; init; }
+
     public DateTimeOffset? FenceChosenAfter { get; init; }
 
     public DateTimeOffset? StartedAt { get; init; }

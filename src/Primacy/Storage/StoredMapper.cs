@@ -213,6 +213,7 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(LiveBranch.IsWatched))]
     [MapperIgnoreTarget(nameof(LiveBranch.WasSeenToStop))]
+    [MapperIgnoreTarget(nameof(LiveBranch.HadNoClient))]
     [MapperIgnoreTarget(nameof(LiveBranch.Synchronous))]
     [MapperIgnoreTarget(nameof(LiveBranch.Split))]
     [MapperIgnoreTarget(nameof(LiveBranch.Followers))]

@@ -186,7 +186,7 @@ public sealed class DetectorsTests
     )
     {
         var cluster = new PollingSequence("a,b");
-        cluster.Look("a primary tl=3 lsn=0/5000", "b standby of=a");
+        cluster.Look($"a primary tl=3 lsn=0/5000 age={milliseconds - 500}ms", "b standby of=a");
         cluster.Look($"a standby tl=3 lsn=0/5000 age={milliseconds}ms", "b primary tl=4 lsn=0/5100");
         var found = cluster.Look().Assessment.Of(VerdictCode.SwitchoverInProgress);
         Assert.Equal(isSwitchover, found is Detection.Present);

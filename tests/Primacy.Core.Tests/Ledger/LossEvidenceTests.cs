@@ -17,6 +17,18 @@ public sealed class LossEvidenceTests
     static readonly LostTable Orders = new("shop", "public.orders", 7, 0, 0);
 
     [Fact]
+    public void Tables_OfAnEarlierCount_GiveWayToAsManyWithMoreRows()
+    {
+        var all = Orders with { Inserted = 9 };
+        var raised = Observed.WithCount(7, isExact: false, [Orders]).WithCount(9, isExact: false);
+
+        var exported = raised.WithCount(9, isExact: true, [all]);
+
+        Assert.Equal(all, Assert.Single(exported.Count.Tables));
+        Assert.Equal(exported, exported.With(raised));
+    }
+
+    [Fact]
     public void TwoAccounts_InEitherOrder_KeepWhatEachKnows()
     {
         var one = Unknown with

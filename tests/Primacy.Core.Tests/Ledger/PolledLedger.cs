@@ -60,6 +60,7 @@ sealed class PolledLedger(bool inPods = false)
                         {
                             IsWatched = false,
                             WasSeenToStop = false,
+                            HadNoClient = false,
                             Synchronous = null,
                             Split = null,
                             BeforeRestart = null,

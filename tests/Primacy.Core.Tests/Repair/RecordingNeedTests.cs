@@ -21,17 +21,24 @@ public sealed class RecordingNeedTests
     }
 
     [Fact]
-    public void Split_WithoutAFork_IsRecordedAfterFiveSeconds_FromTheEarliestKnownPosition()
+    public void Split_WithoutAFork_IsRecordedAtOnce_FromTheEarliestKnownPosition()
     {
         var twins = new SplitCluster { Members = [Primary("a", 3, 0x5040), Primary("b", 3, 0x5100)], Comparisons = [] };
-        var (early, late) = (twins.PolledAt(Noon.AddSeconds(4)), twins.PolledAt(Noon.AddSeconds(5)));
+        var (early, late) = (twins.PolledAt(Noon), twins.PolledAt(Noon.AddSeconds(5)));
         RecordingNeed running = new(new(0x5020));
 
-        Assert.Null(DecideInSplit(null, early, "a"));
+        Assert.Equal(new(new(0x5040)) { IsSplit = true }, DecideInSplit(null, early, "a"));
         Assert.Equal(running, DecideInSplit(running, early, "a"));
         Assert.Equal(new(new(0x5040)) { IsSplit = true }, DecideInSplit(null, late, "a"));
         Assert.Equal(running with { IsSplit = true }, DecideInSplit(running, late, "a"));
     }
+
+    [Fact]
+    public void Split_RecordedFromAnEstimate_GetsItsForkLater() =>
+        Assert.Equal(
+            new(new(0x5000)) { IsSplit = true, IsFork = true },
+            DecideInSplit(new(new(0x5040)) { IsSplit = true }, Both, "a")
+        );
 
     [Fact]
     public void Primary_IsRecordedWhileItsStandbyLacksWal()

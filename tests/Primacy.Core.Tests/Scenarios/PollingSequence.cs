@@ -13,6 +13,7 @@ sealed class PollingSequence(string instances)
     readonly ScenarioSettings _settings = ScenarioSettings.Parse($"cluster instances={instances}");
     ScenarioCluster? _cluster;
     EvidenceLines? _evidence;
+    TimeSpan _clockStep;
 
     public DateTimeOffset Now { get; set; } = Noon;
 
@@ -22,6 +23,10 @@ sealed class PollingSequence(string instances)
     public bool InPods { get; init; }
 
     public ClusterState State { get; private set; } = ClusterState.Initial;
+
+    /// <param name="isMeasured">False for a step while Primacy is down.</param>
+    public void StepClock(TimeSpan step, bool isMeasured) =>
+        (Now, _clockStep) = (Now + step, isMeasured ? step : TimeSpan.Zero);
 
     /// <summary>Returns the step of the next poll, half a second later, after applying these lines.</summary>
     public ClusterStep Look(params string[] lines)
@@ -33,7 +38,8 @@ sealed class PollingSequence(string instances)
             _cluster.Apply(MemberLine.Parse(line));
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
-        var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now));
+        var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now)) { ClockStep = _clockStep };
+        _clockStep = TimeSpan.Zero;
         var policy = _settings.Policy with
         {
             Incidents = IncidentPolicy ?? _settings.Policy.Incidents,

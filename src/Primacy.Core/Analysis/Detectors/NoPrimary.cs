@@ -150,12 +150,22 @@ internal static class MostAdvanced
         return bytes > 0 ? $"{standby.Id} lacks {HumanReadable.Bytes(bytes)}" : null;
     }
 
-    /// <summary>Returns the last primary if it does not answer; otherwise null.</summary>
-    public static Member? FindFormerPrimary(ClusterView view) =>
-        view
-            .Members.Where(m => m.State is null && view.WasPrimary(m) && !m.LastKnown!.IsOutdated)
-            .OrderByDescending(m => m.LastKnown!.Lsn)
-            .FirstOrDefault();
+    /// <summary>Returns the primary that served last if it does not answer; otherwise null.</summary>
+    public static Member? FindFormerPrimary(ClusterView view)
+    {
+        var served = view.Members.Where(m => m.LastKnown is { IsOutdated: false, WasFenced: false }).ToList();
+        // Positions on different timelines show no order, so they only decide between answers to the same poll.
+        var lastPoll = served.Max(OutdatedPrimary.LedUntil) - Splits.Takeover.PollGap;
+        var last = served
+            .Where(m => m.State is null && view.WasPrimary(m) && m.LastKnown!.SeenAt >= lastPoll)
+            .MaxBy(m => (m.KnownTimeline?.Value, m.LastKnown!.Lsn.Value));
+        // A standby on a later timeline shows a successor that Primacy has not seen, unless that led beside it.
+        var hasSuccessor = view.Standbys.Any(standby =>
+            standby.KnownTimeline > last?.KnownTimeline
+            && !view.DivergedMembers.Any(one => one.Instance == standby.Id && one.OtherPrimary == last?.Id)
+        );
+        return hasSuccessor ? null : last;
+    }
 
     static string DescribeFormer(ClusterView view, Member best)
     {

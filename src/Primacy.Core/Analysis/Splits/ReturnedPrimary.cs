@@ -20,13 +20,6 @@ internal static class ReturnedPrimary
     /// <summary>WAL that may take long to count.</summary>
     const ulong BusyBytesMin = 64 << 20;
 
-    /// <summary>The least work that counts as much: in transactions or, if they cannot be counted, in WAL.</summary>
-    const long MuchCommitsMin = 100;
-    const ulong MuchBytesMin = 16 << 20;
-
-    /// <summary>A successor has little of its own if it lacks this many times as much.</summary>
-    const int OutdatedRatio = 10;
-
     /// <summary>Checks whether the older primary of a pair has returned.</summary>
     public static bool HasReturned(ClusterView view, Divergence pair)
     {
@@ -68,16 +61,7 @@ internal static class ReturnedPrimary
     }
 
     /// <summary>Checks whether a successor lacks much of its predecessor's work, and has little of its own.</summary>
-    public static bool IsOutdated(Divergence pair)
-    {
-        var isMuch = pair.OlderWrote is { } lacked
-            ? lacked.ClientCommits >= MuchCommitsMin
-            : pair.OlderBytes >= MuchBytesMin;
-        var isLittle = pair is { OlderWrote: { } older, NewerWrote: { } newer }
-            ? newer.ClientCommits * OutdatedRatio < older.ClientCommits
-            : pair.NewerBytes * OutdatedRatio < pair.OlderBytes;
-        return pair.IsNested && isMuch && isLittle;
-    }
+    public static bool IsOutdated(Divergence pair) => pair.IsNested && ClientWork.LacksMuch(pair, pair.Newer);
 
     /// <summary>Checks the newer primary. Without a count, its sessions and the size of its WAL have to do.</summary>
     public static bool HasServedClients(ClusterView view, Divergence pair)

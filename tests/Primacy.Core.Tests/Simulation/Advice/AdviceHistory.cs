@@ -67,7 +67,7 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
         var history = new AdviceHistory(seed, isSynchronous);
         try
         {
-            history.Run();
+            history.Run(isSynchronous ? null : history.SelectIncident(seed));
             return history;
         }
         catch (InvariantViolationException failure)
@@ -88,6 +88,7 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
         );
         _step = step;
         _synchronous?.Check(step, _succession);
+        AdviceChecks.Check(step, _cluster);
         _losses = abandoned
             .Aggregate(Ledger, (ledger, loss) => ledger.Add(loss))
             .Observe(step.View, _branches)
@@ -99,10 +100,19 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
 
     LossLedger Ledger => new("orders", _losses, _step!.View.At);
 
-    void Run()
+    /// <summary>Returns a public incident that random faults do not produce; null for most seeds.</summary>
+    Action? SelectIncident(int seed) =>
+        (seed % 8) switch
+        {
+            2 => FailOverWithoutStandbys,
+            4 => LoseTheSuccessor,
+            _ => null,
+        };
+
+    void Run(Action? incident)
     {
         _scheduler.Every(1000, Commit);
-        _scheduler.After(StepMilliseconds, () => Disturb(_scheduler.Random.Next(1, 5)));
+        _scheduler.After(StepMilliseconds, incident ?? (() => Disturb(_scheduler.Random.Next(1, 5))));
         _scheduler.Run(LengthMillisecondsMax, () => _isSettled);
         Invariant.Require(_isSettled, $"The alerts do not end: {_step!.Assessment.Headline.Summary}");
         var primary = _cluster.Primaries.Single();
@@ -140,6 +150,59 @@ sealed class AdviceHistory : IWatchObserver, ISimulationResult
         }
         _scheduler.Any<Action>([FailOver, FailOver, Promote, StartOther, Crash])!();
         _scheduler.After(2 * StepMilliseconds, () => Disturb(faultsLeft - 1));
+    }
+
+    /// <summary>The primary hangs for a time. Its successor gets the clients, but no standby follows that.</summary>
+    void FailOverWithoutStandbys()
+    {
+        var (old, next) = (_cluster.Servers[0], _cluster.Servers[^1]);
+        Trace($"{old.Name} hangs");
+        (old.IsFrozen, old.HasClients) = (true, false);
+        _scheduler.After(StepMilliseconds, () => TakeOver(next));
+        _scheduler.After(2 * StepMilliseconds, () => Commit(next, _scheduler.Random.Next(300)));
+        _scheduler.After(
+            3 * StepMilliseconds,
+            () =>
+            {
+                Trace($"{old.Name} continues");
+                old.IsFrozen = false;
+                Commit(old, 1);
+            }
+        );
+        _scheduler.After(5 * StepMilliseconds, FollowAdvice);
+    }
+
+    /// <summary>The primary dies far ahead of its standbys. Its successor serves clients, and then dies.</summary>
+    void LoseTheSuccessor()
+    {
+        var (old, next) = (_cluster.Servers[0], _cluster.Servers[^1]);
+        foreach (var standby in _cluster.Standbys)
+            _cluster.Cut(standby, isSilent: false);
+        old.Lsn += 3 << 20;
+        _scheduler.After(2000, Crash);
+        _scheduler.After(
+            StepMilliseconds,
+            () =>
+            {
+                TakeOver(next);
+                foreach (var standby in _cluster.Standbys)
+                    _cluster.Connect(standby, next);
+            }
+        );
+        _scheduler.After(3 * StepMilliseconds, Crash);
+        _scheduler.After(5 * StepMilliseconds, FollowAdvice);
+    }
+
+    void TakeOver(SimulatedServer standby)
+    {
+        _operator.MakePrimary(standby);
+        standby.HasClients = true;
+    }
+
+    void Commit(SimulatedServer primary, int count)
+    {
+        for (; count > 0 && primary.TryCommit(); count--)
+            _commits.Add((primary.Branch, primary.Lsn));
     }
 
     void FailOver()

@@ -28,6 +28,9 @@ sealed class SimulatedWatcher
     EquatableArray<ReportedFence> _fences;
     int _generation;
 
+    /// <summary>The error of the clock at the last step; null after a start.</summary>
+    TimeSpan? _clockAhead;
+
     public SimulatedWatcher(
         EventScheduler scheduler,
         SimulatedCluster cluster,
@@ -61,7 +64,7 @@ sealed class SimulatedWatcher
     {
         _persisted = JournalRoundTrip.Of(_persisted);
         _newest.Clear();
-        _fences = [];
+        (_fences, _clockAhead) = ([], null);
         _collector.Clear();
         var generation = ++_generation;
         _checker.Restarted();
@@ -127,7 +130,11 @@ sealed class SimulatedWatcher
             new(_newest, evidence, _collector.ReportedAt, _collector.ClockSetAt, _collector.IsReliable, now),
             isSecondRead
         );
-        var seen = new ClusterObservations([.. _newest.Values.Select(sample => sample.Observation)], evidence);
+        var seen = new ClusterObservations([.. _newest.Values.Select(sample => sample.Observation)], evidence)
+        {
+            ClockStep = _clock.Ahead - _clockAhead ?? TimeSpan.Zero,
+        };
+        _clockAhead = _clock.Ahead;
         return isSecondRead
             ? ClusterStateMachine.Confirm("orders", _declared, state, seen, now, _policy)
             : ClusterStateMachine.Step("orders", _declared, state, seen, now, _policy);
@@ -177,6 +184,11 @@ sealed class WatcherClock(EventScheduler scheduler)
     public long SetAt { get; private set; }
 
     public DateTimeOffset Now => Noon.AddMilliseconds(scheduler.NowMilliseconds + _aheadMilliseconds);
+
+    public TimeSpan Ahead => TimeSpan.FromMilliseconds(_aheadMilliseconds);
+
+    public void Step(long milliseconds) =>
+        (SetAt, _aheadMilliseconds) = (scheduler.NowMilliseconds, _aheadMilliseconds + milliseconds);
 
     /// <summary>Sets the clock to a random difference from the simulated time.</summary>
     public void Set(long fromMilliseconds, long toMilliseconds) =>

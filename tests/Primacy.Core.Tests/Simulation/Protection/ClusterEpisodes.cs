@@ -63,6 +63,7 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
             At(back - 1, back, "a checkpoint", () => RecycleWal(next));
         if (_scheduler.Chance(0.25))
             _scheduler.After(lag, () => history.Services.ForEach(service => service.Restart(back - lag + 2000)));
+        _scheduler.After(back - 1000, history.StepClocks);
         At(back, back + 1, $"{old.Name} starts", () => _operations.Start(old, afterCrash: true));
         if (_scheduler.Chance(0.15))
             At(back, back + 15_000, $"{next.Name} crashes", () => Restart(next, 9000));

@@ -13,7 +13,19 @@ sealed class ProtectionHistory : ISimulationResult
 
     readonly List<string> _trace = [];
 
-    ProtectionHistory(int seed) => Scheduler = new(seed);
+    /// <summary>The step of Primacy's clock between the first failover and the return of the old primary.</summary>
+    long _clockStepMilliseconds;
+
+    ProtectionHistory(int seed)
+    {
+        Scheduler = new(seed);
+        _clockStepMilliseconds = (seed % 5) switch
+        {
+            0 => -300_000,
+            1 => 300_000,
+            _ => 0,
+        };
+    }
 
     public EventScheduler Scheduler { get; }
 
@@ -91,6 +103,16 @@ sealed class ProtectionHistory : ISimulationResult
                 $"At {history.Scheduler.NowMilliseconds} ms: {failure.Message}.\n{string.Join('\n', history._trace)}"
             );
         }
+    }
+
+    public void StepClocks()
+    {
+        if (_clockStepMilliseconds == 0)
+            return;
+        Trace($"the clock steps by {_clockStepMilliseconds} ms");
+        foreach (var worker in Services.SelectMany(service => service.Workers))
+            worker.StepClock(_clockStepMilliseconds);
+        _clockStepMilliseconds = 0;
     }
 
     public void Trace(string text) => _trace.Add($"{Scheduler.NowMilliseconds, 8} {text}");

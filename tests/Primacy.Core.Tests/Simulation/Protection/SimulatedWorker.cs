@@ -101,6 +101,8 @@ sealed class SimulatedWorker : IWatchObserver
     /// <summary>Occurs after each poll.</summary>
     public event Action<ClusterStep>? Polled;
 
+    public void StepClock(long milliseconds) => _clock.Step(milliseconds);
+
     public void Veto() => _vetoed = Incident;
 
     /// <summary>Carries out an operator's plan up to its wait for the rejoin.</summary>
