@@ -34,7 +34,8 @@ internal sealed class AlertJudge(Site site)
     /// <summary>Call it after a split in which the customers have worked on the other primary.</summary>
     public void CheckIsNotAdvised(string idle, double start)
     {
-        var advice = PagedSince(start).FirstOrDefault(one => one.Description.Contains($"Keep {idle}", StringComparison.Ordinal));
+        var advice = PagedSince(start)
+            .FirstOrDefault(one => one.Description.Contains($"Keep {idle}", StringComparison.Ordinal));
         site.Judge.Require(advice is null, $"advice: {idle} has no customers, but an alert says '{advice?.Text}'");
     }
 

@@ -101,8 +101,8 @@ internal static class Faults
     /// <summary>The switchover works, but the customers' address stays at the old primary.</summary>
     public static async Task KeepAddressAsync(Site site)
     {
-        // Only a primary that has been busy for some time is missed.
-        await site.DelayAsync(20);
+        // Primacy misses only clients that have been writing for a minute.
+        await site.DelayAsync(OutageSeconds);
         var (old, candidate) = (site.Primary, site.DrawStandby());
         site.Note($"the address stays at {old}");
         site.Shop.StuckAt = old;

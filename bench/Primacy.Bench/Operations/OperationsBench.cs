@@ -24,7 +24,9 @@ internal static class OperationsBench
             : Year.Parse(names) ?? throw new BenchUsageException($"'{names}' has an unknown step.");
         BenchSettings.PrintLimit($"the status is right within {YearJudge.StatusSeconds} s of each step");
         BenchSettings.PrintLimit($"a power cut is paged within {AlertJudge.PageSeconds} s");
-        BenchSettings.PrintLimit($"each outage of over {OutageJudge.SilenceSeconds} s has an alert, and no alert invents one");
+        BenchSettings.PrintLimit(
+            $"each outage of over {OutageJudge.SilenceSeconds} s has an alert, and no alert invents one"
+        );
         BenchSettings.PrintLimit($"a post-mortem's outage is right within {OutageJudge.ToleranceSeconds} s");
         BenchSettings.PrintLimit(Footprint.Limit);
         if (options.BeginsWithEarlierRelease)

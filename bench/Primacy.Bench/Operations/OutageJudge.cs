@@ -61,7 +61,8 @@ internal sealed partial class OutageJudge(Site site)
         if (alert.IsFiring)
             return outages.Any(one => one.From <= alert.At && alert.At <= one.To + DelaySeconds);
         // A resolution may say that a primary exists again. It may say that writes work only if they do.
-        return !WritesWork().IsMatch(alert.Text) || !outages.Any(one => one.Contains(alert.At) && one.To > alert.At + DelaySeconds);
+        return !WritesWork().IsMatch(alert.Text)
+            || !outages.Any(one => one.Contains(alert.At) && one.To > alert.At + DelaySeconds);
     }
 
     /// <summary>The incidents of one event share a post-mortem, which is counted once.</summary>
@@ -70,7 +71,9 @@ internal sealed partial class OutageJudge(Site site)
         var incidents = await site.Systems.RunQuietlyAsync(Site.Watcher, "primacy incidents --all --output json");
         var keys =
             from one in JsonNode.Parse(incidents)!.AsArray()
-            where one!["firedAt"] is { } at && (at.GetValue<DateTimeOffset>() - DateTimeOffset.UnixEpoch).TotalSeconds > start
+            where
+                one!["firedAt"] is { } at
+                && (at.GetValue<DateTimeOffset>() - DateTimeOffset.UnixEpoch).TotalSeconds > start
             select $"{one["key"]}";
         HashSet<string> claims = [];
         foreach (var key in keys)
@@ -96,7 +99,9 @@ internal sealed partial class OutageJudge(Site site)
         return (60 * Number("minutes")) + Number("seconds");
 
         double Number(string name) =>
-            duration.Groups[name] is { Success: true } part ? double.Parse(part.Value, CultureInfo.InvariantCulture) : 0;
+            duration.Groups[name] is { Success: true } part
+                ? double.Parse(part.Value, CultureInfo.InvariantCulture)
+                : 0;
     }
 
     void Require(bool holds, string violation) => site.Judge.Require(holds, violation);

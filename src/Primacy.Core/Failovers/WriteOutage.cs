@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 
 namespace Primacy.Failovers;
@@ -39,7 +40,7 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
     {
         var until = outage.ResolvedAt is null ? now : outage.LastSeen;
         return
-            outage.Verdict.Summary.Contains("No client has committed on", StringComparison.Ordinal)
+            outage.Verdict.Primaries.Any(primary => WritesBlocked.IsUnused(outage.Verdict, primary))
             && observed.Promotions.Where(one => one.SeenAt <= outage.Since).MaxBy(one => one.SeenAt)?.FirstCommit
                 is { } first
             && first < until
