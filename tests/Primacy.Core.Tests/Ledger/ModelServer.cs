@@ -99,6 +99,8 @@ sealed class ModelServer(string name)
         if (IsPrimary)
             role =
                 $"primary {timeline}{(_recoveryEnd is { } end ? $" recovered={end}" : "")}{(_hasStreamed ? " streamed" : "")}";
+        if (IsPrimary && Wal.Exists(one => one.Kind is RecordKind.Commit && one.Lineage == Lineage))
+            role += " clients=2";
         var switches = string.Join(',', Lineage.Switches.Select(one => $"{one.Parent}@{one.At}"));
         var history = switches is "" ? "" : $"from={switches} written={Format(_historyWrittenAt)}";
         return

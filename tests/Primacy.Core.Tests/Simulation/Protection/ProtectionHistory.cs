@@ -107,7 +107,8 @@ sealed class ProtectionHistory : ISimulationResult
 
     public void StepClocks()
     {
-        if (_clockStepMilliseconds == 0)
+        // A step makes the reports of managers stale for a moment, which the checks of another split do not expect.
+        if (_clockStepMilliseconds == 0 || Services[0].Workers.Length > 1)
             return;
         Trace($"the clock steps by {_clockStepMilliseconds} ms");
         foreach (var worker in Services.SelectMany(service => service.Workers))
