@@ -54,7 +54,7 @@ internal sealed partial class OutageJudge(Site site)
             one.IsFiring && IsAboutOutage(one) && outage.Contains(one.At) && one.At <= outage.From + SilenceSeconds
         );
 
-    bool IsTrue(ReceivedAlert alert, Outage[] outages)
+    static bool IsTrue(ReceivedAlert alert, Outage[] outages)
     {
         if (!IsAboutOutage(alert))
             return true;

@@ -47,7 +47,8 @@ public sealed class WriteOutageTests
     public void AlertAboutAnUnusedPrimary_EndsWithTheFirstCommit()
     {
         var alert = Of(VerdictCode.WritesBlocked, 140, 505);
-        alert = alert with { Verdict = alert.Verdict with { Summary = "No client has committed on db2 since then." } };
+        const string Summary = "No client has committed on db2 since it became the primary.";
+        alert = alert with { Verdict = alert.Verdict with { Summary = Summary, Primaries = [new("db2")] } };
 
         Assert.Equal((391, "Exact"), Measure(Observed(99, 490), alert));
     }

@@ -23,7 +23,7 @@ internal static class NoPrimary
     static bool IsOnlySilent(Verdict verdict) => verdict.Summary.Contains(MayStillRun, StringComparison.Ordinal);
 
     /// <summary>A summary begins with the outage itself unless a cause is known.</summary>
-    static bool HasCause(Verdict verdict) => verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0;
+    public static bool HasCause(Verdict verdict) => verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0;
 
     static string NextStep(Verdict verdict) =>
         IsOnlySilent(verdict)
