@@ -199,7 +199,7 @@ internal static class IncidentRows
                 fired_at, resolved_at, open_position, body)
             VALUES ({incident.Key}, {incident.Cluster}, {incident.Code.Slug}, {incident.Phase}, {incident.Since},
                 {incident.FiredAt}, {incident.ResolvedAt}, {position}, {StoredIncident.Write(incident)})
-            ON CONFLICT (key) DO UPDATE SET phase = excluded.phase, fired_at = excluded.fired_at,
+            ON CONFLICT (key) DO UPDATE SET phase = excluded.phase, since = excluded.since, fired_at = excluded.fired_at,
                 resolved_at = excluded.resolved_at, open_position = excluded.open_position, body = excluded.body
             """
         );

@@ -18,8 +18,8 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
 {
     readonly HttpSender _sender = new(options.Timeout, context);
 
-    /// <summary>Start of the newest incident that was sent for each alert.</summary>
-    readonly ConcurrentDictionary<WebhookLabels, DateTimeOffset> _newest = new();
+    /// <summary>The newest incident that was sent for each alert. A step of the clock moves its start.</summary>
+    readonly ConcurrentDictionary<WebhookLabels, (string Key, DateTimeOffset Since)> _newest = new();
 
     public TimeSpan? ResendInterval => options.Resend;
 
@@ -29,10 +29,11 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
         // Alertmanager identifies an alert by its labels: the late end of an earlier incident would resolve this one.
         var newest = _newest.AddOrUpdate(
             WebhookLabels.Of(incident),
-            incident.Since,
-            (_, known) => known > incident.Since ? known : incident.Since
+            (incident.Key, incident.Since),
+            (_, known) =>
+                known.Key != incident.Key && known.Since > incident.Since ? known : (incident.Key, incident.Since)
         );
-        if (incident.Phase is IncidentPhase.Resolved && newest > incident.Since)
+        if (incident.Phase is IncidentPhase.Resolved && newest.Key != incident.Key)
             return DeliveryOutcome.Accepted;
         var secret = "";
         if ((options.BearerToken ?? options.Password) is { } source && !source.TryRead(out secret, out var error))

@@ -215,6 +215,21 @@ public sealed class AlertmanagerTests : IAsyncLifetime
         Assert.Equal(2, target.Posts.Count);
     }
 
+    [Fact]
+    public async Task Resolution_AfterTheClockWasSetBack_IsSent()
+    {
+        await using var target = await HttpTestReceiver.StartHttpAsync(HttpReceiverProfiles.Alertmanager);
+        var context = new NotifierContext("am", null, TimeProvider.System);
+        using var notifier = Options(TimeSpan.FromMinutes(1), target.Url).Open(context);
+        var firing = TestIncidents.Firing("orders");
+        var moved = firing with { Since = firing.Since.AddMinutes(-5) };
+
+        await notifier.DeliverAsync(TestDeliveries.Of(TestIncidents.FiredEvent(firing)));
+        await notifier.DeliverAsync(TestDeliveries.Of(TestIncidents.ResolvedEvent(TestIncidents.Resolved(moved))));
+
+        Assert.Equal(2, target.Posts.Count);
+    }
+
     void Run(TimeSpan resend, params Uri[] peers) => _harness.Run(new Receiver("am", Options(resend, peers)));
 
     static AlertmanagerOptions Options(TimeSpan resend, params Uri[] peers) =>
