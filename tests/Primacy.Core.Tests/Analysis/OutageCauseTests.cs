@@ -17,7 +17,7 @@ public sealed class OutageCauseTests
     [InlineData("max-lag=2048 a=primary", NoCause)]
     [InlineData("sync-mode b=standby c=standby", "Patroni has no synchronous standby")]
     [InlineData("sync-mode a=primary", NoCause)]
-    [InlineData("stopped=b a=primary", "repmgrd does not run on b")]
+    [InlineData("stopped=b a=primary", NoCause)]
     [InlineData("stopped=b age=31s", NoCause)]
     [InlineData("max-lag=4096", NoCause)]
     [InlineData("paused age=31s", NoCause)]
@@ -32,6 +32,14 @@ public sealed class OutageCauseTests
             IncidentStatus.Of("orders", verdict).Next,
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public void Outage_WithoutARepmgrdOnAnyStandby_BeginsWithThat()
+    {
+        var verdict = Crash("claim repmgr stopped=b a=primary", "c refused").Assessment.Headline;
+
+        Assert.StartsWith("repmgrd does not run on b", verdict.Summary, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -10,8 +10,9 @@ internal static class OutageCause
         view.Evidence.ManagerReports.Select(report => Find(view, report)).FirstOrDefault(cause => cause is not null)
         ?? FindStoppedRepmgrd(view);
 
+    /// <summary>While the repmgrd of another standby runs, that standby can still be promoted.</summary>
     static string? FindStoppedRepmgrd(ClusterView view) =>
-        view.Standbys.Select(standby => standby.Id).Where(view.IsRepmgrdStopped).ToArray() is [_, ..] stopped
+        view.Standbys.Select(standby => standby.Id).ToArray() is [_, ..] stopped && stopped.All(view.IsRepmgrdStopped)
             ? $"repmgrd does not run on {HumanReadable.List(stopped)}, so it promotes no standby there."
             : null;
 
