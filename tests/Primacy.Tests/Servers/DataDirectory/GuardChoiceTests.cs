@@ -95,7 +95,8 @@ public sealed class GuardChoiceTests
     {
         await using var failover = new LossyFailover(await RejoinedServer.StartLabAsync());
         await failover.Server.PromoteAsync(2, 1);
-        await failover.Server.SqlAsync(2, "CREATE TABLE drill ()");
+        // The guard compares two servers' clocks, so it cannot order events that are only milliseconds apart.
+        await failover.Server.SqlAsync(2, "CREATE TABLE drill ()", "SELECT pg_sleep(1)");
         await failover.Lab.StopAsync(1, Cancellation);
 
         Assert.Contains("may be a drill", await failover.GuardAsync(1, 2, "--rejoin"), StringComparison.Ordinal);
