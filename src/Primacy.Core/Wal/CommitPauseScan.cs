@@ -18,7 +18,7 @@ internal sealed class CommitPauseScan(Lsn start, Lsn fork, Bookkeeping? bookkeep
 
     public WalReader Reader { get; } = new(start);
 
-    /// <summary>Reads the records that the reader has. Returns false once there is no more to find.</summary>
+    /// <summary>Reads the available records. Returns false after an error or a commit past the fork.</summary>
     public bool Advance()
     {
         while (Reader.Read() == WalReadResult.Record)

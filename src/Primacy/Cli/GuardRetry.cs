@@ -58,7 +58,7 @@ internal sealed class GuardRetry(
     }
 
     /// <summary>
-    /// A new primary also looks fenced while its databases are closed for maintenance. Nobody watches this process, so
+    /// A new primary also looks fenced while its databases are closed for maintenance. This process runs unattended, so
     /// once it has seen another primary, it lets the server start only as a standby.
     /// </summary>
     async Task<GuardDecision> DecideAsync(bool isFirst)

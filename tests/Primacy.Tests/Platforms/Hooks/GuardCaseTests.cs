@@ -19,7 +19,7 @@ public sealed partial class GuardCaseTests
     const string Refuse = "stays stopped";
 
     const string NoRefusal = "A pod is never kept from starting: Bitnami's script decides, and the fence remains.";
-    const string TrustsRepmgr = "A pod follows repmgr's table, because its WAL is saved and nobody is there to choose.";
+    const string TrustsRepmgr = "A pod follows repmgr's table, because its WAL is saved and it starts unattended.";
 
     static readonly Case[] Cases =
     [
@@ -27,7 +27,7 @@ public sealed partial class GuardCaseTests
         new("a single server", Start) { Members = [1], Before = lab => lab.StopPrimaryAsync() },
         new("no member answers", Start) { Members = [1, Lab.Silent] },
         new("the standbys wait for it, and repmgrd is paused", Start),
-        new("the standbys wait for it, and elect nobody", Start) { Before = lab => lab.UnpauseAsync() },
+        new("the standbys wait for it, and hold no election", Start) { Before = lab => lab.UnpauseAsync() },
         new("the members belong to another cluster", Refuse) { Server = Lab.Foreign, InPod = (Start, NoRefusal) },
         new("a new primary appears during the wait", Join) { During = lab => lab.FailOverAsync() },
         new("a new primary exists", Join),
