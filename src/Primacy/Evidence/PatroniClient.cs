@@ -21,9 +21,10 @@ internal sealed class PatroniClient(
 
     /// <summary>
     /// Patroni reads its DCS for each /cluster, and every ten seconds by default. A failed request alone proves nothing
-    /// about the DCS, because an overloaded host causes it as well.
+    /// about the DCS, because an overloaded host causes it as well. A higher limit would delay the cause until after
+    /// the alert, which can come twenty seconds after the DCS has failed.
     /// </summary>
-    const int DcsSilenceSecondsMin = 15;
+    const int DcsSilenceSecondsMin = 10;
 
     static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
 

@@ -214,6 +214,8 @@ public sealed class PatroniResponseTests
     /// <summary>The age is taken from Patroni's own clock, which is years behind here.</summary>
     [Theory]
     [InlineData(3, false)]
+    [InlineData(9, false)]
+    [InlineData(10, true)]
     [InlineData(40, true)]
     [InlineData(null, false)]
     public async Task Report_MembersNotListed_BlamesTheDcsOnlyIfItWasNotSeenForLong(int? seconds, bool isBlamed)
