@@ -66,7 +66,7 @@ internal sealed class Customer(Site site, int number)
                     _paid.Add(_open.Dequeue());
                 }
                 var invoice = NextMark("invoice");
-                Record(await QueryAsync(connection, $"SELECT place('{invoice}', {_count})"), invoice, invoice);
+                await CommitAsync(connection, $"SELECT place('{invoice}', {_count})", invoice, invoice);
                 _open.Enqueue(invoice);
             }
         }
@@ -80,11 +80,25 @@ internal sealed class Customer(Site site, int number)
         }
     }
 
-    async Task PayAsync(NpgsqlConnection connection, string invoice)
+    Task PayAsync(NpgsqlConnection connection, string invoice)
     {
         var payment = NextMark("payment");
-        if (await QueryAsync(connection, $"SELECT pay('{invoice}', '{payment}')") is [_, ..] address)
-            Record(address, invoice, payment);
+        return CommitAsync(connection, $"SELECT pay('{invoice}', '{payment}')", invoice, payment);
+    }
+
+    /// <summary>
+    /// An acknowledgement also counts if it comes after the customer has given up. The kernel still delivers a request
+    /// when the server's cable is back.
+    /// </summary>
+    Task CommitAsync(NpgsqlConnection connection, string sql, string invoice, string mark)
+    {
+        return (_pending = SendAsync()).WaitAsync(Timeout);
+
+        async Task SendAsync()
+        {
+            if ($"{await new NpgsqlCommand(sql, connection).ExecuteScalarAsync()}" is [_, ..] address)
+                Record(address, invoice, mark);
+        }
     }
 
     string NextMark(string kind) => $"{kind}-{(char)('a' + number)}{++_count:00000}";

@@ -131,6 +131,13 @@ internal sealed class Shop(Site site) : IDisposable
         return Array.FindAll(receipts, one => !marks.Contains(one.IsPayment ? $"paid {one.Invoice}" : one.Invoice));
     }
 
+    /// <summary>Checks whether a server lacks an acknowledged payment, even if the customer has paid again.</summary>
+    public async Task<bool> LacksPaymentSinceAsync(string server, double start)
+    {
+        var receipts = Receipts.Where(one => one.IsPayment && one.At > start).Select(one => one.Mark).ToArray();
+        return receipts.Except(await site.Stack.QueryAsync(server, "SELECT mark FROM payments", Site.Database)).Any();
+    }
+
     public void Dispose() => _customers.ForEach(one => one.End());
 }
 

@@ -45,7 +45,8 @@ internal sealed class YearJudge(Site site)
         Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
         var dump = await site.Backups.DumpAsync();
         Require(dump.ExitCode == 0, $"dump: {dump.Output}");
-        if (step.IsFault && _lostAt < start)
+        // A payment that was made again stays missing for good, and Primacy rightly reports it.
+        if (step.IsFault && _lostAt < start && !await site.Shop.LacksPaymentSinceAsync(site.Primary, start))
             site.Alerts.CheckNoLossIsPaged(start);
         // The first alert is the test of init, and the only one that planned work may cause.
         if (!step.IsFault)
