@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Repair;
 using Primacy.Topology;
 
 namespace Primacy;
@@ -69,6 +70,24 @@ internal static class ClockStep
             Incidents = [.. state.Incidents.Select(one => Shift(one, step))],
             LastPolledAt = state.LastPolledAt + step,
             SettlingSince = state.SettlingSince + step,
+            ClientWrites = state.ClientWrites?.Shift(step),
+            LastPrimary = state.LastPrimary is { } last
+                ? last with
+                {
+                    WritingSince = last.WritingSince + step,
+                    WritingUntil = last.WritingUntil + step,
+                }
+                : null,
+            FenceOutage = state.FenceOutage is { } outage ? outage with { Since = outage.Since + step } : null,
+            Fences = [.. state.Fences.Select(one => Shift(one, step))],
+            ReportedFences = [.. state.ReportedFences.Select(one => one with { At = one.At + step })],
+        };
+
+    static ObservedFence Shift(ObservedFence fence, TimeSpan step) =>
+        fence with
+        {
+            Leak = fence.Leak with { Since = fence.Leak.Since + step },
+            LeakedAt = fence.LeakedAt + step,
         };
 
     static Incident Shift(Incident open, TimeSpan step) =>

@@ -40,7 +40,7 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
     {
         var until = outage.ResolvedAt is null ? now : outage.LastSeen;
         return
-            outage.Verdict.Primaries.Any(primary => WritesBlocked.IsUnused(outage.Verdict, primary))
+            WritesBlocked.IsUnused(outage.Verdict)
             && observed.Promotions.Where(one => one.SeenAt <= outage.Since).MaxBy(one => one.SeenAt)?.FirstCommit
                 is { } first
             && first < until

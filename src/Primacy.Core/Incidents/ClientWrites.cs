@@ -40,7 +40,10 @@ internal sealed record ClientWrites(InstanceId Primary)
     {
         if (view.Primaries is not [var primary])
             return known;
-        var isReported = FindAlert(incidents) is { } alert && WritesBlocked.IsUnused(alert.Verdict, primary.Id);
+        var isReported =
+            FindAlert(incidents)?.Verdict is { } alert
+            && WritesBlocked.IsUnused(alert)
+            && alert.Subjects[0] == primary.Id;
         // An outage outlasts a restart of Primacy.
         known ??= new(primary.Id) { AwaitedSince = isReported ? DateTimeOffset.UnixEpoch : null };
         if (known.Primary != primary.Id)
@@ -88,6 +91,18 @@ internal sealed record ClientWrites(InstanceId Primary)
         var findings = $"Primacy has not yet seen a client commit on {Primary}. {change.Incident.OtherFindings}";
         return change with { Incident = change.Incident with { OtherFindings = findings.TrimEnd() } };
     }
+
+    /// <summary>Moves all times along with a step of Primacy's clock.</summary>
+    public ClientWrites Shift(TimeSpan step) =>
+        this with
+        {
+            CountedAt = Shift(CountedAt, step),
+            WritingSince = Shift(WritingSince, step),
+            WritingUntil = Shift(WritingUntil, step),
+            AwaitedSince = AwaitedSince + step,
+        };
+
+    static DateTimeOffset Shift(DateTimeOffset time, TimeSpan step) => time == default ? time : time + step;
 
     static Incident? FindAlert(EquatableArray<Incident> incidents) =>
         incidents.Count == 0

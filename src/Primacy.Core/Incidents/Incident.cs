@@ -46,6 +46,9 @@ internal sealed record Incident
     /// </summary>
     public TimeSpan ObservedFor { get; init; }
 
+    /// <summary>True if an earlier verdict since the alert has named the cause of this outage.</summary>
+    public bool HadCause { get; init; }
+
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>
     public RepairProgress? Repair { get; init; }
 

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 
 namespace Primacy.Incidents;
 
@@ -70,10 +71,22 @@ internal static class IncidentStateMachine
         var seen = firing with { LastSeen = now, ObservedFor = TimeSpan.Zero };
         if (detection is not Detection.Present { Verdict: var verdict })
             return (seen, null);
-        if (!IsRelevantChange(firing.Verdict, verdict))
+        // The first cause tells the operator what to do. Later ones come and go with the answers of a manager.
+        var hadCause = firing.HadCause || HasCause(firing.Verdict);
+        if (hadCause && !HasCause(verdict))
+            seen = seen with { HadCause = true };
+        if (!IsRelevantChange(firing.Verdict, verdict) && (hadCause || !HasCause(verdict)))
             return (seen with { Verdict = verdict }, null);
         return isInhibited ? (seen, null) : (seen with { Verdict = verdict }, IncidentEventKind.Changed);
     }
+
+    static bool HasCause(Verdict verdict) =>
+        verdict.Code switch
+        {
+            VerdictCode.NoPrimary => NoPrimary.HasCause(verdict),
+            VerdictCode.WritesBlocked => !WritesBlocked.IsUnused(verdict),
+            _ => false,
+        };
 
     static Incident Open(string cluster, Verdict verdict, DateTimeOffset now) =>
         new()
@@ -104,8 +117,7 @@ internal static class IncidentStateMachine
     /// <summary>
     /// Checks for changes that affect what the operator does next: conflicting primaries, recommendation, the first
     /// data that would be lost, and proof of a cause that was only likely before. Growing numbers do not matter, nor
-    /// WAL without client transactions, nor which members of a mostly unreachable cluster come and go, nor the cause of
-    /// an outage.
+    /// WAL without client transactions, nor which members of a mostly unreachable cluster come and go.
     /// </summary>
     static bool IsRelevantChange(Verdict before, Verdict after) =>
         after.Code is not VerdictCode.Blind && IsDifferent(before, after);

@@ -28,7 +28,8 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsClusterRemoved = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] long SkippedCommits = 0,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLossless = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLossless = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadCause = false
 )
 {
     public static string Write(Incident incident) =>

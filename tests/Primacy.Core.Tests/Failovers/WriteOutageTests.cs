@@ -48,7 +48,7 @@ public sealed class WriteOutageTests
     {
         var alert = Of(VerdictCode.WritesBlocked, 140, 505);
         const string Summary = "No client has committed on db2 since it became the primary.";
-        alert = alert with { Verdict = alert.Verdict with { Summary = Summary, Primaries = [new("db2")] } };
+        alert = alert with { Verdict = alert.Verdict with { Summary = Summary, Subjects = [new("db2")] } };
 
         Assert.Equal((391, "Exact"), Measure(Observed(99, 490), alert));
     }

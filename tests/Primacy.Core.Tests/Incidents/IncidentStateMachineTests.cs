@@ -17,7 +17,7 @@ public sealed class IncidentStateMachineTests
     static readonly Verdict Verdict = new() { Code = VerdictCode.NoPrimary, Summary = "none" };
 
     [Fact]
-    public void Cause_that_shows_after_the_alert_updates_it_without_a_notification()
+    public void Cause_that_shows_after_the_alert_is_notified()
     {
         var bare = Verdict with { Summary = "No reachable member accepts writes." };
         var caused = new Detection.Present(bare with { Summary = $"Patroni is paused. {bare.Summary}" });
@@ -34,7 +34,7 @@ public sealed class IncidentStateMachineTests
             Policy
         );
 
-        Assert.Null(kind);
+        Assert.Equal(IncidentEventKind.Changed, kind);
         Assert.Equal(caused.Verdict, next!.Verdict);
     }
 

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Muting;
 using Primacy.Scenarios;
 using Xunit;
 
@@ -156,7 +157,7 @@ public sealed class OutageMessagesTests
     }
 
     [Fact]
-    public void Outage_WhoseCauseKeepsChanging_PagesOnce_AndShowsTheNewestCause()
+    public void Outage_WhoseCauseKeepsChanging_IsUpdatedWithItsFirstCause_AndShowsTheNewest()
     {
         Pass(15, Crash);
         foreach (var report in (string[])["paused", "silent", "no-dcs", "silent", "sync-mode", "silent", "paused"])
@@ -166,7 +167,57 @@ public sealed class OutageMessagesTests
         Assert.StartsWith("Patroni is paused", outage.Verdict.Summary, StringComparison.Ordinal);
 
         Pass(200, NewPrimary, Follower, Rejoined, "claim Patroni quorum a=standby b=primary c=standby");
-        Assert.Equal("Fired NoPrimary, Resolved NoPrimary", Sent);
+        Assert.Equal("Fired NoPrimary, Changed NoPrimary, Resolved NoPrimary", Sent);
+        Assert.StartsWith("Patroni is paused", _sent[1].Incident.Verdict.Summary, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Outage_WhoseAlertHadACause_IsNotUpdatedForAnother()
+    {
+        Pass(15, [.. Crash, "claim Patroni paused"]);
+        foreach (var report in (string[])["silent", "no-dcs", "silent", "paused"])
+            Pass(15, $"claim Patroni {report}");
+
+        Assert.Equal("Fired NoPrimary", Sent);
+    }
+
+    [Fact]
+    public void UnusedPrimary_ThatBeginsToRejectClients_IsUpdatedInSpiteOfAnAcknowledgement()
+    {
+        Write(70);
+        Pass(60, Switchover);
+        Pass(20, $"{NewPrimary} rows=0 logins=timeout");
+
+        Assert.Equal("Fired WritesBlocked, Changed WritesBlocked", Sent);
+        Assert.True(VerdictEscalation.IsWorse(_sent[0].Incident.Verdict, _sent[1].Incident.Verdict));
+        Assert.False(VerdictEscalation.IsWorse(_sent[1].Incident.Verdict, _sent[0].Incident.Verdict));
+    }
+
+    [Theory]
+    [InlineData(-3600)]
+    [InlineData(3600)]
+    public void StepOfTheClock_BeforeASwitchoverWhoseClientsStay_HidesNoOutage(int seconds)
+    {
+        Write(70);
+        _polls.StepClock(TimeSpan.FromSeconds(seconds), isMeasured: true);
+        Write(10);
+        Pass(52, Switchover);
+
+        Assert.Equal("Fired WritesBlocked", Sent);
+    }
+
+    [Theory]
+    [InlineData(-3600)]
+    [InlineData(3600)]
+    public void StepOfTheClock_DuringASwitchover_LeavesClientsTheirTime(int seconds)
+    {
+        Write(70);
+        Pass(2, Switchover);
+        _polls.StepClock(TimeSpan.FromSeconds(seconds), isMeasured: true);
+        Pass(28);
+        Pass(60, $"{NewPrimary} rows=1");
+
+        Assert.Equal("", Sent);
     }
 
     /// <summary>Lets clients write on a, whose rows are counted every five seconds.</summary>

@@ -77,8 +77,9 @@ internal static class WritesBlocked
     }
 
     /// <summary>Checks for a result of <see cref="DescribeUnused"/>.</summary>
-    internal static bool IsUnused(Verdict verdict, InstanceId primary) =>
-        verdict.Summary.StartsWith(Unused(primary), StringComparison.Ordinal);
+    internal static bool IsUnused(Verdict verdict) =>
+        verdict is { Code: VerdictCode.WritesBlocked, Subjects: [var primary] }
+        && verdict.Summary.StartsWith(Unused(primary), StringComparison.Ordinal);
 
     static string Unused(InstanceId primary) => $"No client has committed on {primary} since it became the primary";
 
