@@ -84,6 +84,9 @@ internal sealed record ManagerReport
     /// <summary>The declared members whose own Patroni has not answered.</summary>
     public EquatableArray<InstanceId> SilentMembers { get; init; }
 
+    /// <summary>True if the last leader cannot read the DCS. Other members may still answer from a cache.</summary>
+    public bool IsLeaderWithoutDcs { get; init; }
+
     /// <summary>Servers known to the manager.</summary>
     public EquatableArray<ReportedMember> Members { get; init; }
 

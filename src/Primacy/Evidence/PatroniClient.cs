@@ -21,10 +21,15 @@ internal sealed class PatroniClient(
 
     /// <summary>
     /// Patroni reads its DCS for each /cluster, and every ten seconds by default. A failed request alone proves nothing
-    /// about the DCS, because an overloaded host causes it as well. A higher limit would delay the cause until after
-    /// the alert, which can come twenty seconds after the DCS has failed.
+    /// about the DCS, because an overloaded host causes it as well.
     /// </summary>
     const int DcsSilenceSecondsMin = 10;
+
+    /// <summary>
+    /// The same for the last leader once it no longer sees its own key. Patroni 4 reads etcd from a cache until the
+    /// leader steps down, so the longer silence would be complete only after the alert.
+    /// </summary>
+    const int LeaderSilenceSecondsMin = 4;
 
     static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
 
@@ -33,6 +38,9 @@ internal sealed class PatroniClient(
 
     /// <summary>True if the last known leader led a standby cluster.</summary>
     bool _isStandbyCluster;
+
+    /// <summary>The address that last held the leader key.</summary>
+    Uri? _lastLeader;
 
     ReportedPromotion? _scheduled;
     FailoverRules? _rules;
@@ -69,11 +77,12 @@ internal sealed class PatroniClient(
         var awaited = await Task.WhenAll(requests.Where((_, index) => !optional.Contains(urls[index])));
         if (awaited.Any(response => response.HoldsLeaderKey))
             await deadline.ExpireAsync();
-        var responses = await Task.WhenAll(requests);
+        var responses = Array.ConvertAll(await Task.WhenAll(requests), BlameDcs);
         cancellation.ThrowIfCancellationRequested();
         if (optional.Length == 0)
             _silent = [.. responses.Where(response => response.Cluster is null).Select(response => response.Url)];
         var leaders = _addresses.FindLeaders(responses);
+        _lastLeader = leaders.FirstOrDefault()?.Url ?? _lastLeader;
         var best = leaders.FirstOrDefault() ?? Array.Find(responses, response => response.Cluster is { });
         _isStandbyCluster = best?.Cluster!.HasStandbyLeader ?? _isStandbyCluster;
         if (best is { })
@@ -91,6 +100,7 @@ internal sealed class PatroniClient(
             Promotion = _scheduled,
             Rules = _rules,
             SilentMembers = _addresses.FindSilent(responses),
+            IsLeaderWithoutDcs = Array.Exists(responses, one => one.Url == _lastLeader && one.Fault is DcsUnreadable),
         };
 
         // The leader's response is the one that counts: the others get a little more time only.
@@ -146,7 +156,7 @@ internal sealed class PatroniClient(
     async Task<PatroniResponse> RequestAsync(Uri url, Action onLeader, CancellationToken cancellation)
     {
         PatroniStatus? own = null;
-        string? cause = null;
+        long? silence = null;
         // The response is as old as the request: there may be a promotion between the request and the response.
         var asked = time.GetUtcNow();
         try
@@ -158,8 +168,7 @@ internal sealed class PatroniClient(
                 cancellation
             );
             own = response;
-            if (date?.ToUnixTimeSeconds() - own.DcsLastSeen >= DcsSilenceSecondsMin)
-                cause = DcsUnreadable;
+            silence = date?.ToUnixTimeSeconds() - own.DcsLastSeen;
             var (_, cluster, _) = await _api.GetAsync(
                 url,
                 "cluster",
@@ -175,12 +184,24 @@ internal sealed class PatroniClient(
         }
         catch (ManagerClientException fault)
         {
-            return NoResponse(url, cause ?? fault.Message) with { Status = own };
+            return NoResponse(url, fault.Message) with { Status = own, DcsSilenceSeconds = silence };
         }
         catch (OperationCanceledException)
         {
-            return NoResponse(url, cause ?? DescribeTimeout(own)) with { Status = own };
+            return NoResponse(url, DescribeTimeout(own)) with { Status = own, DcsSilenceSeconds = silence };
         }
+    }
+
+    /// <summary>Replaces the error of a member that has not read its DCS for too long.</summary>
+    PatroniResponse BlameDcs(PatroniResponse response)
+    {
+        var hasSteppedDown = response.Url == _lastLeader && response.Status is { IsUnlocked: true };
+        return response.DcsSilenceSeconds >= (hasSteppedDown ? LeaderSilenceSecondsMin : DcsSilenceSecondsMin)
+            ? response with
+            {
+                Fault = DcsUnreadable,
+            }
+            : response;
     }
 
     const string DcsUnreadable = $"{ManagerReports.DcsFault}, and so does not know the leader";
@@ -257,6 +278,9 @@ internal sealed record PatroniResponse(
 {
     /// <summary>The state of the member behind the address; null if it has not answered at all.</summary>
     public PatroniStatus? Status { get; init; }
+
+    /// <summary>The time since it last read the DCS; null if it has listed the members.</summary>
+    public long? DcsSilenceSeconds { get; init; }
 
     public string? LeaderName =>
         Cluster?.Members?.FirstOrDefault(one => one?.Role is "leader" or "standby_leader" or "master")?.Name;

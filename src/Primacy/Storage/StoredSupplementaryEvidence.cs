@@ -52,6 +52,9 @@ internal sealed record StoredManagerReport
 
     public IReadOnlyList<string>? SilentMembers { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsLeaderWithoutDcs { get; init; }
+
     [JsonPropertyName("fault")]
     public string? Error { get; init; }
 }

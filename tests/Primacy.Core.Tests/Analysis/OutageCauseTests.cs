@@ -12,6 +12,7 @@ public sealed class OutageCauseTests
 
     [Theory]
     [InlineData("no-dcs", "Patroni cannot read its DCS (etcd, Consul …).")]
+    [InlineData("leader-no-dcs a=primary", "Patroni on the last leader cannot read its DCS")]
     [InlineData("paused", "Patroni is paused")]
     [InlineData("max-lag=2048", "Every reachable standby lacks more than the 2.0 KiB")]
     [InlineData("max-lag=2048 a=primary", NoCause)]

@@ -29,6 +29,7 @@ internal static class OutageCause
             _ when !report.IsFresh(view.At) => null,
             { IsPaused: true } when IsPausedEverywhere(view, report.Manager) =>
                 $"{report.Manager} is paused, and promotes no standby.",
+            { IsLeaderWithoutDcs: true } => $"{report.Manager} on the last leader {ManagerReports.DcsFault}.",
             // The manager compares the standbys only when the lock of its leader has expired.
             _ when report.Members.Any(member => member.Role is ServerRole.Primary) => null,
             { Rules.PromotesOnlySynchronous: true } when !report.Members.Any(member => member.IsSynchronous) =>

@@ -245,6 +245,36 @@ public sealed class PatroniResponseTests
         );
     }
 
+    [Theory]
+    [InlineData(true, 4, true)]
+    [InlineData(true, 3, false)]
+    [InlineData(false, 9, false)]
+    public async Task Report_LeaderStepsDownWhileAnotherAnswersFromItsCache_BlamesTheDcsSooner(
+        bool isUnlocked,
+        int seconds,
+        bool isBlamed
+    )
+    {
+        const string Cluster = """{"members":[{"name":"a","role":"leader"},{"name":"b","role":"replica"}]}""";
+        var now = DateTimeOffset.FromUnixTimeSeconds(1_600_000_000);
+        var answer = Answers(Holder, Cluster);
+        await using var leader = await StartAsync(context => answer(context));
+        await using var other = await StartAsync(Answers("""{"cluster_unlocked":true}""", Cluster));
+        await using var client = CreateClient(UrlOf(leader), UrlOf(other));
+        Assert.True((await client.GetReportAsync(Cancellation)).HasQuorum);
+
+        answer = context =>
+        {
+            context.Response.GetTypedHeaders().Date = now;
+            var (unlocked, seen) = (isUnlocked ? "true" : "false", now.ToUnixTimeSeconds() - seconds);
+            return context.Response.WriteAsync($$"""{"cluster_unlocked":{{unlocked}},"dcs_last_seen":{{seen}}}""");
+        };
+        var report = await client.GetReportAsync(Cancellation);
+
+        Assert.Null(report.Error);
+        Assert.Equal(isBlamed, report.IsLeaderWithoutDcs);
+    }
+
     [Fact]
     public async Task Request_SendsUserNameAndPasswordFromFile()
     {
