@@ -23,6 +23,10 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
     public static WriteOutage? Of(IncidentGroup group, EventObservations observed, DateTimeOffset now)
     {
         var parts = group.FailoversWithoutSplit.Select(one => OfFailover(one, group, observed)).ToList();
+        var promotions = group
+            .Failovers.Select(observed.Find)
+            .Except(group.FailoversWithoutSplit.Select(observed.Find));
+        parts.AddRange(promotions.OfType<Promotion>().Select(one => BeforeSplit(one, group)).OfType<WriteOutage>());
         var measured = parts.Where(one => one.Bound is not OutageBound.AtLeast).SelectMany(one => one.Periods).ToList();
         foreach (var outage in group.Outages)
         {
@@ -70,6 +74,27 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
         if (isWatched && promotion?.FirstCommit is { } soon && soon - roles.Until <= Delay)
             return new([new(roles.From, Later(roles.From, soon))], OutageBound.UpTo);
         return AtLeast(roles, observed);
+    }
+
+    /// <summary>
+    /// Measures a promotion beside a running primary, which a load balancer may have given up earlier. Returns null
+    /// unless that primary is known to have had no commit of a client after the first one on the new primary.
+    /// </summary>
+    static WriteOutage? BeforeSplit(Promotion promotion, IncidentGroup group)
+    {
+        var others = group
+            .Splits.SelectMany(split => split.Verdict.Split?.Sides ?? [])
+            .Where(side => side.Instance != promotion.Instance)
+            .ToList();
+        if (
+            promotion is not { LastSteadyCommit: { } replicated, FirstCommit: { } first }
+            || others.Exists(side => !side.HasNoCommits && side.LastCommitAt is null)
+        )
+            return null;
+        var last = Later(replicated, others.Max(side => side.LastCommitAt) ?? replicated);
+        return last < first && promotion.Time.From - last <= IdleTime
+            ? new([new(last, first)], OutageBound.Exact)
+            : null;
     }
 
     /// <summary>Returns the last commit on the old primary; null unless clients were writing steadily.</summary>

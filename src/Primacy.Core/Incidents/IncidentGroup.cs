@@ -21,9 +21,11 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
 
     public IEnumerable<Incident> Outages => Members.Where(IsOutage);
 
+    public IEnumerable<Incident> Failovers => Members.Where(one => one.Code is VerdictCode.Failover);
+
     /// <summary>The failovers in which no primary may have accepted writes. The end of a split is not one.</summary>
     public IEnumerable<Incident> FailoversWithoutSplit =>
-        Members.Where(one => one.Code is VerdictCode.Failover && !Splits.Any(split => Overlap(split, one)));
+        Failovers.Where(one => !Splits.Any(split => Overlap(split, one)));
 
     /// <param name="candidates">The incidents of its cluster, also those that have never fired.</param>
     public static IncidentGroup Of(Incident incident, IEnumerable<Incident> candidates)

@@ -24,12 +24,11 @@ internal static class EventSummary
         var outage = WriteOutage.Of(group, observed, now);
         if (outage is null && !group.Splits.Any() && !group.Losses.Any())
             return [];
-        var failovers = group.Members.Where(one => one.Code is VerdictCode.Failover);
         SummaryLine[] lines =
         [
             new("Writes failed", DescribeOutage(outage, now)),
             .. EventCause.Describe(group, events).Select(cause => new SummaryLine("Cause", cause)),
-            .. failovers.TakeLast(IncidentsMax).Select(one => DescribeFailover(one, group, observed)),
+            .. group.Failovers.TakeLast(IncidentsMax).Select(one => DescribeFailover(one, group, observed)),
             .. group.Splits.TakeLast(IncidentsMax).Select(split => DescribeSplit(split, now)),
             .. DescribeFences(group, events),
             .. group.Losses.SelectMany(DescribeLoss).DefaultIfEmpty(DescribeUnrecordedLoss(group)),

@@ -102,7 +102,7 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
     /// <summary>The first commit on a new primary may come long after the timeline. Each later view has it.</summary>
     EventObservations WithLateCommits(EventObservations observed, IncidentGroup group, DateTimeOffset now)
     {
-        foreach (var failover in group.FailoversWithoutSplit.TakeLast(IncidentsMax))
+        foreach (var failover in group.Failovers.TakeLast(IncidentsMax))
         {
             if (observed.Find(failover) is not { FirstCommit: null })
                 continue;

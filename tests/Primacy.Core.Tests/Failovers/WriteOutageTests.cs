@@ -53,6 +53,37 @@ public sealed class WriteOutageTests
         Assert.Equal((391, "Exact"), Measure(Observed(99, 490), alert));
     }
 
+    [Theory]
+    [InlineData(0L, null, 12)]
+    [InlineData(3L, 125, 6)]
+    // The old primary was still in use, or may have been.
+    [InlineData(3L, 140, null)]
+    [InlineData(null, null, null)]
+    public void FailoverWithASplit_IsMeasuredIfTheOldPrimaryHadLostItsClients(long? commits, int? last, int? seconds)
+    {
+        SplitSide old = new()
+        {
+            Instance = new("db1"),
+            Lsn = new(1),
+            ClientCommits = commits,
+            LastCommitAt = last is { } second ? At(second) : null,
+        };
+        var (split, failover) = (Of(VerdictCode.MultiplePrimaries, 130, 200), Of(VerdictCode.Failover, 130, 200));
+        SplitDetails details = new()
+        {
+            IsProven = true,
+            Reason = "",
+            Since = At(130),
+            Sides = [old, new() { Instance = new("db2"), Lsn = new(1) }],
+        };
+        split = split with { Verdict = split.Verdict with { Split = details } };
+        failover = failover with { Verdict = failover.Verdict with { Primaries = [new("db2")] } };
+
+        var outage = WriteOutage.Of(new([split, failover], []), Observed(119, 131), At(1000));
+
+        Assert.Equal(seconds, (int?)outage?.Length.TotalSeconds);
+    }
+
     [Fact]
     public void TimeInWhichPrimacyWasDown_CountsOnlyByCommits()
     {
