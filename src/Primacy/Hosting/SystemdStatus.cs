@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using Microsoft.Extensions.Hosting.Systemd;
-using Primacy.Web;
+using Primacy.Monitoring;
 
 namespace Primacy.Hosting;
 

@@ -103,6 +103,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             _configured = options;
             Services.GetRequiredService<Authenticator>().Use(options.Access);
             Services.GetRequiredService<CatchUpListener>().Use(options);
+            Services.GetRequiredService<Heartbeat>().Use(options.Notifications.Heartbeat);
             Services.GetRequiredService<RepairPolicy>().IsDisabled = options.IsRepairOff;
             Services.GetRequiredService<SiteRegistry>().Separations = options.SeparateSites;
             Discovery.Changed = ApplyDiscovered;
@@ -336,6 +337,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
         );
         services.AddHostedService(provider => provider.GetRequiredService<ClusterSupervisor>());
         services.AddLoop<Outbox>((outbox, stop) => outbox.RunAsync(stop));
+        services.AddSingleton<Heartbeat>();
+        services.AddLoop<Heartbeat>((heartbeat, stop) => heartbeat.RunAsync(stop));
         services.AddSingleton<ISystemdNotifier, SystemdNotifier>();
         services.AddHostedService<SystemdStatus>();
         services.AddSingleton(provider =>

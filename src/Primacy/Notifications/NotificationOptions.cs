@@ -23,6 +23,9 @@ internal sealed record NotificationOptions
     /// <summary>URL of the web interface for links in notifications; null for the address that it listens on.</summary>
     public Uri? ExternalUrl { get; init; }
 
+    /// <summary>Null if no heartbeat is sent.</summary>
+    public HeartbeatOptions? Heartbeat { get; init; }
+
     /// <summary>True if the configuration file itself contains the secret of a receiver.</summary>
     public bool HasInlineSecret { get; init; }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Failovers;
+using Primacy.Monitoring;
 using Primacy.Topology;
 
 namespace Primacy.Web;

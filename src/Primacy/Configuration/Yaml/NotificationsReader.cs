@@ -6,7 +6,7 @@ using Primacy.Notifications.Webhook;
 
 namespace Primacy.Configuration.Yaml;
 
-/// <summary>Reads <c>receivers:</c>, <c>routes:</c> and <c>externalUrl:</c>.</summary>
+/// <summary>Reads <c>receivers:</c>, <c>routes:</c>, <c>heartbeat:</c> and <c>externalUrl:</c>.</summary>
 internal static class NotificationsReader
 {
     public static NotificationOptions Read(MappingReader file)
@@ -27,6 +27,9 @@ internal static class NotificationsReader
             Receivers = [.. receivers.Select(one => one.Receiver).OfType<Receiver>()],
             Routes = ReadRoutes(file, [.. receivers.Select(one => one.Name)]),
             ExternalUrl = ParseUrl("externalUrl", file.TakeText("externalUrl"), file.Problems),
+            Heartbeat = file.TakeMapping("heartbeat", "url") is { } heartbeat
+                ? HeartbeatOptions.Read(reader.KeysOf(heartbeat))
+                : null,
             HasInlineSecret = reader.HasSecretInPlace,
         };
     }

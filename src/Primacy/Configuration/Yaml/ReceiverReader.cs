@@ -30,6 +30,9 @@ internal sealed class ReceiverReader(Problems problems)
         return (name, receiver with { SendsResolved = sendsResolved, Grouping = grouping, Templates = templates });
     }
 
+    public IReceiverSettings KeysOf(MappingReader mapping) =>
+        new ReceiverKeysReader(mapping, () => HasSecretInPlace = true);
+
     MessageTemplates ReadTemplates(MappingReader entry)
     {
         var words = new MessageTemplates(ReadTemplate(entry, "title"), ReadTemplate(entry, "text"));
@@ -89,7 +92,7 @@ internal sealed class ReceiverReader(Problems problems)
             if (entry.TakeMapping(only.Key, only.ShorthandKey) is not { } reader)
                 return null;
             var timeout = reader.TakeDuration("timeout", ReceiverOptions.TimeoutLeast, ReceiverOptions.TimeoutMost);
-            var options = only.Read(new ReceiverKeysReader(reader, () => HasSecretInPlace = true));
+            var options = only.Read(KeysOf(reader));
             return options is null ? null : options with { Timeout = timeout ?? options.Timeout };
         }
         var keys = string.Join(", ", ReceiverKinds.All.Select(kind => kind.Key));

@@ -1,0 +1,80 @@
+using Primacy.Monitoring;
+using Primacy.Notifications.Http;
+
+namespace Primacy.Notifications;
+
+/// <summary>
+/// Requests a URL with GET while all clusters are watched, as Healthchecks and Uptime Kuma expect. See
+/// https://healthchecks.io/docs/http_api/.
+/// </summary>
+internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider time, ILogger<Heartbeat> logger)
+    : IDisposable
+{
+    static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
+
+    /// <summary>The pause after a failure. One lost request must not raise an alert.</summary>
+    static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
+
+    static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    readonly HttpSender _sender = new(Timeout, new("heartbeat", null, time));
+    volatile HeartbeatOptions? _options;
+    (HeartbeatOptions Options, long At)? _last;
+    bool _hasStopped;
+
+    public void Use(HeartbeatOptions? options) => _options = options;
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(Tick, time);
+        while (await timer.WaitForNextTickAsync(stop))
+            await SendIfDueAsync().WaitAsync(stop);
+    }
+
+    public async Task SendIfDueAsync()
+    {
+        if (_options is not { } options || !IsDue(options))
+            return;
+        var lapse = liveness.FindLapse();
+        // In the first seconds, the members have not answered yet.
+        if (lapse is not null && _last is null && liveness.PendingClusters().Count > 0)
+            return;
+        _last = (options, time.GetTimestamp());
+        Log(lapse ?? await SendAsync(options));
+    }
+
+    public void Dispose() => _sender.Dispose();
+
+    bool IsDue(HeartbeatOptions options) =>
+        _last is not { } last
+        || last.Options != options
+        || time.GetElapsedTime(last.At) >= (_hasStopped ? RetryInterval : options.Interval);
+
+    /// <summary>Returns the reason for a failure, without the URL; null after a success.</summary>
+    async Task<string?> SendAsync(HeartbeatOptions options)
+    {
+        if (SecretUrl.Read(options.Url, out var error) is not { } target)
+            return $"its receiver {error}";
+        using var request = new HttpRequestMessage(HttpMethod.Get, target.Url);
+        request.Headers.Authorization = BasicLogin.Of(target.Url);
+        return await _sender.SendAsync(request, target.Secrets) is DeliveryOutcome.Undelivered failure
+            ? $"its receiver {failure.Reason}"
+            : null;
+    }
+
+    /// <summary>Logs only the start and the end of a series of failures.</summary>
+    void Log(string? fault)
+    {
+        if (fault is not null && !_hasStopped)
+            LogMissed(fault);
+        else if (fault is null && _hasStopped)
+            LogResumed();
+        _hasStopped = fault is not null;
+    }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The heartbeat has stopped: {Reason}")]
+    partial void LogMissed(string reason);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "The heartbeat works again")]
+    partial void LogResumed();
+}
