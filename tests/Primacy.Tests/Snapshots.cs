@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Topology;
 
@@ -9,6 +10,9 @@ static class Snapshots
     public static DateTimeOffset Start { get; } = new(2026, 3, 1, 3, 0, 0, TimeSpan.Zero);
 
     static readonly SystemIdentifier System = new(7_412_345_678_901_234_567);
+
+    public static IncidentStatus StatusOf(ClusterSnapshot snapshot) =>
+        IncidentStatus.Of(snapshot.Cluster, snapshot.Assessment.Headline);
 
     /// <summary>Returns a snapshot in which db1 is the primary and db2 and db3 follow it.</summary>
     public static ClusterSnapshot Healthy(string cluster = "orders", DateTimeOffset? at = null) =>

@@ -33,6 +33,12 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>The primary whose fence may show already, but is not verified yet; null if there is none.</summary>
     public InstanceId? Fencing { get; private init; }
 
+    /// <summary>The counted transactions behind the fences of a decided split that no merge has handled.</summary>
+    public long Missing { get; private init; }
+
+    /// <summary>Checks whether clients may write to a primary although it may show a fence.</summary>
+    public bool IsStillOpen(InstanceId primary, Verdict headline) => headline.IsLeaking(primary) || Fencing == primary;
+
     public static IncidentStatus WhileFencing(Verdict split, InstanceId loser) =>
         new($"{CountPrimaries(split)} Fencing {loser}.", NextAction.None, "Wait a few seconds") { Fencing = loser };
 
@@ -114,8 +120,8 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             RepairPhase.Declined => usual with { Refusal = repair.Summary },
             _ => usual,
         };
-        var headline = $"{situation} {status.Headline} {DescribeFencedWork(verdict, open, merged)}".TrimEnd();
-        return WithRouting(status with { Headline = headline, IsContained = open.Count == 1 }, verdict);
+        status = status with { Headline = $"{situation} {status.Headline}", IsContained = open.Count == 1 };
+        return WithRouting(WithFencedWork(status, verdict, open, merged), verdict);
     }
 
     /// <summary>Puts the routing first during an outage. A choice, a veto and a retry stay on offer.</summary>
@@ -138,18 +144,25 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             };
     }
 
-    /// <summary>Returns the amount of work behind the fences of a decided split; null if none is counted.</summary>
-    static string? DescribeFencedWork(Verdict split, EquatableArray<InstanceId> open, long merged)
+    /// <summary>Adds the amount of work behind the fences of a decided split, if any is counted.</summary>
+    static IncidentStatus WithFencedWork(
+        IncidentStatus status,
+        Verdict split,
+        EquatableArray<InstanceId> open,
+        long merged
+    )
     {
         if (open is not [var kept] || (split.Recommendation as PrimaryRecommendation.Keep)?.Instance != kept)
-            return null;
+            return status;
         var (_, count, isFinal) = SplitLoss.Of(split, kept);
         if (count == 0)
-            return null;
+            return status;
         var amount = $"{(isFinal ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} did not reach {kept}.";
-        return merged == 0 ? amount
-            : merged < count ? $"{amount} Still missing after the merge: {count - merged}."
-            : $"{amount} None of them is left to merge.";
+        var rest =
+            merged == 0 ? ""
+            : merged < count ? $" Still missing after the merge: {count - merged}."
+            : " None of them is left to merge.";
+        return status with { Headline = $"{status.Headline} {amount}{rest}", Missing = Math.Max(0, count - merged) };
     }
 
     static string CountPrimaries(Verdict split) =>

@@ -10,6 +10,7 @@ using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Postgres;
+using Primacy.Repair.Automation;
 using Primacy.Timelines;
 using Primacy.Web;
 using Primacy.Web.Access;
@@ -67,6 +68,7 @@ internal static class WebServices
         services.AddSingleton<TimelineBuilder>();
         AddEndpoints(services);
         services.AddSingleton<MeterReadings>();
+        services.AddSingleton<CurrentStatus>(StatusOf);
         services.AddSingleton<MetricsPage>();
         services.AddSingleton<AdmissionControl>();
         services.AddSingleton<ConfiguredTargets>();
@@ -117,6 +119,13 @@ internal static class WebServices
         services.AddSingleton<IEndpoints, RepairControlPages>();
         services.AddSingleton<IEndpoints, IncidentPages>();
         services.AddSingleton<IEndpoints, ManualEndpoints>();
+    }
+
+    static CurrentStatus StatusOf(IServiceProvider provider)
+    {
+        var liveness = provider.GetRequiredService<WatcherLiveness>();
+        var states = provider.GetRequiredService<ClusterStatusReader>();
+        return snapshot => liveness.IsStale(snapshot) ? null : states.Read(snapshot).Status;
     }
 
     static ClusterLabelLookup LabelsOf(IServiceProvider provider) =>

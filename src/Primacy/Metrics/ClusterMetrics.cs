@@ -88,12 +88,19 @@ internal sealed class ClusterMetrics(
 
     void Incidents()
     {
-        writer.Gauge("primacy_cluster_incidents", "Open incidents by phase.");
+        writer.Gauge("primacy_cluster_incidents", "Open incidents by phase, including losses.");
         foreach (var (cluster, snapshot) in clusters)
         {
             var firing = snapshot.Incidents.Count(i => i.Phase is IncidentPhase.Firing);
-            writer.Sample(snapshot.Incidents.Count - firing, ("cluster", cluster), ("phase", "pending"));
-            writer.Sample(firing, ("cluster", cluster), ("phase", "firing"));
+            var pending = snapshot.Incidents.Count - firing;
+            writer.Sample(pending + snapshot.HeldLosses.Count, ("cluster", cluster), ("phase", "pending"));
+            writer.Sample(firing + snapshot.Losses.Count, ("cluster", cluster), ("phase", "firing"));
+        }
+        writer.Gauge("primacy_incident_firing", "Always 1; Primacy's own alert about the verdict is open.");
+        foreach (var (cluster, snapshot) in clusters)
+        {
+            foreach (var incident in snapshot.Incidents.Where(i => i.Phase is IncidentPhase.Firing))
+                writer.Sample(1, ("cluster", cluster), ("verdict", incident.Code.Slug));
         }
     }
 

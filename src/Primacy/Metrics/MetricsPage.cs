@@ -9,7 +9,7 @@ namespace Primacy.Metrics;
 /// <summary>
 /// Writes the page of <c>/metrics</c> from the latest state of all clusters and the results of a scrape.
 /// </summary>
-internal sealed class MetricsPage(SnapshotFeed feed, MeterReadings readings, TimeProvider time)
+internal sealed class MetricsPage(SnapshotFeed feed, CurrentStatus status, MeterReadings readings, TimeProvider time)
 {
     /// <summary>Writes Primacy's own metrics, which need no access to a server.</summary>
     public void Write(ExpositionWriter writer)
@@ -19,6 +19,7 @@ internal sealed class MetricsPage(SnapshotFeed feed, MeterReadings readings, Tim
         var now = time.GetUtcNow();
         InstanceMetrics.Write(writer, clusters, now);
         new ClusterMetrics(writer, clusters).Write();
+        new StatusMetrics(writer, clusters.Values, status).Write();
         new SplitMetrics(writer, clusters).Write();
         FailoverMetrics.Write(writer, clusters.Values);
         new EvidenceMetrics(writer, clusters).Write(now);

@@ -82,6 +82,7 @@ internal sealed record ClusterReport
     {
         var headline = snapshot.Assessment.Headline;
         var (keep, reason) = headline.Recommendation.InWords();
+        status ??= IncidentStatus.Of(snapshot.Cluster, headline);
         return new ClusterReport
         {
             Cluster = snapshot.Cluster,
@@ -110,11 +111,11 @@ internal sealed record ClusterReport
             Instances =
             [
                 .. snapshot.View.Members.Select(m =>
-                    InstanceReport.From(snapshot.View, m, headline.IsLeaking(m.Id) || status?.Fencing == m.Id)
+                    InstanceReport.From(snapshot.View, m, status.IsStillOpen(m.Id, headline))
                 ),
             ],
             Failover = FailoverReadinessReport.From(snapshot.View),
-            State = StateReport.From(status ?? IncidentStatus.Of(snapshot.Cluster, headline)),
+            State = StateReport.From(status),
             Protection = snapshot.Protection is { } protection ? ProtectionReport.Of(protection) : null,
             Sites = snapshot.Sites?.Sites.Related is [_, ..] sites ? [.. sites.Select(site => site.Name)] : null,
         };
@@ -166,7 +167,7 @@ internal sealed record StateReport(string Headline, string? Detail, string? Next
     public static StateReport From(IncidentStatus status) =>
         new(status.Headline, status.Detail ?? status.Refusal, status.Next, status.Command)
         {
-            Verdict = status.LeadingLoss?.Code.Slug ?? (status.Awaited is AwaitedStep.Start ? "starting" : null),
+            Verdict = ShownState.FindOverriding(status)?.Verdict,
             Severity = status.LeadingLoss?.Severity.Word,
             Awaits = status.Awaited?.Word,
         };

@@ -57,6 +57,7 @@ internal static partial class Manual
         ["design/wal"] = "design/decoding#damage-and-holes",
         ["design/web"] = "guides/access",
         ["fences"] = "design/fences#how-a-primary-is-stopped",
+        ["guides/prometheus"] = "prometheus",
         ["kubernetes-install"] = "guides/kubernetes#install",
         ["metrics"] = "reference/metrics",
         ["migration"] = "guides/exporter",

@@ -25,7 +25,9 @@ public sealed class MetricsLintTests
         feed.Publish(Snapshots.Split());
         meters.Create("Primacy").CreateCounter<long>("primacy_things_total", description: "Things.").Add(1);
         var output = new ArrayBufferWriter<byte>();
-        new MetricsPage(feed, readings, new FakeTimeProvider(Snapshots.Start)).Write(new ExpositionWriter(output));
+        new MetricsPage(feed, Snapshots.StatusOf, readings, new FakeTimeProvider(Snapshots.Start)).Write(
+            new ExpositionWriter(output)
+        );
         var page = Encoding.UTF8.GetString(output.WrittenSpan);
 
         var (exitCode, complaints) = await Promtool.RunAsync(Path.GetTempPath(), ["check", "metrics"], page);

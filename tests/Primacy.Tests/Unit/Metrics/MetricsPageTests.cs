@@ -58,6 +58,17 @@ public sealed class MetricsPageTests : IDisposable
     }
 
     [Fact]
+    public void Cluster_that_is_no_longer_checked_has_an_unknown_state()
+    {
+        var page = Written(writer => new StatusMetrics(writer, [Snapshots.Healthy("billing")], _ => null).Write());
+
+        Assert.Equal(
+            ["""primacy_cluster_status{cluster="billing",state="unknown",primary="unknown",protection="unknown"} 3"""],
+            page.Split('\n').Where(line => line.StartsWith("primacy", StringComparison.Ordinal))
+        );
+    }
+
+    [Fact]
     public void Counters_accumulate_and_gauges_are_read_at_each_scrape()
     {
         var gauge = 3.0;
@@ -116,6 +127,7 @@ public sealed class MetricsPageTests : IDisposable
         {
             InstanceMetrics.Write(writer, _feed.Newest, Snapshots.Start.AddSeconds(1));
             new ClusterMetrics(writer, _feed.Newest).Write();
+            new StatusMetrics(writer, _feed.Newest.Values, Snapshots.StatusOf).Write();
             new SplitMetrics(writer, _feed.Newest).Write();
             FailoverMetrics.Write(writer, _feed.Newest.Values);
             new EvidenceMetrics(writer, _feed.Newest).Write(Snapshots.Start.AddSeconds(1));
@@ -124,7 +136,9 @@ public sealed class MetricsPageTests : IDisposable
     string Whole()
     {
         var output = new ArrayBufferWriter<byte>();
-        new MetricsPage(_feed, _readings, new FakeTimeProvider(Snapshots.Start)).Write(new ExpositionWriter(output));
+        new MetricsPage(_feed, Snapshots.StatusOf, _readings, new FakeTimeProvider(Snapshots.Start)).Write(
+            new ExpositionWriter(output)
+        );
         return Encoding.UTF8.GetString(output.WrittenSpan);
     }
 
