@@ -35,6 +35,8 @@ tests:
         values: 1x10 0x40
       - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="multiple-primaries"}
         values: 0x3 1x6 0x50
+      - series: primacy_incident_firing{job="primacy",instance="w1",cluster="orders",verdict="multiple-primaries"}
+        values: _x4 1x20 stale
       - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="isolated-primary-suspected"}
         values: 0x10 1x50
     promql_expr_test:
@@ -260,10 +262,7 @@ tests:
         eval_time: 2m30s
         exp_samples: [{ labels: '{alertname="MultiplePrimaries"}', value: 1 }]
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 6m
+        eval_time: 10m
         exp_samples:
           - { labels: '{alertname="MultiplePrimaries"}', value: 1 }
           - { labels: '{alertname="PrimacyIsDown"}', value: 1 }
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 10m
-        exp_samples: [{ labels: '{alertname="PrimacyIsDown"}', value: 1 }]

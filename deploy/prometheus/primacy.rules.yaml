@@ -8,6 +8,14 @@ groups:
   # in order.
   - name: primacy-clusters
     rules:
+      # The clusters on which a Primacy reports. This comes first: see job_cluster_alertname:primacy_alerts:kept.
+      - record: job_cluster:primacy_cluster_reported:group
+        expr: |
+          group by (job, cluster) (
+            primacy_cluster_primaries
+            unless on (job, instance, cluster) primacy_cluster_status{state=~"starting|unknown"}
+          )
+
       - record: job_cluster_verdict:primacy_cluster_verdict:max
         expr: max by (job, cluster, verdict) (primacy_cluster_verdict)
 
@@ -33,16 +41,86 @@ groups:
             ) == bool 0
           )
 
-      # Primacy confirms the verdict with a second probe, so no "for" is needed. A flapping split-brain causes one alert.
+      - record: job_cluster:primacy_lost_transactions:max
+        expr: max by (job, cluster) (primacy_lost_transactions)
+
+      # 0 unless a loss is certain.
+      - record: job_cluster:primacy_certain_losses:max
+        expr: max by (job, cluster) (primacy_losses - primacy_possible_losses or primacy_losses)
+
+      - record: job_cluster:primacy_possible_losses:max
+        expr: max by (job, cluster) (primacy_possible_losses)
+
+      - record: job_cluster:primacy_cluster_protection_reduced:max
+        expr: max by (job, cluster) (primacy_cluster_protection_reduced)
+
+      # The targets at which Primacy has answered, for as long as Prometheus tries to scrape them.
+      - record: job_instance:primacy_targets:group
+        expr: |
+          group by (job, instance) (primacy_build_info)
+          or job_instance:primacy_targets:group and on (job, instance) up
+
+      # A pod that is down may not be a target at all. A job without any target counts as down for a day.
+      - record: job:primacy_down:group
+        expr: |
+          group by (job) (job_instance:primacy_targets:group unless on (job, instance) primacy_build_info)
+          or group by (job) (present_over_time(primacy_build_info[1d])) unless on (job) primacy_build_info
+
+      # The firing alerts whose end is not proven. Each alert continues with its series here, so that a missing series
+      # never resolves it. The four parts are:
+      # 1. Primacy's own alert is still open, as when a member does not answer or a split comes and goes.
+      # 2. The same for the further alerts about a split.
+      # 3. No Primacy reports on the cluster. If all instances have run without it for ten minutes, it was removed.
+      #    A scrape may end between two rules, so the cluster has to be there both before and after the recordings above.
+      # 4. The alert is about an instance of Primacy that cannot be scraped.
+      - record: job_cluster_alertname:primacy_alerts:kept
+        expr: |
+          max without (alertstate, severity) (
+            ALERTS{alertstate="firing"} and on (job, cluster, verdict) primacy_incident_firing
+            or
+            ALERTS{alertstate="firing",alertname=~"TwoOrMorePrimaries|PrimariesDiverged"}
+            and on (job, cluster) primacy_incident_firing{verdict="multiple-primaries"}
+            or
+            (
+              ALERTS{alertstate="firing",cluster!=""} and on (job) present_over_time(job:primacy_down:group[10m])
+              or ALERTS{alertstate="firing"} and on (job, cluster) present_over_time(primacy_cluster_primaries[10m])
+            )
+            unless on (job, cluster) (
+              job_cluster:primacy_cluster_reported:group and on (job, cluster) primacy_cluster_primaries
+            )
+            or
+            ALERTS{alertstate="firing",cluster=""} and on (job, instance) job_instance:primacy_targets:group
+            unless on (job, instance) primacy_build_info
+          )
+
+      # Primacy confirms the verdict with a second probe, so no "for" is needed. The value is the number of primaries that
+      # accept writes: 2 if Primacy is too old to report it, and -1 if it is unknown. A fence changes only the text, so that
+      # it does not page again.
       - alert: MultiplePrimaries
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1
-        keep_firing_for: 5m
+        expr: |
+          (job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1)
+          * on (job, cluster) group_left () max by (job, cluster) (primacy_split_writable_primaries)
+          or on (job, cluster) 2 * (job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1)
+          or on (job, cluster) -job_cluster_alertname:primacy_alerts:kept{alertname="MultiplePrimaries"}
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.cluster }} has more than one primary.'
+          summary: >-
+            {{ if eq $value 1.0 }}The split of {{ $labels.cluster }} is contained.
+            {{- else if lt $value 0.0 }}The split of {{ $labels.cluster }} is not known to be over.
+            {{- else }}{{ $labels.cluster }} has more than one primary.{{ end }}
           description: >-
-            Two members of {{ $labels.cluster }} accept writes, and every further write increases the data loss.
+            {{ if ge $value 2.0 -}}
+            {{ $value }} members of {{ $labels.cluster }} accept writes, and every further write increases the data loss.
+            {{- else if eq $value 1.0 -}}
+            Only one primary of {{ $labels.cluster }} accepts writes. No more writes are lost.
+            {{- else if eq $value 0.0 -}}
+            No primary of {{ $labels.cluster }} accepts writes.
+            {{- else -}}
+            Primacy or one of the primaries of {{ $labels.cluster }} does not answer, or the split has just ended.
+            {{- end }}
+            {{ range query (printf "min by (server) (primacy_instance_fenced{job=%q,cluster=%q}) == 1" $labels.job $labels.cluster) -}}
+            {{ .Labels.server }} is fenced. {{ end -}}
             {{ range query (printf "max by (sub_kind, proven) (primacy_cluster_sub_kind{verdict='multiple-primaries',cluster=%q})" $labels.cluster) -}}
             Cause: {{ if ne .Labels.proven "true" }}perhaps {{ end }}{{ .Labels.sub_kind }}. {{ end -}}
             {{ range query (printf "sort_desc(max by (server) (primacy_branch_bytes{cluster=%q}))" $labels.cluster) -}}
@@ -55,6 +133,8 @@ groups:
         expr: |
           job_cluster:primacy_cluster_diverged_bytes:min == 0
           and on (job, cluster) job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1
+          unless on (job, cluster) max by (job, cluster) (primacy_split_writable_primaries) < 2
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimariesOverlap"}
         labels:
           severity: warning
         annotations:
@@ -68,6 +148,7 @@ groups:
         expr: |
           job_cluster:primacy_cluster_diverged_bytes:min > 0
           and on (job, cluster) job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimariesDiverged"}
         labels:
           severity: warning
         annotations:
@@ -81,20 +162,30 @@ groups:
 
       # The alert of the setup that Primacy replaces, on the same series. It takes five minutes and provides less detail.
       - alert: TwoOrMorePrimaries
-        expr: job_cluster:pg_replication_primaries:count >= 2
+        expr: |
+          job_cluster:pg_replication_primaries:count >= 2
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="TwoOrMorePrimaries"}
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.cluster }} has had {{ $value }} primaries for five minutes.'
+          summary: '{{ $labels.cluster }} has had {{ if ge $value 2.0 }}{{ $value }}{{ else }}several{{ end }} primaries for five minutes.'
           description: >-
-            {{ $value }} servers of {{ $labels.cluster }} report that they are not in recovery. If MultiplePrimaries is
-            not firing as well, one of them belongs to another database system.
+            {{ if ge $value 2.0 -}}
+            {{ $value }} servers of {{ $labels.cluster }} report that they are not in recovery.
+            {{- else -}}
+            Primacy or one of the primaries of {{ $labels.cluster }} does not answer, or the split has just ended.
+            {{- end }}
+            {{ range query (printf "min by (server) (primacy_instance_fenced{job=%q,cluster=%q}) == 1" $labels.job $labels.cluster) -}}
+            {{ .Labels.server }} is fenced, and accepts no writes. {{ end -}}
+            If MultiplePrimaries is not firing as well, one of them belongs to another database system.
           runbook_url: http://primacy:9432/docs/paged#multiple-primaries
 
       # During a network partition, the isolated primary is unreachable, so any count of primaries returns to 1.
       - alert: IsolatedPrimarySuspected
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="isolated-primary-suspected"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="isolated-primary-suspected"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="IsolatedPrimarySuspected"}
         for: 15s
         labels:
           severity: critical
@@ -106,7 +197,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#isolated-primary-suspected
 
       - alert: ForeignPrimary
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="foreign-primary"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="foreign-primary"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="ForeignPrimary"}
         labels:
           severity: critical
         annotations:
@@ -117,7 +210,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#foreign-primary
 
       - alert: UnexpectedPrimary
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="unexpected-primary"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="unexpected-primary"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="UnexpectedPrimary"}
         for: 1m
         labels:
           severity: critical
@@ -137,6 +232,7 @@ groups:
             unless on (job, cluster)
             job_cluster_verdict:primacy_cluster_verdict:max{verdict="outdated-primary"} offset 7s == 1
           )
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="OutdatedPrimary"}
         labels:
           severity: critical
         annotations:
@@ -145,16 +241,24 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#outdated-primary
 
       - alert: LostCommits
-        expr: max by (job, cluster) (primacy_losses unless primacy_losses == primacy_possible_losses) > 0
+        expr: |
+          job_cluster:primacy_certain_losses:max > 0
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="LostCommits"}
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.cluster }} has lost commits.'
+          summary: >-
+            {{ $labels.cluster }} has lost commits
+            {{- with query (printf "last_over_time(job_cluster:primacy_lost_transactions:max{job=%q,cluster=%q}[1d]) > 0" $labels.job $labels.cluster) -}}
+            : at least {{ first . | value | printf "%.0f" }} {{ if eq (first . | value) 1.0 }}transaction is{{ else }}transactions are{{ end }} missing
+            {{- end }}.
           description: The command 'primacy status' shows how much is missing, the last copy and the next step.
           runbook_url: http://primacy:9432/docs/paged#lost-commits
 
       - alert: PossiblyLostCommits
-        expr: max by (job, cluster) (primacy_possible_losses) > 0
+        expr: |
+          job_cluster:primacy_possible_losses:max > 0
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PossiblyLostCommits"}
         labels:
           severity: warning
         annotations:
@@ -163,7 +267,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#lost-commits
 
       - alert: NoPrimary
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="no-primary"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="no-primary"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="NoPrimary"}
         for: 30s
         labels:
           severity: critical
@@ -173,7 +279,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#no-primary
 
       - alert: WritesBlocked
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="writes-blocked"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="writes-blocked"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="WritesBlocked"}
         for: 30s
         labels:
           severity: critical
@@ -185,7 +293,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#writes-blocked
 
       - alert: StandbyOnLosingBranch
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="standby-on-losing-branch"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="standby-on-losing-branch"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="StandbyOnLosingBranch"}
         for: 30s
         labels:
           severity: critical
@@ -197,7 +307,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#standby-on-losing-branch
 
       - alert: PrimaryUnreachable
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="primary-unreachable"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="primary-unreachable"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimaryUnreachable"}
         for: 1m
         labels:
           severity: warning
@@ -210,7 +322,9 @@ groups:
 
       # One primary among the reachable members does not rule out another one among the rest.
       - alert: Blind
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="blind"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="blind"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="Blind"}
         for: 1m
         labels:
           severity: warning
@@ -223,7 +337,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#blind
 
       - alert: ManagerDisagrees
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="manager-disagrees"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="manager-disagrees"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="ManagerDisagrees"}
         for: 1m
         labels:
           severity: warning
@@ -235,7 +351,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#manager-disagrees
 
       - alert: RouterUnavailable
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="router-unavailable"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="router-unavailable"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="RouterUnavailable"}
         for: 1m
         labels:
           severity: warning
@@ -245,7 +363,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#router-unavailable
 
       - alert: ReplicationBroken
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="replication-broken"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="replication-broken"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="ReplicationBroken"}
         for: 2m
         labels:
           severity: warning
@@ -257,7 +377,9 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#replication-broken
 
       - alert: ConfigurationFault
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="configuration-fault"} == 1
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="configuration-fault"} == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="ConfigurationFault"}
         for: 5m
         labels:
           severity: warning
@@ -270,7 +392,9 @@ groups:
 
       # Covers conditions without an alert of their own and those that flap too fast.
       - alert: NotProvenHealthy
-        expr: job_cluster_verdict:primacy_cluster_verdict:max{verdict="healthy"} == 0
+        expr: |
+          job_cluster_verdict:primacy_cluster_verdict:max{verdict="healthy"} == 0
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="NotProvenHealthy"}
         for: 15m
         labels:
           severity: warning
@@ -279,12 +403,12 @@ groups:
           description: 'Part of what is declared for {{ $labels.cluster }} has been missing for all this time.'
           runbook_url: http://primacy:9432/docs/paged#notprovenhealthy
 
-  - name: primacy-watchers
-    rules:
+      # The alerts about Primacy itself follow.
+
       # Fires if a job has lost all its instances, and through absent() if there is no instance at all.
       - alert: PrimacyIsDown
         expr: |
-          group by (job) (present_over_time(primacy_build_info[1d])) unless on (job) primacy_build_info
+          job:primacy_down:group unless on (job) primacy_build_info
           or on () absent(primacy_build_info)
         for: 1m
         labels:
@@ -294,8 +418,8 @@ groups:
             No running Primacy monitors
             {{- range printf "group by (cluster) (present_over_time(primacy_cluster_primaries{job=%q}[1d]))" $labels.job | query | sortByLabel "cluster" }} {{ .Labels.cluster }}{{ else }} any cluster{{ end }}.
           description: >-
-            Prometheus cannot scrape Primacy. A second primary would go undetected, and no other alert of Primacy can
-            fire. Start Primacy; the end of its log has the reason why it stopped.
+            Prometheus cannot scrape Primacy. A second primary would go undetected. No other alert of Primacy can
+            begin or end. Start Primacy; the end of its log has the reason why it stopped.
           runbook_url: http://primacy:9432/docs/paged#primacyisdown
 
       - alert: PrimacyWatcherIsDown
@@ -333,7 +457,9 @@ groups:
       # The metrics of a hanging instance would otherwise look healthy. Primacy computes the age when it is scraped, so it
       # does not depend on the scrape interval or on clock differences.
       - alert: PrimacyDoesNotLook
-        expr: min by (job, instance, cluster) (primacy_observation_age_seconds) > 30
+        expr: |
+          min by (job, instance, cluster) (primacy_observation_age_seconds) > 30
+          or on (job, instance, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimacyDoesNotLook"}
         labels:
           severity: critical
         annotations:
@@ -343,11 +469,13 @@ groups:
             about the cluster is outdated. Use a threshold above 30 s for clusters with a long probe interval.
           runbook_url: http://primacy:9432/docs/paged#primacydoesnotlook
 
-      # Readiness is checked every five minutes, and a superuser's short session makes one check fail.
+      # Readiness is checked every five minutes, and a superuser's short session makes one check fail. After a start, the
+      # metric is missing until the first check.
       - alert: PrimacyCannotRepair
         expr: |
-          min by (job, cluster) (primacy_repair_ready) == 0
+          min by (job, cluster) (last_over_time(primacy_repair_ready[5m])) == 0
           or max by (job, cluster) (primacy_repair_disarmed) == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimacyCannotRepair"}
         for: 30m
         labels:
           severity: warning
@@ -358,7 +486,9 @@ groups:
 
       # Primacy has already waited, 15 minutes for a hook.
       - alert: ProtectionReduced
-        expr: max by (job, cluster) (primacy_cluster_protection_reduced) == 1
+        expr: |
+          job_cluster:primacy_cluster_protection_reduced:max == 1
+          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="ProtectionReduced"}
         for: 5m
         labels:
           severity: warning
@@ -371,6 +501,7 @@ groups:
         expr: |
           max by (job, instance, receiver) (primacy_deliveries_oldest_pending_seconds) > 60
           or on (job, instance) primacy_journal_healthy == 0
+          or on (job, instance) job_cluster_alertname:primacy_alerts:kept{alertname="PrimacyCannotTell"}
         labels:
           severity: warning
         annotations:

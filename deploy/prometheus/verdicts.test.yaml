@@ -36,13 +36,8 @@ tests:
         exp_samples:
           - { labels: '{alertname="MultiplePrimaries", cluster="orders"}', value: 1 }
           - { labels: '{alertname="PrimariesDiverged", cluster="orders"}', value: 1 }
-      # The alert keeps firing for five minutes after the end, so that a flapping split-brain causes one alert.
       - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
-        eval_time: 7m
-        exp_samples:
-          - { labels: '{alertname="MultiplePrimaries", cluster="orders"}', value: 1 }
-      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
-        eval_time: 9m
+        eval_time: 3m
         exp_samples: []
     alert_rule_test:
       - eval_time: 2m15s
@@ -52,7 +47,7 @@ tests:
             exp_annotations:
               summary: orders has more than one primary.
               description: >-
-                Two members of orders accept writes, and every further write increases the data loss. Cause: perhaps
+                2 members of orders accept writes, and every further write increases the data loss. Cause: perhaps
                 returned. db2 has written 4kiB past the fork. db1 has written 2kiB past the fork. Primacy shows which
                 one to keep, if that can be determined.
               runbook_url: http://primacy:9432/docs/paged#multiple-primaries

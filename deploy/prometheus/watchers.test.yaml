@@ -35,8 +35,8 @@ tests:
             exp_annotations:
               summary: No running Primacy monitors orders stock.
               description: >-
-                Prometheus cannot scrape Primacy. A second primary would go undetected, and no other alert of Primacy
-                can fire. Start Primacy; the end of its log has the reason why it stopped.
+                Prometheus cannot scrape Primacy. A second primary would go undetected. No other alert of Primacy can
+                begin or end. Start Primacy; the end of its log has the reason why it stopped.
               runbook_url: http://primacy:9432/docs/paged#primacyisdown
 
   - name: There has never been an instance, or Prometheus does not find it
@@ -55,8 +55,8 @@ tests:
             exp_annotations:
               summary: No running Primacy monitors any cluster.
               description: >-
-                Prometheus cannot scrape Primacy. A second primary would go undetected, and no other alert of Primacy
-                can fire. Start Primacy; the end of its log has the reason why it stopped.
+                Prometheus cannot scrape Primacy. A second primary would go undetected. No other alert of Primacy can
+                begin or end. Start Primacy; the end of its log has the reason why it stopped.
               runbook_url: http://primacy:9432/docs/paged#primacyisdown
 
   - name: One of two instances goes down, next to a target of the same job that is not Primacy
