@@ -13,8 +13,9 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 data:
+  {{- $base := .Values.config.externalUrl | default "http://primacy:9432" | trimSuffix "/" }}
   {{- range $path, $file := .Files.Glob "files/dashboards/*.json" }}
   {{ base $path }}: |-
-    {{- $file | toString | nindent 4 }}
+    {{- $file | toString | replace "http://primacy:9432/" (printf "%s/" $base) | nindent 4 }}
   {{- end }}
 {{- end }}

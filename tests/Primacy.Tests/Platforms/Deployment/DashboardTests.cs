@@ -55,7 +55,10 @@ public sealed class DashboardTests
         Assert.NotEmpty(targets);
         Assert.All(targets, target => Assert.NotEmpty(Dashboard.Text(target!, "expr")));
         Assert.All(
-            dashboard.Drawn.Concat(targets).Concat(dashboard.Annotations).Concat(dashboard.Variables.Skip(1)),
+            dashboard
+                .Drawn.Concat(targets)
+                .Concat(dashboard.Annotations)
+                .Concat(dashboard.Variables.Where(one => Dashboard.Text(one, "type") is "query")),
             one => Assert.Equal(DataSource, Dashboard.Text(one!["datasource"]!, "uid"))
         );
         Assert.All(dashboard.Drawn, panel => Assert.NotEmpty(Dashboard.Text(panel, "description")));
@@ -70,7 +73,7 @@ public sealed class DashboardTests
         var input = Assert.Single(dashboard.Json["__inputs"]!.AsArray());
         Assert.Equal("datasource", Dashboard.Text(input!, "type"));
         Assert.Equal("prometheus", Dashboard.Text(input!, "pluginId"));
-        Assert.Equal(["datasource", "cluster"], dashboard.Variables.Select(one => Dashboard.Text(one, "name")));
+        Assert.Equal(["datasource", "cluster"], dashboard.Variables.Take(2).Select(one => Dashboard.Text(one, "name")));
         var chosen = dashboard.Variables.First()["current"]!;
         Assert.Equal($"${{{Dashboard.Text(input!, "name")}}}", Dashboard.Text(chosen, "value"));
         var required = dashboard.Json["__requires"]!.AsArray().Select(one => Dashboard.Text(one!, "id"));

@@ -32,6 +32,8 @@ internal sealed class PrometheusServer : IDisposable
     /// <summary>The executables available on this machine.</summary>
     public static IReadOnlyList<string> Programs { get; } = [.. Places.Where(File.Exists)];
 
+    public Uri Address => _http.BaseAddress!;
+
     /// <summary>Starts a server that stores its data in the given directory.</summary>
     public static PrometheusServer Start(string program, string configuration, string directory)
     {

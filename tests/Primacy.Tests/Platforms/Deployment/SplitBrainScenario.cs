@@ -6,7 +6,7 @@ using Xunit;
 namespace Primacy.Tests.Deployment;
 
 /// <summary>
-/// A healthy cluster that gets a second primary and then loses the first one, monitored by a real Primacy. Every
+/// A healthy cluster that gets a second primary and then fences and loses the first one, monitored by a real Primacy. Every
 /// Prometheus version on this machine scrapes it and evaluates the rules. The tests query the recorded data.
 /// </summary>
 public sealed class SplitBrainScenario : IAsyncLifetime
@@ -49,6 +49,8 @@ public sealed class SplitBrainScenario : IAsyncLifetime
 
     internal RecordingProxy? Proxy { get; private set; }
 
+    internal string HealthyPage { get; private set; } = "";
+
     /// <summary>The metrics page while there were two primaries.</summary>
     internal string SplitPage { get; private set; } = "";
 
@@ -76,7 +78,9 @@ public sealed class SplitBrainScenario : IAsyncLifetime
         await WaitForAsync("count(rate(primacy_cycles_total[10s]) > 0) == 2");
         await WaitForAsync("count(pg_up == 1) == 6");
         await WaitForAsync("count(primacy_repair_ready) == 6");
+        await WaitForAsync("count(primacy_cluster_missing_commits) == 2");
         Healthy = Now;
+        HealthyPage = await _watcher!.AnswerAsync("/metrics");
 
         await _lab.PromoteAsync(2);
         await _lab.ExecuteAsync(1, "CREATE TABLE lost AS SELECT generate_series(1, 1000) AS n");
@@ -84,7 +88,12 @@ public sealed class SplitBrainScenario : IAsyncLifetime
         await WaitForAsync("count(primacy_branch_client_commits > 0) == 4");
         await WaitForAsync("count(ALERTS{alertname='PrimariesDiverged', alertstate='firing'}) == 2");
         Split = Now;
-        SplitPage = await _watcher!.AnswerAsync("/metrics");
+        SplitPage = await _watcher.AnswerAsync("/metrics");
+
+        await _lab.ExecuteAsync(1, "ALTER SYSTEM SET synchronous_standby_names = 'primacy_fence'");
+        await _lab.ExecuteAsync(1, "ALTER SYSTEM SET default_transaction_read_only = on");
+        await _lab.ExecuteAsync(1, "SELECT pg_reload_conf()");
+        await WaitForAsync("count(count_over_time((primacy_instance_fenced == 1)[10s:1s]) >= 3) == 2");
 
         await _lab.StopAsync(1);
         await WaitForAsync("count(count_over_time(primacy_instance_failure{server='node-1'}[10s]) >= 3) == 2");

@@ -68,7 +68,7 @@ public sealed class ManualExampleTests
         File.Copy(Path.Combine(AlertRulesFile.Directory, AlertRulesFile.Name), directory[AlertRulesFile.Name]);
         await File.WriteAllTextAsync(
             directory["prometheus.yaml"],
-            Assert.Single(ManualText.Examples("guides/prometheus", "prometheus")),
+            Assert.Single(ManualText.Examples("prometheus", "prometheus")),
             TestContext.Current.CancellationToken
         );
 

@@ -29,11 +29,8 @@ sealed class AlertmanagerServer : IDisposable
 
     /// <param name="webhook">URL that Alertmanager notifies.</param>
     /// <param name="groupInterval">Time that Alertmanager waits before it notifies of a change.</param>
-    public static async Task<AlertmanagerServer> StartAsync(Uri webhook, string groupInterval = "1s")
-    {
-        var server = new AlertmanagerServer(new Uri($"http://127.0.0.1:{FreePort.Take()}/"));
-        await File.WriteAllTextAsync(
-            server._directory["alertmanager.yml"],
+    public static Task<AlertmanagerServer> StartAsync(Uri webhook, string groupInterval = "1s") =>
+        StartAsync(
             $$"""
             route:
               receiver: pager
@@ -46,6 +43,11 @@ sealed class AlertmanagerServer : IDisposable
                 webhook_configs: [{ url: "{{webhook}}", send_resolved: true }]
             """
         );
+
+    public static async Task<AlertmanagerServer> StartAsync(string configuration)
+    {
+        var server = new AlertmanagerServer(new Uri($"http://127.0.0.1:{FreePort.Take()}/"));
+        await File.WriteAllTextAsync(server._directory["alertmanager.yml"], configuration);
         await server.StartAsync();
         return server;
     }

@@ -133,7 +133,7 @@ public sealed partial class ManualTests
 
     /// <summary>Alert names are the only code words that start with a capital letter followed by lower case.</summary>
     [Theory]
-    [InlineData("guides/prometheus")]
+    [InlineData("prometheus")]
     [InlineData("guides/exporter")]
     public void AlertNames_InPage_Exist(string page) =>
         Assert.Subset(
