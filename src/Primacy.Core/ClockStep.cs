@@ -70,7 +70,6 @@ internal static class ClockStep
             Incidents = [.. state.Incidents.Select(one => Shift(one, step))],
             LastPolledAt = state.LastPolledAt + step,
             SettlingSince = state.SettlingSince + step,
-            ClientWrites = state.ClientWrites?.Shift(step),
             LastPrimary = state.LastPrimary is { } last
                 ? last with
                 {

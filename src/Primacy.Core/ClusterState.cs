@@ -29,9 +29,6 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// <summary>It is not persisted: without it, an outage is reported from the present answers alone.</summary>
     public LastPrimary? LastPrimary { get; init; }
 
-    /// <summary>It is not persisted, because the incident keeps the result.</summary>
-    public ClientWrites? ClientWrites { get; init; }
-
     /// <summary>The fences that repairs have set. They are not persisted, because the incident keeps them.</summary>
     public EquatableArray<ReportedFence> ReportedFences { get; init; }
 

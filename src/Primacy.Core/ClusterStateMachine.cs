@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Detectors;
 using Primacy.Analysis.Splits;
+using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Repair;
 using Primacy.Sites;
@@ -83,7 +84,6 @@ internal static class ClusterStateMachine
             FastPollingUntil = FastPolling.Until(state, view, now, policy),
             Fences = ObservedFence.Update(state.Fences, view),
             LastPrimary = LastPrimary.Update(state.LastPrimary, view),
-            ClientWrites = ClientWrites.Update(state.ClientWrites, state.Incidents, view),
             Incidents = ReportedFence.Apply(state.Incidents, state.ReportedFences, view),
         };
         var sites = observations.Sites is { } others
@@ -97,7 +97,7 @@ internal static class ClusterStateMachine
             state.Incidents
         );
         assessment = ObservedFence.Apply(assessment, next.Fences, view);
-        assessment = next.ClientWrites?.Apply(assessment, state.Incidents, view) ?? assessment;
+        assessment = UnusedPrimary.Apply(assessment, state.Incidents, view);
         var outage = FenceOutage.Update(state.FenceOutage, assessment, state.Incidents, view);
         if (outage != next.FenceOutage)
             next = next with { FenceOutage = outage };
@@ -154,8 +154,7 @@ internal static class ClusterStateMachine
         {
             state = state with { FastPollingUntil = now + policy.FastPollingDuration };
             events = [.. events.Select(one => one with { Incident = one.Incident.WithKept(step.View) })];
-            if (state.ClientWrites is { } writes)
-                events = [.. events.Select(one => writes.AddToResolution(one, step.View))];
+            events = [.. events.Select(one => UnusedPrimary.AddToResolution(one, step.View))];
         }
         return CurrentAdvice.AddCorrection(
             step with

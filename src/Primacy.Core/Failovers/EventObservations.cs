@@ -76,7 +76,7 @@ internal sealed record Promotion(InstanceId Instance, DateTimeOffset SeenAt, Per
                 : new Period(earliest, seen);
         var promotion = new Promotion(primary.Id, seen, time);
         if (
-            view.Evidence.CommitPause is not { } pause
+            view.Evidence.CommitPause is not { IsUnreadable: false } pause
             || history?.Switches is not [.., var fork]
             || (pause.Instance, pause.Fork) != (primary.Id, fork.At)
         )

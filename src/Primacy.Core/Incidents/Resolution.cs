@@ -42,8 +42,10 @@ internal static class Resolution
                 ? $"{title}. The alert was about {HumanReadable.List(subjects)}."
                 : $"{title}.";
         // A primary that was only cut off may have served the clients on its side, and its silence shows late.
-        var effect = resolved.Verdict.Summary.Contains(NoPrimary.NoAnswer, StringComparison.Ordinal)
-            ? "No reachable member accepted writes for at least"
+        var effect =
+            resolved.Verdict.Summary.Contains(NoPrimary.NoAnswer, StringComparison.Ordinal)
+                ? "No reachable member accepted writes for at least"
+            : WritesBlocked.SparesOpenSessions(resolved.Verdict) ? "New connections failed for at least"
             : "Writes failed for at least";
         var loss = resolved switch
         {

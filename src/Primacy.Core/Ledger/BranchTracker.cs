@@ -192,13 +192,10 @@ internal sealed record BranchTracker
         };
     }
 
-    /// <summary>
-    /// Checks a second primary for clients. The session that has promoted it may stay for a moment. Changed rows show a
-    /// client that has come and gone between two probes.
-    /// </summary>
+    /// <summary>Checks a second primary for clients. The session that has promoted it may stay for a moment.</summary>
     static bool StaysUnused(ClusterView view, Member primary, LiveBranch branch) =>
         view.Primaries.Count > 1
-        && primary is { LastKnown: { } known, State: { Clients: { } clients, ChangedRows: null or 0 } }
+        && primary is { LastKnown: { } known, State.Clients: { } clients }
         && known.SeenAt - branch.SeenAt <= ProbeGapMax
         && clients <= (known.SeenAt - known.RoleSince <= ForkDetection.UnobservedMax ? 1 : 0);
 

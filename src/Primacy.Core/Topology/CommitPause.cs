@@ -1,15 +1,15 @@
 namespace Primacy.Topology;
 
 /// <summary>
-/// The commits of clients around a promotion, from the WAL of the new primary. Only post-mortems use it. The times of
-/// commits are by the clock of the server that wrote them.
+/// The commits of clients around a promotion, from the WAL of the new primary. The times of commits are
+/// by the clock of the server that wrote them.
 /// </summary>
 /// <param name="Fork">The position of the promotion.</param>
 /// <param name="To">The position up to which the WAL was read.</param>
 /// <param name="At">The start of the last reading, by Primacy's clock.</param>
 internal sealed record CommitPause(InstanceId Instance, Lsn Fork, Lsn To, DateTimeOffset At)
 {
-    /// <summary>The time after a promotion in which its first commit is searched.</summary>
+    /// <summary>The time after a promotion in which its first commit is searched, unless an alert waits for it.</summary>
     public static TimeSpan SearchTime => TimeSpan.FromHours(1);
 
     /// <summary>The last commit that it had received as a standby; null if none was read.</summary>
@@ -20,4 +20,7 @@ internal sealed record CommitPause(InstanceId Instance, Lsn Fork, Lsn To, DateTi
 
     /// <summary>The first commit after the promotion; null if there was none up to <see cref="To"/>.</summary>
     public DateTimeOffset? FirstAfter { get; init; }
+
+    /// <summary>True if the search has ended without a result, as when the WAL was removed.</summary>
+    public bool IsUnreadable { get; init; }
 }

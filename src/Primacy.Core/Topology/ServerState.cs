@@ -76,12 +76,6 @@ internal sealed record ServerState
     /// <summary>True if new connections to a primary keep timing out, although the probe's session works.</summary>
     public bool AreLoginsTimingOut { get; init; }
 
-    /// <summary>
-    /// The rows that were changed in the databases of applications while it was the primary; null on a standby, or if
-    /// unknown. It is not stored.
-    /// </summary>
-    public long? ChangedRows { get; init; }
-
     /// <summary>Primacy's own sessions on this server, which show whether two names lead to one server.</summary>
     public ProbeSessions? Sessions { get; init; }
 

@@ -31,6 +31,17 @@ internal sealed class CommitPauseReader(
     /// <summary>Returns null if the WAL cannot be read now.</summary>
     public async Task<CommitPause?> ReadAsync(CancellationToken cancellation)
     {
+        var result = await ScanAsync(cancellation);
+        return IsDone && result?.FirstAfter is null
+            ? (result ?? new(instance, fork, fork, time.GetUtcNow())) with
+            {
+                IsUnreadable = true,
+            }
+            : result;
+    }
+
+    async Task<CommitPause?> ScanAsync(CancellationToken cancellation)
+    {
         using var deadline = new Deadline(WalEvidenceReader.Deadline, time, cancellation);
         await using var server = new ComparedServer(instance, settings, WalEvidenceReader.Deadline, time);
         var at = time.GetUtcNow();

@@ -26,7 +26,7 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
     static readonly TaskPause MissingPrivilegePause = new(TimeSpan.FromMinutes(1));
 
     /// <summary>The WAL has the times of commits, so their reading can wait for more urgent logins.</summary>
-    static readonly TaskPause CommitPausePause = new(TimeSpan.FromSeconds(5));
+    static readonly TaskPause CommitPausePause = new(TimeSpan.FromSeconds(4));
 
     readonly ThrottledBackgroundTask<CommitPause> _commitPause = new(_ => CommitPausePause, time);
     readonly Dictionary<InstanceId, ThrottledBackgroundTask<TimelineHistory>> _histories = [];
@@ -118,12 +118,13 @@ internal sealed class EvidenceCollector(WalEvidenceReader reader, Limiter routin
     }
 
     /// <summary>Reads the new WAL of a promoted primary, until a client has committed there.</summary>
-    public void FollowPromotion(ClusterView view)
+    /// <param name="isAwaited">True while an alert waits for that commit.</param>
+    public void FollowPromotion(ClusterView view, bool isAwaited)
     {
         if (
             view.Primaries is not [{ LastKnown: { RoleChanged: true, RoleSince: var since }, State: { } state } primary]
             || view.At - since < CommitPausePause.Duration
-            || view.At - since > CommitPause.SearchTime
+            || (view.At - since > CommitPause.SearchTime && !isAwaited)
             || state is { IsFenced: true } or { Usage.Free: <= 0 }
             || view.HistoryOf(primary)?.Switches is not [.., var fork]
             || _commitPause.IsPending

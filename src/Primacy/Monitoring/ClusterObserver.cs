@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Splits;
 using Primacy.Evidence;
+using Primacy.Failovers;
 using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Topology;
@@ -85,7 +86,7 @@ internal sealed class ClusterObserver(
         // Only an urgent fence waits for a comparison.
         if (cluster.Repair is RepairMode.Protect)
             _evidenceCollector.Prepare(step.View);
-        _evidenceCollector.FollowPromotion(step.View);
+        _evidenceCollector.FollowPromotion(step.View, UnusedPrimary.IsReported(step.State.Incidents));
         _evidenceCollector.Request(
             step.EvidenceRequests,
             isUrgent: step.Assessment.Headline.Severity is Severity.Critical

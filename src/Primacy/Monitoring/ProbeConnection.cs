@@ -103,8 +103,6 @@ internal sealed class ProbeConnection(
 
     RollbackCounter Rollbacks => field ??= new(ReadBrieflyAsync, time);
 
-    ChangedRowCounter ChangedRows => field ??= new(ReadOptionalAsync, time);
-
     ShutdownWatch Shutdown => field ??= new(settings, connection, ReadOptionalAsync, new(ReadOptionalAsync), time);
 
     /// <summary>True if it takes the slot of a WAL sender although the server is no longer full.</summary>
@@ -142,7 +140,6 @@ internal sealed class ProbeConnection(
         scope is ProbeScope.Everything
         || IsOlder(_detailsReadAt, DetailsAgeMax)
         || _logins.AreTimingOut != _state!.AreLoginsTimingOut
-        || ChangedRows.IsDue
         || (_areDetailsRequested && IsOlder(_detailsReadAt, _detailsTook * DetailsPauseFactor));
 
     /// <summary>Takes two round trips: the statements of the second depend on the role of the server.</summary>
@@ -160,9 +157,7 @@ internal sealed class ProbeConnection(
             count ??= CountClientsAsync();
         var usageReading = count is null ? Task.FromResult(_usage!) : CompleteUsageAsync(count, state);
         var slowReading = ReadSlowFactsAsync(state);
-        // The first answer on a connection does not wait for this count, because a fence may be due.
-        var rowsReading = _state is null ? Task.FromResult<long?>(null) : ChangedRows.ReadAsync(state);
-        await QueryQueue.WhenAllAsync(usageReading, slowReading, rowsReading);
+        await QueryQueue.WhenAllAsync(usageReading, slowReading);
         var (usage, slow) = (await usageReading, await slowReading);
         var isPausedByLimit = state.IsReplayPaused ? await ReadOptionalAsync(ProbeQuery.PausedByLimit) : null;
         var missorted = await ReadMissortedAsync(state);
@@ -183,7 +178,6 @@ internal sealed class ProbeConnection(
                     Rollbacks = rollbacks,
                 },
             AreLoginsTimingOut = _logins.AreTimingOut,
-            ChangedRows = await rowsReading,
             ReplayWait = usage.ReplayWait,
             IsPausedByLimit = isPausedByLimit is null ? null : isPausedByLimit == "true",
             Setup = state.Setup! with

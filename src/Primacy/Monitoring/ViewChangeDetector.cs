@@ -53,7 +53,6 @@ internal static class ViewChangeDetector
                     ReceiverProcess = before.ReceiverProcess,
                     Clients = before.Clients,
                     Usage = before.Usage,
-                    ChangedRows = before.ChangedRows,
                     Sessions = before.Sessions,
                     Setup = before.Setup,
                     ClockOffset = before.ClockOffset,

@@ -165,7 +165,6 @@ internal static partial class StoredMapper
 
     [MapperIgnoreTarget(nameof(ServerState.Sessions))]
     [MapperIgnoreTarget(nameof(ServerState.Setup))]
-    [MapperIgnoreTarget(nameof(ServerState.ChangedRows))]
     [MapperIgnoreTarget(nameof(ServerState.IsFenceChosen))]
     [MapperIgnoreTarget(nameof(ServerState.ReceiverProcess))]
     private static partial ServerState ToState(StoredServerState stored);

@@ -17,7 +17,8 @@ internal sealed record StoredCommitPause(
     DateTimeOffset At,
     DateTimeOffset? LastBefore = null,
     bool WasSteady = false,
-    DateTimeOffset? FirstAfter = null
+    DateTimeOffset? FirstAfter = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsUnreadable = false
 );
 
 internal sealed record StoredManagerReport

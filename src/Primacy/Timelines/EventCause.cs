@@ -52,7 +52,9 @@ internal static class EventCause
 
     static string DescribeOutage(Incident outage, IEnumerable<IncidentEvent> events)
     {
-        var best = ListStates(outage, events).OrderBy(one => NoPrimary.HasCause(one.Verdict)).Last();
+        // The last state of an alert may be from after the outage, or from a time when Primacy could not tell.
+        var states = ListStates(outage, events).ToList();
+        var best = states.LastOrDefault(one => NoPrimary.HasCause(one.Verdict), states[0]);
         return $"As seen at {best.At.UtcDateTime:HH:mm:ss} UTC: {FindingOf(best.Verdict)}";
     }
 

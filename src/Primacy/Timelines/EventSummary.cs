@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Kubernetes;
@@ -26,7 +27,7 @@ internal static class EventSummary
             return [];
         SummaryLine[] lines =
         [
-            new("Writes failed", DescribeOutage(outage, now)),
+            new("Writes failed", DescribeOutage(outage, now) + DescribeOpenSessions(group)),
             .. EventCause.Describe(group, events).Select(cause => new SummaryLine("Cause", cause)),
             .. group.Failovers.TakeLast(IncidentsMax).Select(one => DescribeFailover(one, group, observed)),
             .. group.Splits.TakeLast(IncidentsMax).Select(split => DescribeSplit(split, now)),
@@ -67,6 +68,13 @@ internal static class EventSummary
             _ => $"For at least {total}, {Period(from, until)}. Clients may have been unable to write for longer.",
         };
     }
+
+    static string DescribeOpenSessions(IncidentGroup group) =>
+        !group.Failovers.Any()
+        && group.Outages.Any()
+        && group.Outages.All(one => WritesBlocked.SparesOpenSessions(one.Verdict))
+            ? " That concerns new connections: open sessions may have kept writing."
+            : "";
 
     static SummaryLine DescribeFailover(Incident failover, IncidentGroup group, EventObservations observed)
     {
@@ -110,7 +118,8 @@ internal static class EventSummary
             .Take(IncidentsMax)
             .Select(gap => new SummaryLine(
                 "Not watched",
-                $"Primacy was not watching for up to {Duration(gap.Length)}, {Period(gap.From, gap.Until)}."
+                $"Primacy was not watching for up to {Duration(gap.Length)}, {Period(gap.From, gap.Until)}, "
+                    + "or could not store what it saw."
             ));
     }
 

@@ -14,14 +14,17 @@ public sealed class OutageMessagesTests
     const string Rejoined = "a standby of=b tl=2 lsn=0/5000 started=9m";
 
     static readonly string[] Crash = ["a refused", "b standby tl=1 lsn=0/5000", "c standby tl=1 lsn=0/5000"];
-    static readonly string[] Switchover = [$"{NewPrimary} rows=0", Follower, $"{Rejoined} clients=3"];
+    static readonly string[] Switchover = [NewPrimary, Follower, $"{Rejoined} clients=3"];
 
     readonly PollingSequence _polls = new("a,b,c");
     readonly List<IncidentEvent> _sent = [];
     Assessment? _assessment;
-    int _rows;
+    DateTimeOffset? _lastCommit;
+    DateTimeOffset? _firstCommit;
+    bool _wasSteady;
+    bool _isReadable = true;
 
-    public OutageMessagesTests() => Pass(5, "a primary tl=1 lsn=0/5000 rows=0", "b standby of=a", "c standby of=a");
+    public OutageMessagesTests() => Pass(5, "a primary tl=1 lsn=0/5000", "b standby of=a", "c standby of=a");
 
     string Sent => string.Join(", ", _sent.Select(one => $"{one.Kind} {one.Incident.Code}"));
 
@@ -64,7 +67,8 @@ public sealed class OutageMessagesTests
         Pass(600, $"{Rejoined} clients=7");
         Assert.Equal("Fired WritesBlocked", Sent);
 
-        Pass(6, $"{NewPrimary} rows=1");
+        Commit();
+        Pass(6);
         Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
         Assert.Equal(VerdictCode.Healthy, _assessment.Headline.Code);
     }
@@ -74,7 +78,7 @@ public sealed class OutageMessagesTests
     {
         Write(70);
         Pass(31, Crash);
-        Pass(25, $"{NewPrimary} rows=0", Follower);
+        Pass(25, NewPrimary, Follower);
 
         Assert.Equal("Fired NoPrimary, Resolved NoPrimary, Fired WritesBlocked", Sent);
         Assert.StartsWith(
@@ -84,7 +88,8 @@ public sealed class OutageMessagesTests
         );
 
         Pass(300, Rejoined);
-        Pass(60, $"{NewPrimary} rows=9");
+        Commit();
+        Pass(60);
         Assert.Equal("Fired NoPrimary, Resolved NoPrimary, Fired WritesBlocked, Resolved WritesBlocked", Sent);
     }
 
@@ -93,10 +98,11 @@ public sealed class OutageMessagesTests
     {
         Write(70);
         Pass(31, "a timed-out", Crash[1], Crash[2]);
-        Pass(360, $"{NewPrimary} rows=0", Follower);
+        Pass(360, NewPrimary, Follower);
         Assert.Contains(_sent, one => one.Incident.Verdict.Summary.StartsWith(Unused, StringComparison.Ordinal));
 
-        Pass(60, $"{NewPrimary} rows=9");
+        Commit();
+        Pass(60);
         Pass(200, Rejoined);
         Assert.True(_sent.Count <= 6, Sent);
         Assert.Empty(_polls.State.Incidents);
@@ -104,7 +110,7 @@ public sealed class OutageMessagesTests
 
     [Theory]
     [InlineData(0, 600)]
-    [InlineData(40, 0)]
+    [InlineData(5, 0)]
     [InlineData(600, 20)]
     public void Switchover_OfAnIdleClusterOrAfterABatch_SendsNothing(int busySeconds, int idleSeconds)
     {
@@ -117,16 +123,32 @@ public sealed class OutageMessagesTests
     }
 
     [Theory]
-    [InlineData("rows=1")]
-    [InlineData("")]
-    public void Switchover_WithOneLateCommitOrWithoutACount_SendsNothing(string count)
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Switchover_WithOneLateCommitOrUnreadableWal_SendsNothing(bool isReadable)
     {
         Write(70);
         Pass(30, Switchover);
         Assert.Equal(VerdictCode.Healthy, _assessment!.Headline.Code);
 
-        Pass(300, $"{NewPrimary} {count}");
+        (_firstCommit, _isReadable) = (isReadable ? _polls.Now : null, isReadable);
+        Pass(300);
         Assert.Equal("", Sent);
+    }
+
+    [Theory]
+    [InlineData("0/5000", "")]
+    [InlineData("0/9000", "Fired WritesBlocked")]
+    public void Failover_SomeTimeAfterTheLastReplicatedCommit_AlertsIfTheStandbyWasBehind(string end, string sent)
+    {
+        Write(70);
+        Pass(30, $"a primary tl=1 lsn={end}");
+        Pass(60, "a refused", NewPrimary, Follower);
+
+        Assert.Equal(
+            sent,
+            string.Concat(Sent.Split(", ").Where(one => one.EndsWith("Blocked", StringComparison.Ordinal)))
+        );
     }
 
     [Fact]
@@ -139,21 +161,32 @@ public sealed class OutageMessagesTests
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void UnusedPrimary_IsCountedOnANewConnection_ResolvesOnlyWithNewRows(bool isRestarted)
+    [InlineData(15)]
+    [InlineData(60)]
+    public void UnusedPrimary_OutlastsARestartOfPrimacy(int seconds)
+    {
+        Write(70);
+        Pass(seconds, Switchover);
+        Restart();
+        Pass(60);
+        Assert.Equal("Fired WritesBlocked", Sent);
+
+        Commit();
+        Pass(6);
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void UnusedPrimary_ThatGetsClientsWhilePrimacyIsDown_EndsWithTheirFirstCommit()
     {
         Write(70);
         Pass(60, Switchover);
-        if (isRestarted)
-            _polls.State = new(_polls.State.LastKnown, _polls.State.Incidents);
+        Commit();
+        Restart();
+        Pass(6);
 
-        Pass(10, NewPrimary);
-        Pass(60, $"{NewPrimary} rows=12");
-        Assert.Equal("Fired WritesBlocked", Sent);
-
-        Pass(6, $"{NewPrimary} rows=13");
         Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+        Assert.Equal(_firstCommit, _sent[1].Incident.LastSeen);
     }
 
     [Fact]
@@ -186,54 +219,53 @@ public sealed class OutageMessagesTests
     {
         Write(70);
         Pass(60, Switchover);
-        Pass(20, $"{NewPrimary} rows=0 logins=timeout");
+        Pass(20, $"{NewPrimary} logins=timeout");
 
         Assert.Equal("Fired WritesBlocked, Changed WritesBlocked", Sent);
         Assert.True(VerdictEscalation.IsWorse(_sent[0].Incident.Verdict, _sent[1].Incident.Verdict));
         Assert.False(VerdictEscalation.IsWorse(_sent[1].Incident.Verdict, _sent[0].Incident.Verdict));
     }
 
-    [Theory]
-    [InlineData(-3600)]
-    [InlineData(3600)]
-    public void StepOfTheClock_BeforeASwitchoverWhoseClientsStay_HidesNoOutage(int seconds)
-    {
-        Write(70);
-        _polls.StepClock(TimeSpan.FromSeconds(seconds), isMeasured: true);
-        Write(10);
-        Pass(52, Switchover);
-
-        Assert.Equal("Fired WritesBlocked", Sent);
-    }
-
-    [Theory]
-    [InlineData(-3600)]
-    [InlineData(3600)]
-    public void StepOfTheClock_DuringASwitchover_LeavesClientsTheirTime(int seconds)
-    {
-        Write(70);
-        Pass(2, Switchover);
-        _polls.StepClock(TimeSpan.FromSeconds(seconds), isMeasured: true);
-        Pass(28);
-        Pass(60, $"{NewPrimary} rows=1");
-
-        Assert.Equal("", Sent);
-    }
-
-    /// <summary>Lets clients write on a, whose rows are counted every five seconds.</summary>
+    /// <summary>Lets clients write on a.</summary>
     void Write(int seconds)
     {
-        for (var count = 0; count < seconds / 5; count++)
-            Pass(5, $"a primary tl=1 rows={++_rows}");
+        Pass(seconds);
+        (_lastCommit, _wasSteady) = (seconds > 0 ? _polls.Now : null, seconds >= 10);
+    }
+
+    /// <summary>Lets a client commit on b.</summary>
+    void Commit() => _firstCommit = _polls.Now;
+
+    /// <summary>The service needs some seconds to read the WAL again.</summary>
+    void Restart()
+    {
+        (_polls.State, _polls.CommitPause) = (new(_polls.State.LastKnown, _polls.State.Incidents), null);
+        for (var end = _polls.Now.AddSeconds(4); _polls.Now < end; )
+            Look([]);
     }
 
     void Pass(double seconds, params string[] changes)
     {
+        if (changes.Contains(NewPrimary))
+            changes = [.. changes, "lineage b tl=2 from=1@0/5000"];
         for (var end = _polls.Now.AddSeconds(seconds); _polls.Now < end; changes = [])
         {
-            var step = _polls.Look(changes);
-            _assessment = step.Assessment;
-            _sent.AddRange(step.Events.Where(one => one.IsNotified));
+            if (Look(changes).View.Primaries is [{ Id.Name: "b" } primary])
+                _polls.CommitPause = new(primary.Id, new(0x5000), primary.State!.Lsn, _polls.Now)
+                {
+                    LastBefore = _lastCommit,
+                    WasSteady = _wasSteady,
+                    FirstAfter = _firstCommit,
+                    IsUnreadable = !_isReadable,
+                };
         }
+    }
+
+    ClusterStep Look(string[] changes)
+    {
+        var step = _polls.Look(changes);
+        _assessment = step.Assessment;
+        _sent.AddRange(step.Events.Where(one => one.IsNotified));
+        return step;
     }
 }

@@ -24,8 +24,6 @@ public sealed class FalsePromotionTests
     [InlineData("1", "0", false)]
     [InlineData("2", "0", true)]
     [InlineData("0", "1", true)]
-    [InlineData("0", "0 rows=0", false)]
-    [InlineData("0", "0 rows=4", true)]
     [InlineData("?", "?", true)]
     public void Loss_WithoutACommitRecord_IsCriticalOnlyAfterAClient(string atFirst, string later, bool isCritical)
     {

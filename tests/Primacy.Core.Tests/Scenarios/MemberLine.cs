@@ -148,9 +148,6 @@ sealed record MemberLine
     /// <summary>The process ID of its WAL receiver; "receiver=".</summary>
     public int? Receiver { get; init; }
 
-    /// <summary>The rows that clients have changed on a primary; "rows=".</summary>
-    public long? ChangedRows { get; init; }
-
     /// <summary>True if new connections get no response; "logins=timeout".</summary>
     public bool AreLoginsTimingOut { get; init; }
 
@@ -209,7 +206,6 @@ sealed record MemberLine
         {
             "free" => this with { Free = int.Parse(value, CultureInfo.InvariantCulture) },
             "disk" => this with { IsDiskFull = value is "full" },
-            "rows" => this with { ChangedRows = long.Parse(value, CultureInfo.InvariantCulture) },
             "logins" => this with { AreLoginsTimingOut = value is "timeout" },
             "waiting" => this with { Waiting = int.Parse(value, CultureInfo.InvariantCulture) },
             "waited" => this with { Waited = ScenarioDuration.Parse(value) },

@@ -24,6 +24,9 @@ sealed class PollingSequence(string instances)
 
     public ClusterState State { get; set; } = ClusterState.Initial;
 
+    /// <summary>The result of reading a new primary's WAL.</summary>
+    public CommitPause? CommitPause { get; set; }
+
     /// <param name="isMeasured">False for a step while Primacy is down.</param>
     public void StepClock(TimeSpan step, bool isMeasured) =>
         (Now, _clockStep) = (Now + step, isMeasured ? step : TimeSpan.Zero);
@@ -38,7 +41,10 @@ sealed class PollingSequence(string instances)
             _cluster.Apply(MemberLine.Parse(line));
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
-        var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now)) { ClockStep = _clockStep };
+        var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now) with { CommitPause = CommitPause })
+        {
+            ClockStep = _clockStep,
+        };
         _clockStep = TimeSpan.Zero;
         var policy = _settings.Policy with
         {

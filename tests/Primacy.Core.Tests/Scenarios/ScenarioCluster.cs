@@ -112,7 +112,6 @@ static class ObservationBuilder
             Version = line.Major * 10_000 + 4,
             Address = line.Address,
             Clients = line.Clients,
-            ChangedRows = line.ChangedRows,
             AreLoginsTimingOut = line.AreLoginsTimingOut,
             Managers = line.HasPatroni ? HaManagers.Patroni : HaManagers.None,
             HasArchive = line.HasArchive,

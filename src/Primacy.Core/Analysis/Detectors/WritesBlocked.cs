@@ -17,7 +17,8 @@ internal static class WritesBlocked
             // Connections are counted every few seconds.
             FiresAfter = TimeSpan.FromSeconds(15),
             Title = VerdictTitles.Fixed("writes-blocked"),
-            NextStep = _ => "Follow the advice in the summary; clients cannot write until then.",
+            NextStep = verdict =>
+                $"Follow the advice in the summary; {(SparesOpenSessions(verdict) ? "new " : "")}clients cannot write until then.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
@@ -80,6 +81,11 @@ internal static class WritesBlocked
     internal static bool IsUnused(Verdict verdict) =>
         verdict is { Code: VerdictCode.WritesBlocked, Subjects: [var primary] }
         && verdict.Summary.StartsWith(Unused(primary), StringComparison.Ordinal);
+
+    /// <summary>Checks for an outage of new connections only.</summary>
+    internal static bool SparesOpenSessions(Verdict verdict) =>
+        verdict.Code is VerdictCode.WritesBlocked
+        && verdict.Summary.StartsWith(CannotConnect, StringComparison.Ordinal);
 
     static string Unused(InstanceId primary) => $"No client has committed on {primary} since it became the primary";
 
@@ -148,13 +154,13 @@ internal static class WritesBlocked
     static EvidenceItem? DescribeFullServer(InstanceId primary, ConnectionUsage usage) =>
         usage.Free > 0
             ? null
-            : new(primary, $"Clients cannot connect to {primary}: all its connections are in use. {FreeConnections}");
+            : new(primary, $"{CannotConnect} to {primary}: all its connections are in use. {FreeConnections}");
 
     static EvidenceItem? DescribeTimeouts(Member primary) =>
         primary.State!.AreLoginsTimingOut
             ? new(
                 primary.Id,
-                $"Clients cannot connect to {primary.Id}: new logins keep timing out, although open sessions work. "
+                $"{CannotConnect} to {primary.Id}: new logins keep timing out, although open sessions work. "
                     + "Check whether its postmaster hangs, its host is overloaded, or a firewall drops new "
                     + "connections. An HA manager may not notice this."
             )
@@ -171,8 +177,10 @@ internal static class WritesBlocked
             : view.Members.Count > 1 ? ", the only member that is not a standby"
             : "";
         var remedy = failure is ProbeFailure.TooManyClients ? $" {FreeConnections}" : "";
-        return new(member.Id, $"Clients cannot connect to {member.Id}{role}: it {member.NoAnswerReason}.{remedy}");
+        return new(member.Id, $"{CannotConnect} to {member.Id}{role}: it {member.NoAnswerReason}.{remedy}");
     }
+
+    const string CannotConnect = "Clients cannot connect";
 
     const string FreeConnections = "End idle sessions, use a connection pooler, or raise max_connections.";
 }

@@ -1,13 +1,14 @@
 using Microsoft.Extensions.Time.Testing;
 using Npgsql;
+using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Peers;
-using Primacy.Topology;
+using Primacy.Tests.Repair;
 using Xunit;
 
 namespace Primacy.Tests.Monitoring;
 
-/// <summary>The facts by which a probe shows that clients cannot write to a primary with the right role.</summary>
+/// <summary>Outages in which the primary has the right role.</summary>
 public sealed class ClientOutageTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -43,34 +44,28 @@ public sealed class ClientOutageTests
     }
 
     [Fact]
-    public async Task Probe_NewPrimary_CountsOnlyTheRowsOfItsClients()
+    public async Task Switchover_WhoseClientsStay_IsReportedThroughAnalyzeAndARestart_UntilOneCommits()
     {
-        const string Updates = "SELECT tup_updated::text FROM pg_stat_database WHERE datname = current_database()";
-        await using var servers = await ProbeLab.StartAsync(instances: 2);
-        Assert.SkipWhen((await servers.Probe(1).ObserveStateAsync()).Version < 150000, "needs PostgreSQL 15");
-        await servers.RunAsync(1, "CREATE TABLE orders (id serial); INSERT INTO orders DEFAULT VALUES");
-        await servers.CaughtUpAsync(2);
-        var time = new FakeTimeProvider();
-        await using var probe = ProbeExtensions.Of(servers.Settings(2), time: time);
-        await probe.ObserveStateAsync();
-        Assert.Null((await ObserveAsync(1)).ChangedRows);
+        await using var lab = await LabCluster.StartAsync(
+            new LabOptions { Name = LabFixture.UniqueName(), Instances = 2 },
+            cancellationToken: Cancellation
+        );
+        await lab.ExecuteAsync(1, "CREATE TABLE orders (id serial)");
+        await lab.ExecuteAsync(1, "CHECKPOINT");
+        await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: off");
+        await lab.ExecuteAsync(
+            1,
+            "DO $$ BEGIN FOR n IN 1..200 LOOP INSERT INTO orders DEFAULT VALUES; COMMIT; END LOOP; END $$"
+        );
+        await lab.StopAsync(1, Cancellation);
+        await lab.PromoteAsync(2, Cancellation);
+        await Eventually.Holds(() => service.Primaries is ["node-2"], "the promotion is seen");
+        await lab.ExecuteAsync(2, "ANALYZE");
+        await service.RestartAsync();
 
-        await servers.Lab.PromoteAsync(2, Cancellation);
-        Assert.Equal(0, (await ObserveAsync(1)).ChangedRows);
-        // The gap in sequences writes to this catalog.
-        await servers.RunAsync(2, "BEGIN; UPDATE pg_sequence SET seqcache = 9; ROLLBACK");
-        await servers.RunAsync(2, "CHECKPOINT");
-        await Eventually.Holds(async () => await servers.QueryAsync(2, Updates) is not "0", "the update is counted");
-        Assert.Equal(0, (await ObserveAsync(1)).ChangedRows);
-        Assert.Equal(0, (await ObserveAsync(60)).ChangedRows);
+        await service.NotifiedAsync("No client has committed on node-2");
 
-        await servers.RunAsync(2, "UPDATE orders SET id = id + 1");
-        await Eventually.Holds(async () => (await ObserveAsync(1)).ChangedRows is 1, "the client's row is counted");
-
-        Task<ServerState> ObserveAsync(int seconds)
-        {
-            time.Advance(TimeSpan.FromSeconds(seconds));
-            return probe.ObserveStateAsync();
-        }
+        await lab.ExecuteAsync(2, "INSERT INTO orders DEFAULT VALUES");
+        await service.NotifiedAsync("node-2 accepts writes. Writes failed for at least");
     }
 }
