@@ -67,6 +67,9 @@ internal static class UnusedPrimary
         )
             return change;
         var incident = change.Incident;
+        // Without a primary to name, the message says that Primacy cannot confirm the end.
+        if (WritesBlocked.IsUnused(incident.Verdict) && view.Evidence.CommitPause is { IsUnreadable: true })
+            return change with { Incident = incident with { Kept = null } };
         if (WritesBlocked.IsUnused(incident.Verdict) && promotion.FirstCommit is { } first && first < incident.LastSeen)
             return change with
             {

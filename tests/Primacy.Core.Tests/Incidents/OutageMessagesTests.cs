@@ -190,6 +190,18 @@ public sealed class OutageMessagesTests
     }
 
     [Fact]
+    public void UnusedPrimary_WhoseWalIsGoneAfterARestart_EndsWithoutClaimingThatWritesWork()
+    {
+        Write(70);
+        Pass(60, Switchover);
+        Restart();
+        _isReadable = false;
+        Pass(6);
+
+        Assert.True(Resolution.IsInconclusive(_sent[^1].Incident));
+    }
+
+    [Fact]
     public void Outage_WhoseCauseKeepsChanging_IsUpdatedWithItsFirstCause_AndShowsTheNewest()
     {
         Pass(15, Crash);

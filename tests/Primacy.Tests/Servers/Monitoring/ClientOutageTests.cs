@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Time.Testing;
 using Npgsql;
-using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Peers;
+using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Repair;
 using Xunit;
 
@@ -46,26 +46,24 @@ public sealed class ClientOutageTests
     [Fact]
     public async Task Switchover_WhoseClientsStay_IsReportedThroughAnalyzeAndARestart_UntilOneCommits()
     {
-        await using var lab = await LabCluster.StartAsync(
-            new LabOptions { Name = LabFixture.UniqueName(), Instances = 2 },
-            cancellationToken: Cancellation
-        );
-        await lab.ExecuteAsync(1, "CREATE TABLE orders (id serial)");
-        await lab.ExecuteAsync(1, "CHECKPOINT");
+        await using var lab = await RejoinedServer.StartLabAsync();
+        await lab.ExecuteAsync(1, "CREATE TABLE orders (id serial)", Cancellation);
+        await lab.ExecuteAsync(1, "CHECKPOINT", Cancellation);
         await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: off");
         await lab.ExecuteAsync(
             1,
-            "DO $$ BEGIN FOR n IN 1..200 LOOP INSERT INTO orders DEFAULT VALUES; COMMIT; END LOOP; END $$"
+            "DO $$ BEGIN FOR n IN 1..200 LOOP INSERT INTO orders DEFAULT VALUES; COMMIT; END LOOP; END $$",
+            Cancellation
         );
         await lab.StopAsync(1, Cancellation);
         await lab.PromoteAsync(2, Cancellation);
         await Eventually.Holds(() => service.Primaries is ["node-2"], "the promotion is seen");
-        await lab.ExecuteAsync(2, "ANALYZE");
+        await lab.ExecuteAsync(2, "ANALYZE", Cancellation);
         await service.RestartAsync();
 
         await service.NotifiedAsync("No client has committed on node-2");
 
-        await lab.ExecuteAsync(2, "INSERT INTO orders DEFAULT VALUES");
+        await lab.ExecuteAsync(2, "INSERT INTO orders DEFAULT VALUES", Cancellation);
         await service.NotifiedAsync("node-2 accepts writes. Writes failed for at least");
     }
 }
