@@ -49,9 +49,9 @@ tests:
       - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="no-primary"}
         values: 1x2 stale
     promql_expr_test:
-      - expr: count(ALERTS{alertname="NoPrimary",alertstate="firing"})
+      - expr: count(ALERTS{alertname=~"NoPrimary|PrimacyWatcherIsDown",alertstate="firing"})
         eval_time: 26h
-        exp_samples: [{ labels: "{}", value: 1 }]
+        exp_samples: [{ labels: "{}", value: 2 }]
 
   - name: The alerts of a removed cluster end after ten minutes, and one that was pending never fires
     interval: 1m
@@ -125,6 +125,68 @@ tests:
                 MultiplePrimaries is not firing as well, one of them belongs to another database system.
               runbook_url: http://primacy:9432/docs/paged#multiple-primaries
       - eval_time: 7m
+        alertname: MultiplePrimaries
+        exp_alerts:
+          - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: multiple-primaries }
+            exp_annotations:
+              summary: The split of orders is not known to be over.
+              description: >-
+                Primacy or one of the primaries of orders does not answer, or the split has just ended. Primacy shows
+                which one to keep, if that can be determined.
+              runbook_url: http://primacy:9432/docs/paged#multiple-primaries
+
+  - name: A blind instance does not end the alert of one that misses a scrape, but does when that stays down
+    interval: 1m
+    input_series:
+      - series: up{job="primacy",instance="w1"}
+        values: 1x2 0x20
+      - series: primacy_build_info{job="primacy",instance="w1"}
+        values: 1x2 stale
+      - series: primacy_cluster_primaries{job="primacy",instance="w1",cluster="orders"}
+        values: 1x2 stale
+      - series: primacy_losses{job="primacy",instance="w1",cluster="orders"}
+        values: 1x2 stale
+      - series: primacy_build_info{job="primacy",instance="w2"}
+        values: 1x23
+      - series: primacy_cluster_primaries{job="primacy",instance="w2",cluster="orders"}
+        values: 0x23
+      - series: primacy_losses{job="primacy",instance="w2",cluster="orders"}
+        values: 0x23
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="LostCommits"})
+        eval_time: 5m
+        exp_samples: [{ labels: "{}", value: 1 }]
+      - { expr: 'ALERTS{alertname="LostCommits"}', eval_time: 14m, exp_samples: [] }
+
+  - name: A dead instance of other clusters does not keep the alerts of a removed one
+    interval: 1m
+    input_series:
+      - series: up{job="primacy",instance="w1"}
+        values: 1 0x20
+      - series: primacy_build_info{job="primacy",instance="w1"}
+        values: 1 stale
+      - series: primacy_build_info{job="primacy",instance="w2"}
+        values: 1x20
+      - series: primacy_cluster_primaries{job="primacy",instance="w2",cluster="orders"}
+        values: 1x2 stale
+      - series: primacy_losses{job="primacy",instance="w2",cluster="orders"}
+        values: 1x2 stale
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="LostCommits"}', eval_time: 14m, exp_samples: [] }
+
+  - name: The outdated verdict of a cluster that is no longer checked does not claim that two members accept writes
+    interval: 1m
+    input_series:
+      - series: primacy_cluster_primaries{job="primacy",instance="w1",cluster="orders"}
+        values: 2x3
+      - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="multiple-primaries"}
+        values: 1x3
+      - series: primacy_split_writable_primaries{job="primacy",instance="w1",cluster="orders"}
+        values: 1 1 stale
+      - series: primacy_cluster_status{job="primacy",instance="w1",cluster="orders",state="unknown"}
+        values: _ _ 3 3
+    alert_rule_test:
+      - eval_time: 3m
         alertname: MultiplePrimaries
         exp_alerts:
           - exp_labels: { severity: critical, job: primacy, cluster: orders, verdict: multiple-primaries }

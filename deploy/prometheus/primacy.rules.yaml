@@ -8,13 +8,15 @@ groups:
   # in order.
   - name: primacy-clusters
     rules:
-      # The clusters on which a Primacy reports. This comes first: see job_cluster_alertname:primacy_alerts:kept.
+      # The clusters on which a Primacy reports. An instance that has just gone down may have seen more than the others,
+      # so they count only ten minutes later. This comes first: see job_cluster_alertname:primacy_alerts:kept.
       - record: job_cluster:primacy_cluster_reported:group
         expr: |
           group by (job, cluster) (
             primacy_cluster_primaries
             unless on (job, instance, cluster) primacy_cluster_status{state=~"starting|unknown"}
           )
+          unless on (job, cluster) (present_over_time(primacy_cluster_primaries[10m]) and on (job, instance) up == 0)
 
       - record: job_cluster_verdict:primacy_cluster_verdict:max
         expr: max by (job, cluster, verdict) (primacy_cluster_verdict)
@@ -60,17 +62,23 @@ groups:
           group by (job, instance) (primacy_build_info)
           or job_instance:primacy_targets:group and on (job, instance) up
 
-      # A pod that is down may not be a target at all. A job without any target counts as down for a day.
+      # The clusters of each instance. One that is down keeps those that it had.
+      - record: job_instance_cluster:primacy_clusters:group
+        expr: |
+          group by (job, instance, cluster) (primacy_cluster_primaries)
+          or job_instance_cluster:primacy_clusters:group and on (job, instance) up == 0
+
+      # The jobs without a running Primacy. A pod that is down may not be a target at all, which counts for a day.
       - record: job:primacy_down:group
         expr: |
-          group by (job) (job_instance:primacy_targets:group unless on (job, instance) primacy_build_info)
-          or group by (job) (present_over_time(primacy_build_info[1d])) unless on (job) primacy_build_info
+          group by (job) (job_instance:primacy_targets:group or present_over_time(primacy_build_info[1d]))
+          unless on (job) primacy_build_info
 
       # The firing alerts whose end is not proven. Each alert continues with its series here, so that a missing series
       # never resolves it. The four parts are:
       # 1. Primacy's own alert is still open, as when a member does not answer or a split comes and goes.
       # 2. The same for the further alerts about a split.
-      # 3. No Primacy reports on the cluster. If all instances have run without it for ten minutes, it was removed.
+      # 3. No Primacy reports on the cluster. If its instances have run without it for ten minutes, it was removed.
       #    A scrape may end between two rules, so the cluster has to be there both before and after the recordings above.
       # 4. The alert is about an instance of Primacy that cannot be scraped.
       - record: job_cluster_alertname:primacy_alerts:kept
@@ -83,10 +91,13 @@ groups:
             or
             (
               ALERTS{alertstate="firing",cluster!=""} and on (job) present_over_time(job:primacy_down:group[10m])
-              or ALERTS{alertstate="firing"} and on (job, cluster) present_over_time(primacy_cluster_primaries[10m])
+              or
+              ALERTS{alertstate="firing"}
+              and on (job, cluster) present_over_time(job_instance_cluster:primacy_clusters:group[10m])
             )
             unless on (job, cluster) (
               job_cluster:primacy_cluster_reported:group and on (job, cluster) primacy_cluster_primaries
+              unless on (job, cluster) (present_over_time(primacy_cluster_primaries[10m]) and on (job, instance) up == 0)
             )
             or
             ALERTS{alertstate="firing",cluster=""} and on (job, instance) job_instance:primacy_targets:group
@@ -101,6 +112,7 @@ groups:
           (job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1)
           * on (job, cluster) group_left () max by (job, cluster) (primacy_split_writable_primaries)
           or on (job, cluster) 2 * (job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1)
+          unless on (job, cluster) primacy_cluster_status{state="unknown"}
           or on (job, cluster) -job_cluster_alertname:primacy_alerts:kept{alertname="MultiplePrimaries"}
         labels:
           severity: critical
@@ -408,7 +420,7 @@ groups:
       # Fires if a job has lost all its instances, and through absent() if there is no instance at all.
       - alert: PrimacyIsDown
         expr: |
-          job:primacy_down:group unless on (job) primacy_build_info
+          job:primacy_down:group
           or on () absent(primacy_build_info)
         for: 1m
         labels:
@@ -425,7 +437,7 @@ groups:
       - alert: PrimacyWatcherIsDown
         expr: |
           up == 0
-          and on (job, instance) present_over_time(primacy_build_info[1d])
+          and on (job, instance) job_instance:primacy_targets:group
           and on (job) primacy_build_info
         for: 1m
         labels:
@@ -434,7 +446,7 @@ groups:
           summary: 'The Primacy instance {{ $labels.instance }} is unreachable; others of the job {{ $labels.job }} are running.'
           description: >-
             It monitored
-            {{- range printf "group by (cluster) (present_over_time(primacy_cluster_primaries{job=%q,instance=%q}[1d]))" $labels.job $labels.instance | query | sortByLabel "cluster" }} {{ .Labels.cluster }}{{ end }}.
+            {{- range printf "group by (cluster) (job_instance_cluster:primacy_clusters:group{job=%q,instance=%q})" $labels.job $labels.instance | query | sortByLabel "cluster" }} {{ .Labels.cluster }}{{ end }}.
             Its own notifications are not sent either.
           runbook_url: http://primacy:9432/docs/paged#primacywatcherisdown
 
@@ -463,9 +475,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.cluster }} was last probed {{ $value | humanizeDuration }} ago.'
+          summary: >-
+            {{ $labels.cluster }} was last probed {{ if gt $value 1.0 }}{{ $value | humanizeDuration }}{{ else }}some time{{ end }} ago.
           description: >-
-            The Primacy instance {{ $labels.instance }} responds but no longer probes {{ $labels.cluster }}, so its data
+            The Primacy instance {{ $labels.instance }} {{ if gt $value 1.0 }}responds but {{ end }}no longer probes {{ $labels.cluster }}, so its data
             about the cluster is outdated. Use a threshold above 30 s for clusters with a long probe interval.
           runbook_url: http://primacy:9432/docs/paged#primacydoesnotlook
 

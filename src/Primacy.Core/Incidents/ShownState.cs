@@ -26,7 +26,7 @@ internal sealed record ShownState
     public static IEnumerable<ShownState> All =>
         [.. VerdictCodes.All.Select(Of), Of(VerdictCode.LostCommits), PossibleLoss, ContainedSplit, Starting];
 
-    /// <summary>Returns the state that people see instead of the verdict on the servers; null if there is none.</summary>
+    /// <summary>Returns the state that people see instead of the verdict on the servers, if any.</summary>
     public static ShownState? FindOverriding(IncidentStatus status) =>
         status switch
         {

@@ -9,7 +9,7 @@ namespace Primacy.Topology;
 /// <param name="At">The start of the last reading, by Primacy's clock.</param>
 internal sealed record CommitPause(InstanceId Instance, Lsn Fork, Lsn To, DateTimeOffset At)
 {
-    /// <summary>The time after a promotion in which its first commit is searched, unless an alert waits for it.</summary>
+    /// <summary>The time after a promotion in which its first commit is searched, or longer for an alert.</summary>
     public static TimeSpan SearchTime => TimeSpan.FromHours(1);
 
     /// <summary>The last commit that it had received as a standby; null if none was read.</summary>

@@ -125,7 +125,7 @@ internal static class WebServices
     {
         var liveness = provider.GetRequiredService<WatcherLiveness>();
         var states = provider.GetRequiredService<ClusterStatusReader>();
-        return snapshot => liveness.IsStale(snapshot) ? null : states.Read(snapshot).Status;
+        return snapshot => liveness.IsStale(snapshot) ? null : states.ReadPresent(snapshot);
     }
 
     static ClusterLabelLookup LabelsOf(IServiceProvider provider) =>

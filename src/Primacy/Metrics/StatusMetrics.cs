@@ -104,7 +104,12 @@ internal sealed class StatusMetrics(ExpositionWriter writer, IEnumerable<Cluster
         var losses = snapshot.ShownLosses.Select(one => one.Loss!).ToLookup(one => one.Branch.Split == split?.Key);
         var missing =
             losses[false].Sum(one => one.Missing) + Math.Max(losses[true].Sum(one => one.Missing), status.Missing);
-        var isSettled = split is null && losses.Count == 0 && status is { Awaited: null, Action: NextAction.None };
+        var isSettled =
+            split is null
+            && losses.Count == 0
+            && status.Awaited is null
+            && snapshot.View.Primaries.Count == 1
+            && snapshot.Assessment.Headline is { Severity: < Severity.Critical } or { Code: VerdictCode.WritesBlocked };
         return missing > 0 || isSettled ? missing : null;
     }
 }

@@ -21,9 +21,19 @@ internal sealed class ClusterStatusReader(
     static readonly TimeSpan RunKept = TimeSpan.FromHours(12);
 
     /// <summary>Returns the state, with the split that it is about and the repair of that split, if any.</summary>
-    public (IncidentStatus Status, Incident? Split, RepairRun? Run) Read(ClusterSnapshot snapshot)
+    public (IncidentStatus Status, Incident? Split, RepairRun? Run) Read(ClusterSnapshot snapshot) =>
+        Complete(snapshot, ReadIncidents(snapshot));
+
+    /// <summary>Leaves out the outcome of a split that is over, whose queries would wait for a slow disk.</summary>
+    public IncidentStatus ReadPresent(ClusterSnapshot snapshot) =>
+        Complete(snapshot, snapshot.FindSplit() is null ? ReadWithoutSplit(snapshot) : ReadIncidents(snapshot)).Status;
+
+    (IncidentStatus Status, Incident? Split, RepairRun? Run) Complete(
+        ClusterSnapshot snapshot,
+        (IncidentStatus Status, Incident? Split, RepairRun? Run) read
+    )
     {
-        var (status, split, run) = ReadIncidents(snapshot);
+        var (status, split, run) = read;
         var awaited = AwaitedSteps.Find(snapshot, losses.Of(snapshot.Cluster));
         if (awaited is AwaitedStep.Start && split is null && snapshot.LeadingLoss is null)
             status = new("Primacy is still connecting to the members.", NextAction.None, "Wait a few seconds");
@@ -58,6 +68,12 @@ internal sealed class ClusterStatusReader(
         }
         // Pages and metrics report errors of the journal elsewhere.
         catch (JournalException) { }
+        return ReadWithoutSplit(snapshot);
+    }
+
+    (IncidentStatus Status, Incident? Split, RepairRun? Run) ReadWithoutSplit(ClusterSnapshot snapshot)
+    {
+        var headline = snapshot.Assessment.Headline;
         var status = IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot));
         return (MergedStandby.Apply(status, snapshot.View, headline, losses.Of(snapshot.Cluster)), null, null);
     }

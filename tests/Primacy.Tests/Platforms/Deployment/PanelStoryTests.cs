@@ -88,12 +88,11 @@ public sealed class PanelStoryTests : IAsyncLifetime
         await ShowsLossAsync();
         Assert.Equal(since, await ReadStartOfLossAsync());
         Assert.Equal(["PrimacyIsDown"], Alerts(_pager).Select(one => one.Name).Distinct());
-        Assert.Equal(
-            1,
+        // Only the loss of the split has been resolved.
+        Assert.Single(
             Alerts(_everything)
                 .Where(one => one is { Name: "LostCommits", IsFiring: false })
                 .DistinctBy(one => one.Since)
-                .Count()
         );
 
         await MergeAsync();
@@ -274,7 +273,7 @@ public sealed class PanelStoryTests : IAsyncLifetime
         await _service.ReadyAsync();
     }
 
-    /// <summary>One receiver gets all alerts. The other is the person on call, behind the route of the manual.</summary>
+    /// <summary>One receiver gets all alerts. The other is the person on call, behind the manual's route.</summary>
     string ConfigureAlertmanager()
     {
         var manual = Assert

@@ -6,8 +6,8 @@ using Xunit;
 namespace Primacy.Tests.Deployment;
 
 /// <summary>
-/// A healthy cluster that gets a second primary and then fences and loses the first one, monitored by a real Primacy. Every
-/// Prometheus version on this machine scrapes it and evaluates the rules. The tests query the recorded data.
+/// A healthy cluster that gets a second primary and then fences and loses the first one, monitored by a real
+/// Primacy. Every Prometheus version on this machine scrapes it and evaluates the rules. The tests query the data.
 /// </summary>
 public sealed class SplitBrainScenario : IAsyncLifetime
 {
