@@ -49,7 +49,7 @@ public sealed class ClientOutageTests
         await using var lab = await RejoinedServer.StartLabAsync();
         await lab.ExecuteAsync(1, "CREATE TABLE orders (id serial)", Cancellation);
         await lab.ExecuteAsync(1, "CHECKPOINT", Cancellation);
-        await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: off");
+        await using var service = await ConfiguredRepairService.StartAsync(lab, "mode: observe");
         await lab.ExecuteAsync(
             1,
             "DO $$ BEGIN FOR n IN 1..200 LOOP INSERT INTO orders DEFAULT VALUES; COMMIT; END LOOP; END $$",
