@@ -23,26 +23,27 @@ internal sealed partial class OutageJudge(Site site)
     /// <summary>Call it when the customers commit again after a step.</summary>
     public async Task CheckAsync(double start)
     {
-        var outages = ListOutages(start);
+        var pauses = ListPauses(start);
+        var outages = Array.FindAll(pauses, one => !site.Shop.ClosedAt.Any(one.Contains));
         site.Note($"the customers' outages: {string.Join(", ", outages.Select(one => $"{one.Seconds:0.0} s"))}");
         foreach (var outage in outages.Where(one => one.Seconds > SilenceSeconds))
             Require(IsReported(outage), $"silent: an outage of {outage.Seconds:0} s had no alert");
         foreach (var alert in site.Receiver.Alerts.Where(one => one.At > start))
             Require(IsTrue(alert, outages), $"false: the customers' log contradicts '{alert.Text}'");
-        await CheckPostmortemsAsync(start, outages.Sum(one => one.Seconds));
+        await CheckPostmortemsAsync(start, outages.Sum(one => one.Seconds), pauses.Sum(one => one.Seconds));
     }
 
     static bool IsAboutOutage(ReceivedAlert alert) =>
         alert.Name is "NoPrimary" or "WritesBlocked" or "RouterUnavailable" || NoCommit().IsMatch(alert.Text);
 
-    /// <summary>Leaves out the pauses in which the operator had stopped the application.</summary>
-    Outage[] ListOutages(double start)
+    /// <summary>Includes the pauses in which the operator had stopped the application.</summary>
+    Outage[] ListPauses(double start)
     {
         double[] commits = [start, .. site.Shop.Receipts.Select(one => one.At).Where(at => at > start).Order()];
         return
         [
             .. from outage in commits.Zip(commits.Skip(1), (last, next) => new Outage(last, next))
-            where outage.Seconds > PauseSeconds && !site.Shop.ClosedAt.Any(outage.Contains)
+            where outage.Seconds > PauseSeconds
             select outage,
         ];
     }
@@ -66,7 +67,10 @@ internal sealed partial class OutageJudge(Site site)
     }
 
     /// <summary>The incidents of one event share a post-mortem, which is counted once.</summary>
-    async Task CheckPostmortemsAsync(double start, double seconds)
+    /// <param name="pausedSeconds">
+    /// The time without a commit. While the application is stopped, its log cannot show whether writes worked.
+    /// </param>
+    async Task CheckPostmortemsAsync(double start, double seconds, double pausedSeconds)
     {
         var incidents = await site.Systems.RunQuietlyAsync(Site.Watcher, "primacy incidents --all --output json");
         var keys =
@@ -85,10 +89,10 @@ internal sealed partial class OutageJudge(Site site)
             return;
         var said = string.Join(" | ", claims);
         site.Note($"the post-mortems say: {said}");
-        var excess = claims.Sum(ReadSeconds) - seconds;
+        var claimed = claims.Sum(ReadSeconds);
         var isLowerBound = said.Contains("at least", StringComparison.OrdinalIgnoreCase);
         Require(
-            excess <= ToleranceSeconds && (isLowerBound || excess >= -ToleranceSeconds),
+            claimed <= pausedSeconds + ToleranceSeconds && (isLowerBound || claimed >= seconds - ToleranceSeconds),
             $"post-mortem: writes failed for {seconds:0} s, but it says '{said}'"
         );
     }
