@@ -26,7 +26,7 @@ internal sealed class PatroniClient(
     const int DcsSilenceSecondsMin = 10;
 
     /// <summary>
-    /// The same for the last leader once it no longer sees its own key. Patroni 4 reads etcd from a cache until the
+    /// The same for the last leader once it no longer answers as such. Patroni 4 reads etcd from a cache until the
     /// leader steps down, so the longer silence would be complete only after the alert.
     /// </summary>
     const int LeaderSilenceSecondsMin = 4;
@@ -77,7 +77,7 @@ internal sealed class PatroniClient(
         var awaited = await Task.WhenAll(requests.Where((_, index) => !optional.Contains(urls[index])));
         if (awaited.Any(response => response.HoldsLeaderKey))
             await deadline.ExpireAsync();
-        var responses = Array.ConvertAll(await Task.WhenAll(requests), BlameDcs);
+        var responses = await Task.WhenAll(requests);
         cancellation.ThrowIfCancellationRequested();
         if (optional.Length == 0)
             _silent = [.. responses.Where(response => response.Cluster is null).Select(response => response.Url)];
@@ -157,6 +157,7 @@ internal sealed class PatroniClient(
     {
         PatroniStatus? own = null;
         long? silence = null;
+        var leads = false;
         // The response is as old as the request: there may be a promotion between the request and the response.
         var asked = time.GetUtcNow();
         try
@@ -169,6 +170,7 @@ internal sealed class PatroniClient(
             );
             own = response;
             silence = date?.ToUnixTimeSeconds() - own.DcsLastSeen;
+            leads = status == 200 && !own.IsUnlocked;
             var (_, cluster, _) = await _api.GetAsync(
                 url,
                 "cluster",
@@ -177,31 +179,28 @@ internal sealed class PatroniClient(
             );
             if (cluster.Members is null or { Count: 0 or > MembersMax })
                 throw new ManagerClientException("returns no members, or an implausible number of them");
-            var holds = status == 200 && own is { IsUnlocked: false, IsFailsafe: false };
+            var holds = leads && !own.IsFailsafe;
             if (holds)
                 onLeader();
             return new PatroniResponse(url, asked, holds, cluster, null) { Status = own };
         }
         catch (ManagerClientException fault)
         {
-            return NoResponse(url, fault.Message) with { Status = own, DcsSilenceSeconds = silence };
+            return Fail(fault.Message);
         }
         catch (OperationCanceledException)
         {
-            return NoResponse(url, DescribeTimeout(own)) with { Status = own, DcsSilenceSeconds = silence };
+            return Fail(DescribeTimeout(own));
         }
-    }
 
-    /// <summary>Replaces the error of a member that has not read its DCS for too long.</summary>
-    PatroniResponse BlameDcs(PatroniResponse response)
-    {
-        var hasSteppedDown = response.Url == _lastLeader && response.Status is { IsUnlocked: true };
-        return response.DcsSilenceSeconds >= (hasSteppedDown ? LeaderSilenceSecondsMin : DcsSilenceSecondsMin)
-            ? response with
+        PatroniResponse Fail(string fault)
+        {
+            var silenceMin = url == _lastLeader && !leads ? LeaderSilenceSecondsMin : DcsSilenceSecondsMin;
+            return new(url, time.GetUtcNow(), false, null, silence >= silenceMin ? DcsUnreadable : fault)
             {
-                Fault = DcsUnreadable,
-            }
-            : response;
+                Status = own,
+            };
+        }
     }
 
     const string DcsUnreadable = $"{ManagerReports.DcsFault}, and so does not know the leader";
@@ -210,8 +209,6 @@ internal sealed class PatroniClient(
         own is null
             ? $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?"
             : $"did not list its members within {timeout.TotalSeconds:0.###} s";
-
-    PatroniResponse NoResponse(Uri url, string fault) => new(url, time.GetUtcNow(), false, null, fault);
 
     static bool NamesOneLeader(PatroniResponse response) =>
         response.Cluster!.Members!.Count(member => member?.Role is "leader" or "standby_leader" or "master") == 1;
@@ -278,9 +275,6 @@ internal sealed record PatroniResponse(
 {
     /// <summary>The state of the member behind the address; null if it has not answered at all.</summary>
     public PatroniStatus? Status { get; init; }
-
-    /// <summary>The time since it last read the DCS; null if it has listed the members.</summary>
-    public long? DcsSilenceSeconds { get; init; }
 
     public string? LeaderName =>
         Cluster?.Members?.FirstOrDefault(one => one?.Role is "leader" or "standby_leader" or "master")?.Name;

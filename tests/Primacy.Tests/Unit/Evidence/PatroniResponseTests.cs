@@ -246,10 +246,12 @@ public sealed class PatroniResponseTests
     }
 
     [Theory]
-    [InlineData(true, 4, true)]
-    [InlineData(true, 3, false)]
-    [InlineData(false, 9, false)]
+    [InlineData(200, true, 4, true)]
+    [InlineData(503, false, 4, true)]
+    [InlineData(503, true, 3, false)]
+    [InlineData(200, false, 9, false)]
     public async Task Report_LeaderStepsDownWhileAnotherAnswersFromItsCache_BlamesTheDcsSooner(
+        int status,
         bool isUnlocked,
         int seconds,
         bool isBlamed
@@ -266,6 +268,7 @@ public sealed class PatroniResponseTests
         answer = context =>
         {
             context.Response.GetTypedHeaders().Date = now;
+            context.Response.StatusCode = status;
             var (unlocked, seen) = (isUnlocked ? "true" : "false", now.ToUnixTimeSeconds() - seconds);
             return context.Response.WriteAsync($$"""{"cluster_unlocked":{{unlocked}},"dcs_last_seen":{{seen}}}""");
         };
