@@ -45,6 +45,12 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                 }
             );
         _hasAlerted |= _isReady;
+        if (notifications.Heartbeat is { } heartbeat)
+            Write(
+                await Heartbeat.TryAsync(heartbeat, time) is { } fault
+                    ? new("heartbeat", false, $"The heartbeat fails: {fault}. Correct its URL.")
+                    : new("heartbeat", true, "Its receiver has accepted a request.")
+            );
         CheckLinks();
         var user = await CommandUser.FindAsync(configFile, cancellation);
         await using var services = RepairServices.CreateForChecks(options, user, time);

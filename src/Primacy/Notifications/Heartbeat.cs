@@ -17,10 +17,17 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    readonly HttpSender _sender = new(Timeout, new("heartbeat", null, time));
+    readonly HttpSender _sender = CreateSender(time);
     volatile HeartbeatOptions? _options;
     (HeartbeatOptions Options, long At)? _last;
     bool _hasStopped;
+
+    /// <summary>Sends one request. Returns the reason for a failure, without the URL; null after a success.</summary>
+    public static async Task<string?> TryAsync(HeartbeatOptions options, TimeProvider time)
+    {
+        using var sender = CreateSender(time);
+        return await SendAsync(sender, options);
+    }
 
     public void Use(HeartbeatOptions? options) => _options = options;
 
@@ -40,7 +47,7 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
         if (lapse is not null && _last is null && liveness.PendingClusters().Count > 0)
             return;
         _last = (options, time.GetTimestamp());
-        Log(lapse ?? await SendAsync(options));
+        Log(lapse ?? await SendAsync(_sender, options));
     }
 
     public void Dispose() => _sender.Dispose();
@@ -50,14 +57,15 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
         || last.Options != options
         || time.GetElapsedTime(last.At) >= (_hasStopped ? RetryInterval : options.Interval);
 
-    /// <summary>Returns the reason for a failure, without the URL; null after a success.</summary>
-    async Task<string?> SendAsync(HeartbeatOptions options)
+    static HttpSender CreateSender(TimeProvider time) => new(Timeout, new("heartbeat", null, time));
+
+    static async Task<string?> SendAsync(HttpSender sender, HeartbeatOptions options)
     {
         if (SecretUrl.Read(options.Url, out var error) is not { } target)
             return $"its receiver {error}";
         using var request = new HttpRequestMessage(HttpMethod.Get, target.Url);
         request.Headers.Authorization = BasicLogin.Of(target.Url);
-        return await _sender.SendAsync(request, target.Secrets) is DeliveryOutcome.Undelivered failure
+        return await sender.SendAsync(request, target.Secrets) is DeliveryOutcome.Undelivered failure
             ? $"its receiver {failure.Reason}"
             : null;
     }

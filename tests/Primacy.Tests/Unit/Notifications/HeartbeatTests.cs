@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Primacy.Monitoring;
 using Primacy.Notifications;
+using Primacy.Tests.Cli;
 using Primacy.Topology;
 using Xunit;
 
@@ -102,6 +103,29 @@ public sealed class HeartbeatTests : IAsyncLifetime
         var message = Assert.Single(_log);
         Assert.Contains("HTTP 404", message, StringComparison.Ordinal);
         Assert.DoesNotContain(Secret, message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(200, "ok +heartbeat")]
+    [InlineData(404, "missing +heartbeat +The heartbeat fails: its receiver .*404")]
+    public async Task ConfigCheck_TriesTheUrl(int status, string expected)
+    {
+        _status = status;
+        using var directory = new TemporaryDirectory();
+        var file = Path.Combine(directory.Path, "primacy.yaml");
+        await File.WriteAllTextAsync(
+            file,
+            $$"""
+            heartbeat: { url: "{{_server.Urls.Single()}}/{{Secret}}" }
+            clusters: [{ name: orders, connection: "host={{directory.Path}} user=primacy" }]
+            """,
+            TestContext.Current.CancellationToken
+        );
+
+        var run = await CliRun.Of(["config", "check", "--connect", file]);
+
+        Assert.Matches(expected, run.Out);
+        Assert.DoesNotContain(Secret, run.Out + run.Error, StringComparison.Ordinal);
     }
 
     async Task PassAsync(int seconds, bool isChecked)
