@@ -196,3 +196,24 @@ tests:
                 Primacy or one of the primaries of orders does not answer, or the split has just ended. Primacy shows
                 which one to keep, if that can be determined.
               runbook_url: http://primacy:9432/docs/paged#multiple-primaries
+
+  - name: An alert that is kept open states no amount of WAL
+    interval: 1m
+    input_series:
+      - series: primacy_cluster_verdict{job="primacy",instance="w1",cluster="orders",verdict="multiple-primaries"}
+        values: 1 0
+      - series: primacy_incident_firing{job="primacy",instance="w1",cluster="orders",verdict="multiple-primaries"}
+        values: 1 1
+      - series: primacy_cluster_diverged_bytes{job="primacy",instance="w1",cluster="orders",server="db1"}
+        values: 4096 stale
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: PrimariesDiverged
+        exp_alerts:
+          - exp_labels: { severity: warning, job: primacy, cluster: orders }
+            exp_annotations:
+              summary: The primaries of orders have diverged.
+              description: >-
+                Both primaries of orders have written past the fork. Back up the side that will be discarded before it
+                is rewound or replaced.
+              runbook_url: http://primacy:9432/docs/paged#multiple-primaries

@@ -156,17 +156,18 @@ groups:
             be lost.
           runbook_url: http://primacy:9432/docs/paged#multiple-primaries
 
+      # The value is -1 while the amount is unknown.
       - alert: PrimariesDiverged
         expr: |
           job_cluster:primacy_cluster_diverged_bytes:min > 0
           and on (job, cluster) job_cluster_verdict:primacy_cluster_verdict:max{verdict="multiple-primaries"} == 1
-          or on (job, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimariesDiverged"}
+          or on (job, cluster) -job_cluster_alertname:primacy_alerts:kept{alertname="PrimariesDiverged"}
         labels:
           severity: warning
         annotations:
           summary: >-
-            The primaries of {{ $labels.cluster }} have diverged: at least {{ $value | humanize1024 }}B of WAL exist on
-            one side only.
+            The primaries of {{ $labels.cluster }} have diverged
+            {{- if gt $value 0.0 }}: at least {{ $value | humanize1024 }}B of WAL exist on one side only{{ end }}.
           description: >-
             Both primaries of {{ $labels.cluster }} have written past the fork. Back up the side that will be discarded
             before it is rewound or replaced.
