@@ -25,15 +25,22 @@ CREATE PROCEDURE free_renewals() LANGUAGE sql AS $$
      WHERE (staged, col) = ((c).staged, (c).name) AND kind = 'value' AND is_renewed AND abs(ahead - seconds) < 10
 $$;
 
--- If this server's value is no renewal since the loss began, it may have ended the session, and so it stays.
+-- A session would end at 12:00, and a lost request at 11:30 renews it to 12:30. It is now 11:50.
+--   This server has 12:40, its own renewal at 11:40: the later time wins.
+--   This server has 11:45, the time of a logout after the lost request: that stays.
+--   This server has any other time, such as an extension by hand to 12:05 or to 15:00: a person decides.
 CREATE FUNCTION judge_renewals(c merge_columns, seconds float8) RETURNS void
 LANGUAGE sql SET enable_nestloop = off AS $$
     WITH times AS MATERIALIZED (
         SELECT r, transaction, as_seconds(fork, c.type) AS fork, as_seconds(loser, c.type) AS loser,
                as_seconds(kept, c.type) AS kept FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name))
-    UPDATE merge_conflicts AS x SET verdict = CASE WHEN t.kept - seconds > began THEN 'greatest' ELSE 'kept' END
+    UPDATE merge_conflicts AS x SET verdict = d.verdict
       FROM times AS t JOIN merge_transactions ON id = transaction,
-           (SELECT date_part('epoch', min(committed)) FROM merge_transactions) AS loss (began)
+           (SELECT date_part('epoch', min(committed)) FROM merge_transactions) AS loss (began),
+           date_part('epoch', clock_timestamp()) AS now,
+           LATERAL (SELECT CASE WHEN t.kept - seconds BETWEEN began AND now + 10 THEN 'greatest'
+                                WHEN t.kept BETWEEN date_part('epoch', committed) AND least(now, t.fork) THEN 'kept'
+                           END) AS d (verdict)
      WHERE (x.r, x.col) = (t.r, c.name) AND abs(t.loser - date_part('epoch', committed) - seconds) < 10
-       AND t.fork BETWEEN began AND t.loser
+       AND t.fork BETWEEN began AND t.loser AND d.verdict IS NOT NULL
 $$;
