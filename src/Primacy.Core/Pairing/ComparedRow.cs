@@ -1,6 +1,9 @@
 namespace Primacy.Pairing;
 
-/// <summary>The meaning of a column for the comparison of two rows.</summary>
+/// <summary>
+/// The way in which the search compares a column. It follows from the merge's classification, including the hint of a
+/// name, so it must not decide that work is skipped.
+/// </summary>
 internal enum ColumnRole
 {
     Content,
@@ -41,6 +44,11 @@ internal sealed class ComparedColumn
     public bool IsSum { get; set; }
 
     public bool IsNumber { get; init; }
+
+    public bool IsTimestamp { get; init; }
+
+    /// <summary>True for a key that the database draws, from a sequence or by its default.</summary>
+    public bool IsGenerated { get; init; }
 
     /// <summary>True if its name is that of a secret, even if it has the role of a key.</summary>
     public bool IsSecret { get; init; }

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace Primacy.Pairing;
 
 /// <summary>Describes a pair for the person who judges it.</summary>
@@ -38,18 +36,13 @@ internal static class PairDescription
     /// <summary>Returns the earliest time that a twin has where its lost row has that of the commit.</summary>
     public static DateTimeOffset? FindTimeOfRepetition(WorkPair pair)
     {
+        var committed = pair.Work[0].Committed;
         var times =
             from finding in pair.Findings
             where finding is { Likeness: Likeness.Irrelevant, Column.Role: ColumnRole.Content }
-            let distance = ParseTime(finding.Lost!.ValueOf(finding.Column!)) - pair.Work[0].Committed
-            where distance?.Duration() < TimeSpan.FromMinutes(1)
-            select ParseTime(finding.Again!.ValueOf(finding.Column!));
-        return times.Min();
-
-        static DateTimeOffset? ParseTime(string? text) =>
-            DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
-                ? time
-                : null;
+            where ClockTime.FollowsCommit(committed, finding.Column!, finding.Lost!.ValueOf(finding.Column!))
+            select ClockTime.SecondsAfter(committed, finding.Column!, finding.Again!.ValueOf(finding.Column!));
+        return times.Min() is { } delay ? committed.AddSeconds(delay) : null;
     }
 
     /// <summary>Returns one text for each column or table that differs, the gravest first.</summary>

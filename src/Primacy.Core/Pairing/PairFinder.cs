@@ -9,7 +9,7 @@ internal sealed class PairFinder
     /// <summary>The number of rare texts, and of other rare values, from which a search starts.</summary>
     const int StartingValues = 4;
 
-    /// <summary>With more lost transactions of the same content, that content is common.</summary>
+    /// <summary>If more transactions of one server have the same content, that content is common.</summary>
     const int EqualWorkMax = 3;
 
     readonly ContentIndex _index;
@@ -44,7 +44,10 @@ internal sealed class PairFinder
         return pairs.ConvertAll(uses.AddTo);
     }
 
-    /// <summary>Content is common, and pairs nothing, if other rows of either server fit as well.</summary>
+    /// <summary>
+    /// Returns the newer work that fits best. A few rows that fit as well do not show that it is other work: an author
+    /// may have written the lost text again, and then copied it. Only content that many rows have pairs nothing.
+    /// </summary>
     WorkPair? FindPair(LostWork work)
     {
         List<(Start Start, WorkPair Pair)> found = [];
@@ -56,18 +59,34 @@ internal sealed class PairFinder
                 continue;
             if (pair is { Cost: 0, IsOld: false, SharesUniqueText: true })
                 return pair;
-            if (pair.Cost == 0 && found.Exists(one => one.Pair.Cost == 0 && !one.Pair.Overlaps(pair)))
-                return null;
             found.Add((start, pair));
+            if (IsCommon(found, cost: 0))
+                return null;
         }
-        if (found is [])
-            return null;
-        var (origin, best) = found.MinBy(one => one.Pair.Cost);
-        var isCommon = best.IsOld || found.Exists(one => one.Pair.Cost == best.Cost && !one.Pair.Overlaps(best));
-        return isCommon || HasLostRival(origin, best) ? null : best;
+        var (origin, best) = found.Where(one => !one.Pair.IsOld).OrderBy(one => Rank(one.Pair)).FirstOrDefault();
+        // A row from before the fork that fits better shows a habit, of which the newer row is only a variant.
+        return
+            best is null
+            || found.Exists(one => one.Pair.Cost < best.Cost)
+            || IsCommon(found, best.Cost)
+            || HasLostRival(origin, best)
+            ? null
+            : best;
     }
 
-    /// <summary>Of a few equal orders, one may have been placed again, but hardly one that was cancelled.</summary>
+    /// <summary>Counts the separate pieces of work on the primary that fit at least this well.</summary>
+    static bool IsCommon(List<(Start Start, WorkPair Pair)> found, int cost)
+    {
+        List<WorkPair> separate = [];
+        foreach (var (_, pair) in found.Where(one => one.Pair.Cost <= cost && !separate.Exists(one.Pair.Overlaps)))
+            separate.Add(pair);
+        return separate.Count > EqualWorkMax;
+    }
+
+    /// <summary>
+    /// Checks whether the twin belongs to other lost work. Of a few equal orders, the first gets it, unless another
+    /// fits better, or only the first was cancelled or changed later.
+    /// </summary>
     bool HasLostRival(Start start, WorkPair pair) =>
         start
             .Similar.Where(row => pair.Work.All(work => work.Id != row.Transaction))
@@ -77,11 +96,15 @@ internal sealed class PairFinder
             .OfType<WorkPair>()
             .Where(rival => rival.Cost <= pair.Cost)
             .Index()
-            .Any(rival =>
-                rival.Index + 1 >= EqualWorkMax
-                || !pair.IsInterchangeableWith(rival.Item)
-                || _uses.AddTo(pair).LaterChanges is not []
-            );
+            .Any(rival => rival.Index + 1 >= EqualWorkMax || Rank(rival.Item).CompareTo(Rank(pair)) < 0);
+
+    /// <summary>Returns a lower value for a likelier pair.</summary>
+    (int Cost, int Differences, bool IsChanged) Rank(WorkPair pair) =>
+        (
+            pair.Cost,
+            pair.Findings.Count(one => one.Likeness is Likeness.Expected),
+            _uses.AddTo(pair).LaterChanges is not []
+        );
 
     WorkPair? Search(ComparedRow lost, ComparedRow again) => new TwinSearch(_index, _twins).Run(lost, again);
 

@@ -46,12 +46,14 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
     }
 
     /// <summary>True if the content is equal, with the same unique key that a decision "repeated" names.</summary>
-    public bool IsDecided =>
+    /// <param name="now">The time of the search, by the primary's clock.</param>
+    public bool IsDecided(DateTimeOffset now) =>
         LaterChanges is []
         && Findings.All(one =>
             one.Likeness <= Likeness.Irrelevant || one is { Column.Role: ColumnRole.Secret, IsRandom: true }
         )
-        && ListSharedKeys().Any(shared => shared.Key.ConfirmsPairs);
+        && ListSharedKeys().Any(shared => shared.Key.ConfirmsPairs)
+        && new RepeatedTimes(this, now).AreAllExplained;
 
     /// <summary>True if a twin has the same address or token, which no other row can have.</summary>
     public bool SharesUniqueText => ListSharedKeys().Any(shared => shared.IsDistinctive);
@@ -59,15 +61,6 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
     public static int CostOf(Likeness likeness) => Math.Max(0, likeness - Likeness.Expected);
 
     public bool Overlaps(WorkPair other) => other.Twins.All.Values.Any(Twins.IsTaken);
-
-    /// <summary>Checks whether other lost work fits in the same way, with equal content and rare words.</summary>
-    public bool IsInterchangeableWith(WorkPair other) =>
-        Cost == 0
-        && CountColumns(Likeness.Distinctive) > 0
-        && Findings
-            .Select(one => one.Likeness)
-            .Order()
-            .SequenceEqual(other.Findings.Select(one => one.Likeness).Order());
 
     IEnumerable<(UniqueKey Key, bool IsDistinctive)> ListSharedKeys() =>
         from finding in Findings

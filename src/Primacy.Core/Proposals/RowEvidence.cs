@@ -16,8 +16,16 @@ internal sealed record RowEvidence(
     /// <summary>The tables of which only a part of the rows was compared.</summary>
     public IReadOnlyList<string> PartlyCompared { get; init; } = [];
 
+    /// <summary>The time of the search, by the primary's clock.</summary>
+    public DateTimeOffset At { get; private init; }
+
     /// <inheritdoc cref="PairFinder.Find" path="/param"/>
-    public static RowEvidence Of(IReadOnlyList<LostWork> lost, IReadOnlyList<ComparedRow> primary, bool isWholeLoss)
+    public static RowEvidence Of(
+        IReadOnlyList<LostWork> lost,
+        IReadOnlyList<ComparedRow> primary,
+        bool isWholeLoss,
+        DateTimeOffset now
+    )
     {
         List<Proposal> columns = [];
         HashSet<long> unexplained = [];
@@ -37,12 +45,15 @@ internal sealed record RowEvidence(
         return new(
             [.. columns.OrderBy(one => one.Subject, StringComparer.Ordinal)],
             pairs,
-            UniqueRule.Find([.. pairs.Where(pair => !unexplained.Contains(pair.Work[0].Id))], lost, primary),
+            UniqueRule.Find([.. pairs.Where(pair => !unexplained.Contains(pair.Work[0].Id))], lost, now),
             pairs
                 .Select(pair => pair.MainTable)
                 .Distinct()
                 .ToDictionary(table => table, table => EstimateChance(table, lost, primary))
-        );
+        )
+        {
+            At = now,
+        };
     }
 
     /// <summary>A lost row has one equal row by chance as often as the primary's own rows have.</summary>

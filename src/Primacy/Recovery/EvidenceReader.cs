@@ -27,7 +27,7 @@ internal sealed class EvidenceReader(MergeSession session)
         try
         {
             if (result is { Restore: not null, Held: 0 } && await ListAsync(UntouchedSql) is [_])
-                known ??= RowEvidence.Of([], [], isWholeLoss: true);
+                known ??= RowEvidence.Of([], [], isWholeLoss: true, default);
             return await AddAsync(result, known ?? await SearchAsync(result.Held > 0));
         }
         catch (ServerErrorException fault)
@@ -48,7 +48,8 @@ internal sealed class EvidenceReader(MergeSession session)
                 + "EXCEPT TABLE merge_compared LIMIT 1"
         );
         var lost = holdsAny || primary is not [] ? await ReadLostAsync(tables) : [];
-        return RowEvidence.Of(lost, primary, isWholeLoss: others is []) with
+        var now = DateTimeOffset.Parse((await ListAsync("SELECT clock_timestamp()"))[0], CultureInfo.InvariantCulture);
+        return RowEvidence.Of(lost, primary, isWholeLoss: others is [], now) with
         {
             PartlyCompared = await ListAsync("SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"),
         };
@@ -57,7 +58,7 @@ internal sealed class EvidenceReader(MergeSession session)
     async Task<MergeResult> AddAsync(MergeResult result, RowEvidence evidence)
     {
         var question = await ReadAnswersAsync();
-        var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided);
+        var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided(evidence.At));
         WorkPair[] open = [.. byDecision[false]];
         List<MergeQuestion> questions =
         [
@@ -120,8 +121,8 @@ internal sealed class EvidenceReader(MergeSession session)
     async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
     {
         var columns = await session.ListAsync(
-            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, is_secret "
-                + "FROM merge_compared_columns ORDER BY number",
+            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, is_secret, "
+                + "is_timestamp, is_generated FROM merge_compared_columns ORDER BY number",
             row => (Table: row[0], Column: ToColumn(row))
         );
         var byTable = columns.ToLookup(one => one.Table, one => one.Column);
@@ -158,6 +159,8 @@ internal sealed class EvidenceReader(MergeSession session)
                 HasRule = row[7] is not "",
                 IsNumber = row[8] is "t",
                 IsSecret = row[9] is "t",
+                IsTimestamp = row[10] is "t",
+                IsGenerated = row[11] is "t",
             };
     }
 

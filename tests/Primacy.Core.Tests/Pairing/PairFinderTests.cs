@@ -34,6 +34,11 @@ public sealed class PairFinderTests
     [InlineData($"payment,1,{Token},50", $"payment,8,{OtherToken},50 | payment,9,{Token},50", "1=9")]
     [InlineData("order,5,7,Gate,open | order,6,7,Gate,open", "order,90,7,Gate,open", "5=90")]
     [InlineData($"payment,1,{OtherToken},fifty | payment,2,{Token},fifty", $"payment,9,{Token},fifty", "2=9")]
+    [InlineData("order,5,7,Gate,open", "order,90,7,Gate,open | order,91,7,Gate,open", "5=90")]
+    [InlineData("order,5,7,Gate,open", "order,90,7,Gate,open | old order,2,7,Gate,sent", "5=90")]
+    [InlineData("order,5,7,,open | order,6,7,,open", "order,90,7,,open", "5=90")]
+    [InlineData("order,5,7,,open | order,6,7,,open", "order,90,7,,open | order,91,7,,open", "5=90 | 6=91")]
+    [InlineData($"payment,1,{Token},50", $"payment,8,{OtherToken},50 | payment,9,{ThirdToken},50", "1=8")]
     public void Work_WithEqualContent_IsPairedRowByRow(string lost, string primary, string twins) =>
         Assert.Equal(twins, string.Join(" | ", Find(lost, primary).Select(ListTwins)));
 
@@ -49,18 +54,19 @@ public sealed class PairFinderTests
     public void Work_WithOtherContent_IsNotPaired(string lost, string primary) => Assert.Empty(Find(lost, primary));
 
     [Theory]
-    [InlineData("order,5,7,Gate,open", "order,90,7,Gate,open | order,91,7,Gate,open")]
-    [InlineData("order,5,7,Gate,open", "order,90,7,Gate,open | old order,2,7,Gate,sent")]
-    [InlineData("order,5,7,,open | order,6,7,,open", "order,90,7,,open")]
+    [InlineData("job,1,mail", "job,90,mail | job,91,mail | job,92,mail | job,93,mail")]
+    [InlineData("job,5,mail", "job,90,mail | old job,1,mail | old job,2,mail | old job,3,mail")]
     [InlineData("job,1,mail | job,2,mail | job,3,mail | job,4,mail", "job,90,mail")]
-    [InlineData($"payment,1,{Token},50", $"payment,8,{OtherToken},50 | payment,9,{ThirdToken},50")]
     public void Content_ThatIsCommon_PairsNothing(string lost, string primary) => Assert.Empty(Find(lost, primary));
 
     [Theory]
     [InlineData(Token, true)]
     [InlineData(OtherToken, false)]
     public void DecisionRepeated_ConfirmsOnlyTheSameKey(string token, bool isDecided) =>
-        Assert.Equal(isDecided, Assert.Single(Find($"payment,1,{Token},50", $"payment,9,{token},50")).IsDecided);
+        Assert.Equal(
+            isDecided,
+            Assert.Single(Find($"payment,1,{Token},50", $"payment,9,{token},50")).IsDecided(default)
+        );
 
     [Fact]
     public void Token_ThatDiffersWithinAText_IsShown()

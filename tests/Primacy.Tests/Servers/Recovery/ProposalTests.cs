@@ -123,7 +123,8 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     {
         const string Database = "tomorrow";
         Expect(await RecoverAsync(Database, ["--yes", "--auto"]), 3, "3 transactions are back");
-        await Lab.RunAsync(Kept, Database, Databases[Database].Kept.Split(" | "));
+        for (var copy = 0; copy < 3; copy++)
+            await Lab.RunAsync(Kept, Database, Databases[Database].Kept.Split(" | "));
         Expect(await RecoverAsync(Database, ["--yes"]), 3, "No rows were changed");
 
         Expect(await RecoverAsync(Database, [], "1", "y"), 0, "An earlier run has found", "2 transactions are back");

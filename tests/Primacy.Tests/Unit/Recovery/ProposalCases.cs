@@ -48,7 +48,8 @@ internal static class ProposalCases
             ["capacity"] = new("int DEFAULT 20, w int DEFAULT 30", [Book("8")], [Book("9")]),
             ["lowered_capacity"] = new("int DEFAULT 20, w int DEFAULT 40", [Book("15")], [Book("9"), Set("v, w = 30")]),
             ["same_child"] = new("int DEFAULT 300", [Correct(5)], [Correct(7)]) { Before = [Book("70")] },
-            ["late_logout"] = new(Session, [$"{Renew}; {Add(71)}"], [Set("now() + '55 min'")], "v < now() + '55 min'"),
+            ["late_logout"] = new(Session, [$"{Renew}; {Add(71)}"], [Set("now() + '55 min'")]),
+            ["free_days"] = new(Session, [$"{Renew}; {Add(71)}"], [Set("v + '3 days'")]),
             ["no_children"] = new("int DEFAULT 20", [Set("v + 1")], [Set("v + 1")]),
             ["reading"] = new("int DEFAULT 0", [Book("8")], [Book("9")]),
             ["logged_price"] = new(
@@ -68,7 +69,8 @@ internal static class ProposalCases
             ["lapsed"] = new("timestamptz DEFAULT '2001-01-01'", [$"{Renew}; {Add(71)}"], [Set("now() + '9 days'")]),
             ["words"] = new("text DEFAULT 'first'", [$"{Set("'lost'")}; {Add(71)}"], [Set("'newer'")]),
             ["instalment"] = new("int DEFAULT 300", [Book("8"), Book("9")], [Book("8")], "v = 317 AND children = 2"),
-            ["vote"] = Twins(Voter, Add(71, "'ann'")) with { IsLeftOut = true },
+            ["vote"] = Twins(Voter, Add(0, "'ann'")) with { IsLeftOut = true },
+            ["vote_with_an_amount"] = Twins(Voter, Add(71, "'ann'")),
             ["vote_with_another_value"] = new("int", [Add(71, "'ann'")], [Add(72, "'ann'")]) { Constraint = Voter },
             ["vote_that_was_changed"] = new(
                 "int",
@@ -80,11 +82,11 @@ internal static class ProposalCases
             },
             ["second_charge"] = Twins(
                 "CREATE TABLE member (email text UNIQUE)",
-                "INSERT INTO member VALUES (translate('{k}', '01235', 'abcde')); " + Add(71, "md5(random()::text)")
+                "INSERT INTO member VALUES (translate('{k}', '01235', 'abcde')); " + Add(0, "md5(random()::text)")
             ),
             ["counted_number"] = Twins("ALTER TABLE {c} ADD UNIQUE (parent, n)", Add(81, "'ann'")),
-            ["counted_text"] = Twins(Voter, Add(71, "'R-0021'")) with { Before = [Add(70, "'R-0020'")] },
-            ["partial_key"] = Twins("CREATE UNIQUE INDEX ON {c} (parent, note) WHERE n = 0", Add(71, "'ann'")),
+            ["counted_text"] = Twins(Voter, Add(0, "'R-0021'")),
+            ["partial_key"] = Twins("CREATE UNIQUE INDEX ON {c} (parent, note) WHERE n = 1", Add(0, "'ann'")),
         };
 
     /// <summary>Returns the transactions of some cases before the fork, on the loser and on the primary.</summary>

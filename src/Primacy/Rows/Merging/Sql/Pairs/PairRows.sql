@@ -69,16 +69,14 @@ CREATE FUNCTION parent_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
      LIMIT 1
 $$;
 
--- Returns a name of ColumnRole.
-CREATE FUNCTION role_of(c merge_columns, is_unique bool) RETURNS text LANGUAGE sql AS $$
+-- Translates the classification of Roles.sql to a name of ColumnRole. A hint can make the search find a pair, which
+-- then waits.
+CREATE FUNCTION compared_as(c merge_columns, is_unique bool) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN c.hint = 'status' THEN 'Status'
-                WHEN has_foreign_key(c) THEN 'Reference'
-                WHEN (c.staged, c.name) IN (SELECT staged, col FROM merge_serials)
-                     OR c.name = 'id' AND (c.staged, c.name) IN (SELECT staged, col FROM merge_supposed_serials)
-                     OR c.name = 'id' AND c.type = 'uuid'::regtype THEN 'Key'
+                WHEN c.role IN ('reference', 'key') THEN initcap(c.role)
+                WHEN c.hint = 'key' AND (c.staged, c.name) IN (SELECT staged, col FROM merge_supposed_serials) THEN 'Key'
                 WHEN c.hint = 'secret' AND NOT is_named_as_key(c.name) THEN 'Secret'
-                WHEN is_named_as_key(c.name) AND c.form IN ('integer', 'whole') AND NOT is_unique
-                     AND c.name !~* '^_|^uuid$|request|trace|correlation|event' THEN 'Reference'
+                WHEN c.hint IN ('key', 'reference') AND c.form IN ('integer', 'whole') AND NOT is_unique THEN 'Reference'
                 ELSE 'Content' END
 $$;
 
@@ -86,11 +84,12 @@ CREATE TEMP TABLE merge_compared_columns AS
 WITH keys AS MATERIALIZED (SELECT (c).staged, (c).name FROM merge_key_columns),
 tables AS MATERIALIZED (
     SELECT staged, rel, naming_columns(t) AS naming FROM merge_tables AS t JOIN merge_compared_tables USING (staged))
-SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, role_of(c, is_unique) AS role,
+SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, compared_as(c, is_unique) AS role,
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
        CASE WHEN has_terms(c) THEN 'add'
             ELSE coalesce(answer_of(c), CASE WHEN is_decided(c, 'later') THEN 'later' END) END AS rule,
-       is_number(type) AS is_number, c.hint = 'secret' AS is_secret
+       is_number(type) AS is_number, c.hint = 'secret' AS is_secret, is_timestamp(type) AS is_timestamp,
+       c.role = 'key' AND (c.has_default OR c.is_identity) AS is_generated
   FROM tables AS t JOIN merge_columns AS c USING (staged),
        LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)
  WHERE c.role NOT IN ('derived', 'version') AND type <> 'tsvector'::regtype;
@@ -166,8 +165,7 @@ CREATE FUNCTION growing_column(root regclass) RETURNS merge_columns LANGUAGE sql
     SELECT (c).* FROM merge_compared_columns AS m, LATERAL (SELECT EXISTS (
                SELECT FROM merge_serials AS s JOIN pg_sequence ON seqrelid = seq
                 WHERE (s.root, col) = (m.root, name) AND seqincrement > 0)) AS s (is_serial)
-     WHERE root = $1
-       AND (is_serial OR is_timestamp((c).type) AND name ~* '^(date_?)?(creat|insert)')
+     WHERE root = $1 AND (is_serial OR (c).role = 'clock' AND NOT (c).is_touched)
      ORDER BY NOT has_ordered_index(c), NOT is_serial, number LIMIT 1
 $$;
 
@@ -202,6 +200,25 @@ LANGUAGE sql AS $$
         $query$, is_new, compared_values(root, 'a'), source, most)) AS answer
 $$;
 
+-- The transactions of the merges of other losses since the fork. A merge of this loss has repeated nothing.
+CREATE TEMP TABLE merge_other_merges (id int8);
+
+CREATE PROCEDURE find_other_merges() LANGUAGE plpgsql AS $$
+DECLARE
+    journal regclass;
+BEGIN
+    FOR journal IN SELECT j.journal FROM merge_journals AS j WHERE is_readable LOOP
+        EXECUTE format($query$
+            INSERT INTO merge_other_merges
+            SELECT "#transaction" FROM (SELECT xmin::text::int8 FROM pg_type WHERE typrelid = $1) AS t ("#transaction")
+             WHERE %s AND NOT EXISTS (SELECT FROM %s AS j JOIN merge_transactions AS m
+                                          ON (m.id, m.committed) = (j.transaction, j.committed))
+            $query$, is_newer_than_fork(), journal) USING journal;
+    END LOOP;
+END $$;
+
+CALL find_other_merges();
+
 -- Returns the rows that this server has inserted since the fork, and some older ones. A row can be listed twice.
 CREATE FUNCTION list_newer_rows(t merge_tables) RETURNS SETOF text LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
@@ -212,7 +229,11 @@ DECLARE
     growing merge_columns := growing_column(t.root);
     first text := CASE WHEN growing.name IS NOT NULL THEN aggregate_inserts(growing, 'min(v)') END;
     is_later text := quote_ident(growing.name) || ' >= ' || quote_literal(first);
-    is_new text := concat_ws(' AND ', is_written_since_fork(t), is_later);
+    is_merged text := (SELECT format('"#transaction" = ANY (%L::int8[])', array_agg(id)) FROM merge_other_merges
+                       HAVING count(*) > 0);
+    is_new text := concat_ws(' OR ', concat_ws(' AND ', is_written_since_fork(t), is_later), is_merged);
+    is_large bool := scanned_bytes_max < coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(t.root)),
+                                                  pg_relation_size(t.root));
     all_rows text := format('(SELECT concat(tableoid, ctid) AS "#place", -age(xmin) AS "#writer", '
                             'xmin::text::int8 AS "#transaction", * FROM %s', whole(t.root));
     is_complete bool := true;
@@ -224,11 +245,17 @@ BEGIN
         newer := format('%s WHERE %s ORDER BY %I LIMIT %s) AS a', all_rows, is_later, growing.name, scanned_rows_max);
         is_complete := ask_owner(t.root, 'SELECT count(*) FROM ' || newer)::int < scanned_rows_max;
         older := format('%s WHERE NOT %s ORDER BY %I DESC) AS a', all_rows, is_later, growing.name);
-    ELSIF scanned_bytes_max < coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(t.root)),
-                                       pg_relation_size(t.root)) THEN
+    ELSIF is_large THEN
         newer := format('%s WHERE %s) AS a', all_rows, last_pages(t.root));
         older := newer;
         is_complete := false;
+    END IF;
+    -- The rows of an earlier loss have lower keys and times than the lost ones, so the index does not lead to them.
+    IF is_merged IS NOT NULL THEN
+        part := read_compared(t.root, is_new, format('%s WHERE %s) AS a WHERE %s', all_rows,
+                              CASE WHEN is_large THEN last_pages(t.root) ELSE 'true' END, is_merged), most);
+        RETURN QUERY SELECT unnest(part.rows);
+        is_complete := is_complete AND NOT is_large AND NOT part.is_cut;
     END IF;
     part := read_compared(t.root, is_new, format('%s WHERE %s', newer, is_new), most);
     RETURN QUERY SELECT unnest(part.rows);
@@ -237,7 +264,7 @@ BEGIN
         RETURN QUERY
         SELECT unnest(r.rows) FROM list_lookups(t.root) AS condition, read_compared(t.root, is_new, format(
             '%s WHERE %s LIMIT %s) AS a WHERE %s', all_rows, condition, scanned_rows_max, is_new), most / 4) AS r;
-    ELSIF part.rows IS NULL THEN
+    ELSIF part.rows IS NULL AND is_merged IS NULL THEN
         RETURN;
     END IF;
     part := read_compared(t.root, is_new, format('%s WHERE NOT (%s)', older, is_new), old_rows);

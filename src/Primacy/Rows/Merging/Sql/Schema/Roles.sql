@@ -14,6 +14,8 @@
 --   secret     a password or a token
 --   status     a state, which both sides may have moved on
 --   event      the time of an event, such as paid_at, which both sides may have caused
+--   key        the row's own ID, which the application may draw
+--   reference  the ID of another row
 --   sum        a total, for which a person may choose "add" although its values equal new keys
 
 CREATE FUNCTION is_timestamp(type oid) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
@@ -26,9 +28,12 @@ BEGIN
     RETURN CASE
         WHEN name ~ '((^|_)(status|state)|Status|State)(_id|Id)?$' THEN 'status'
         WHEN NOT (is_number(type) OR is_timestamp(type) OR type = ANY ('{bool,date}'::regtype[]))
-             AND singular(name) ~ ('(^|_)(password|passwd|salt|secret|token|nonce|random|credential|otp'
+             AND singular(name) ~ ('(^|_)(pass(word|wd|phrase)?|pwd|salt|secret|nonce|random|credential|otp'
+                                   '|(api|access|auth|refresh)?token'
                                    '|(session|api|access|private|signing|encryption)_?key)(_|$)') THEN 'secret'
         WHEN is_number(type) AND is_named_as_sum(name) THEN 'sum'
+        WHEN name = 'id' THEN 'key'
+        WHEN is_named_as_key(name) AND name !~* '^_|^uuid$|request|trace|correlation|event' THEN 'reference'
         WHEN name ~* '(ed|paid|sent|run)_?(at|on|date|time)?$'
              AND name !~* ('updat|modif|(?<!ex)change|(?<!cr|exp)edit|touch|log(ged)?_?in|accessed|sync'
                            '|last_?(activ|use|visit|view|read|sign|request)') THEN 'event'
