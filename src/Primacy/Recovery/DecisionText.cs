@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -28,7 +27,8 @@ internal sealed partial record DecisionText(string Text)
     /// <summary>Checks for the choices from a report. Its reader may have left all cases open.</summary>
     public bool HasReviews() => IsFromReport() || Parse().Any(line => line.IsReview);
 
-    public DecisionText OnlyReviews() => Join(Parse().Where(line => line.IsHeading || line.IsReview));
+    public DecisionText OnlyReviews(bool withRefusals) =>
+        Join(Parse().Where(line => line.IsHeading || line.IsReview || (withRefusals && line.IsRefusal)));
 
     /// <summary>Empties these lines, so that line numbers stay.</summary>
     public DecisionText WithoutReviews() =>
@@ -48,12 +48,12 @@ internal sealed partial record DecisionText(string Text)
     {
         return Join(Parse().Select(line => line is { IsHeading: true, Database: { } name } ? Spell(line, name) : line));
 
-        Line Spell(Line heading, string name)
+        DecisionLine Spell(DecisionLine heading, string name)
         {
             var bare = name.Trim().Trim('"', '\'');
             var similar = databases.Where(one => one.Equals(bare, StringComparison.OrdinalIgnoreCase)).ToArray();
             var meant = similar is [var only] ? only : Array.Find(similar, one => one == bare);
-            return meant is null || databases.Contains(name) ? heading : Line.HeadingOf(meant);
+            return meant is null || databases.Contains(name) ? heading : DecisionLine.HeadingOf(meant);
         }
     }
 
@@ -65,13 +65,13 @@ internal sealed partial record DecisionText(string Text)
     /// <summary>Returns the first line that does not begin with a decision.</summary>
     public (int Number, string Verb)? FindUnknownVerb()
     {
-        foreach (var (index, line) in Parse().Index())
+        foreach (var line in Parse())
         {
             if (
                 line is { IsHeading: false, Words: [[not '#', ..] verb, ..] }
                 && !Verbs.ContainsKey(verb.ToLowerInvariant())
             )
-                return (index + 1, verb);
+                return (line.Number, verb);
         }
         return null;
     }
@@ -96,7 +96,7 @@ internal sealed partial record DecisionText(string Text)
     {
         var lines = Parse().ToList();
         if (!lines.Exists(line => line.Database == database))
-            lines.Add(Line.HeadingOf(database));
+            lines.Add(DecisionLine.HeadingOf(database));
         lines.Insert(
             lines.FindLastIndex(line => line.Database == database) + 1,
             new(decision, database, IsHeading: false)
@@ -104,11 +104,27 @@ internal sealed partial record DecisionText(string Text)
         return Join(lines);
     }
 
+    public DecisionText AddMissing(string database, IEnumerable<string> lines) =>
+        lines.Except(For(database).Split('\n')).ToArray() is [_, ..] added
+            ? Add(database, string.Join('\n', added))
+            : this;
+
+    /// <summary>Adds the waiting pairs and refusals of another text, each under its heading.</summary>
+    public DecisionText WithCautionsOf(DecisionText other)
+    {
+        var cautions = other.Parse().Where(line => line.IsCaution).ToLookup(line => line.Database, line => line.Text);
+        var general = cautions[null].Except(Parse().Where(line => line.Database is null).Select(line => line.Text));
+        var all = new DecisionText(string.Concat(general.Select(line => $"{line}\n")) + Text);
+        foreach (var lines in cautions)
+            all = lines.Key is null ? all : all.AddMissing(lines.Key, lines);
+        return all;
+    }
+
     /// <summary>Adds the lines of another text that skip transactions, or let them wait.</summary>
     public DecisionText WithSkipsOf(DecisionText other, IReadOnlyList<string> databases) =>
         other
             .Parse()
-            .Where(line => line.IsSkip || line.Words is ["wait", ..])
+            .Where(line => line.IsSkip || line.Verb is "wait")
             .SelectMany(line => databases.Where(line.AppliesTo), (line, database) => (database, line.Text))
             .GroupBy(one => one.database, one => one.Text)
             .Aggregate(this, (all, lines) => all.Add(lines.Key, string.Join('\n', lines)));
@@ -120,7 +136,7 @@ internal sealed partial record DecisionText(string Text)
     /// <param name="replaces">True to remove all earlier skips of this loss.</param>
     public DecisionText WithSkipsOf(MergeResult result, bool replaces)
     {
-        var skipped = new Line(result.SkipLine, result.Database, IsHeading: false).Ids;
+        var skipped = new DecisionLine(result.SkipLine, result.Database, IsHeading: false).Ids;
         var rest = Join(Parse().Where(line => !line.IsSkipOf(result) || (!replaces && line.Ids.Except(skipped).Any())));
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
@@ -145,20 +161,21 @@ internal sealed partial record DecisionText(string Text)
         return removed > 0 ? Join(lines) : null;
     }
 
-    static DecisionText Join(IEnumerable<Line> lines) => new(string.Concat(lines.Select(line => $"{line.Text}\n")));
-
-    IEnumerable<Line> Parse()
+    public IEnumerable<DecisionLine> Parse()
     {
         using var reader = new StringReader(Text);
         string? database = null;
-        while (reader.ReadLine()?.Trim() is { } text)
+        for (var number = 1; reader.ReadLine()?.Trim() is { } text; number++)
         {
             var heading = Heading().Match(text);
             if (heading.Success)
                 database = Uri.UnescapeDataString(heading.Groups[1].Value);
-            yield return new(text, database, heading.Success);
+            yield return new(text, database, heading.Success) { Number = number };
         }
     }
+
+    static DecisionText Join(IEnumerable<DecisionLine> lines) =>
+        new(string.Concat(lines.Select(line => $"{line.Text}\n")));
 
     [GeneratedRegex(@"^\[(.*?)\]\s*(?:#.*)?$")]
     private static partial Regex Heading();
@@ -168,42 +185,4 @@ internal sealed partial record DecisionText(string Text)
 
     [GeneratedRegex("^# Decisions for .*, from the report of ", RegexOptions.Multiline)]
     private static partial Regex ReportComment();
-
-    sealed record Line(string Text, string? Database, bool IsHeading)
-    {
-        public static Line HeadingOf(string database) =>
-            new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
-
-        public bool IsSkip => Words is [var verb, _, ..] && verb.Equals("skip", StringComparison.OrdinalIgnoreCase);
-
-        public bool IsReview => Words is ["review", ..];
-
-        public string[] Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
-
-        public bool IsAboutTransactions => Words is [var verb, ..] && DecisionText.IsAboutTransactions(verb);
-
-        /// <summary>The time or the fork by which a line names its loss.</summary>
-        public string? Anchor => Words.SkipWhile(IsNotAt).ElementAtOrDefault(1)?.Trim('\'');
-
-        /// <summary>The transactions that a line "skip" names.</summary>
-        public string[] Ids => [.. Words.Skip(1).TakeWhile(IsNotAt).Select(word => word.Trim('\''))];
-
-        public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
-
-        public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);
-
-        /// <summary>Compares the word after the verb, which is in quotes if it has spaces.</summary>
-        public bool IsAbout(string name, StringComparison comparison)
-        {
-            var verbAndRest = Text.Split([' ', '\t'], 2, StringSplitOptions.TrimEntries);
-            if (IsHeading || Text.StartsWith('#') || verbAndRest is not [_, var rest])
-                return false;
-            var subject = rest.StartsWith('\'') ? rest.Split('\'')[1] : rest.Split(' ', '\t')[0];
-            return $".{Bare(subject)}".EndsWith($".{Bare(name)}", comparison);
-
-            static string Bare(string typed) => typed.TrimEnd(',', ';').Replace("\"", "", StringComparison.Ordinal);
-        }
-
-        static bool IsNotAt(string word) => !word.Equals("at", StringComparison.OrdinalIgnoreCase);
-    }
 }

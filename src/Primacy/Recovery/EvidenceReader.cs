@@ -56,6 +56,7 @@ internal sealed class EvidenceReader(MergeSession session)
 
     async Task<MergeResult> AddAsync(MergeResult result, RowEvidence evidence)
     {
+        evidence = await Refusals.RemoveDeclinedAsync(session, evidence);
         var question = await ReadAnswersAsync();
         var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided);
         WorkPair[] open = [.. byDecision[false]];

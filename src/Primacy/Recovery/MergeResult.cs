@@ -125,6 +125,10 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> ReviewLines { get; init; } = [];
 
+    /// <summary>The accepted proposals and choices from a report in the undo logs that this run has read.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> LoggedLines { get; init; } = [];
+
     /// <summary>True if it failed because a client changed a row of a report just before the locks.</summary>
     [JsonIgnore]
     public bool IsOvertaken { get; init; }

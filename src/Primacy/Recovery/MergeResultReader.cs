@@ -39,6 +39,11 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         return summaries[0] with
         {
             ExpectedWaitSeconds = wait[0],
+            LoggedLines = await session.ListAsync(
+                "SELECT line FROM merge_further_lines WHERE origin = 'accepted' "
+                    + "UNION SELECT name FROM merge_journal WHERE entry = 'proposal' ORDER BY 1",
+                row => row[0]
+            ),
             HeldBack =
             [
                 .. held.GroupBy(

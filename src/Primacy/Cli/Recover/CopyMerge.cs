@@ -14,7 +14,7 @@ internal sealed class CopyMerge(
     RecoveryDialog dialog,
     PrimaryLogin primary,
     MergeRunner runner,
-    KeptAnswers answers
+    DecisionKeeper answers
 )
 {
     readonly RecoveryOutput _output = new(call);
@@ -34,6 +34,7 @@ internal sealed class CopyMerge(
             throw new RecoveryException(
                 $"--skip: the copy has no transaction {string.Join(", ", unknown)}; --dry-run lists them"
             );
+        answers.Select(copies[^1].ReadScripts(), cancelsSkips: choice is { Replaces: true });
         // The report lists each transaction once.
         foreach (var (index, copy) in (RecoverOptions.IsHtml(call) ? [copies[^1]] : copies).Index())
         {
@@ -99,12 +100,11 @@ internal sealed class CopyMerge(
     /// <summary>Returns false if the operator has declined a result that has changed since the dry run.</summary>
     async Task<bool> ApplyAsync(List<DatabaseMerge> merges)
     {
-        // If the merge of one database is interrupted, the next run must know the skips in the others.
+        // If the merge of one database is interrupted, the next run must know the decisions in the others.
         foreach (var merge in merges)
-            await merge.KeepSkipsAsync();
+            await merge.KeepBeforeMergeAsync();
         foreach (var merge in merges)
         {
-            await merge.KeepWaitsAsync();
             if (!IsWorthApplying(merge.Result))
                 continue;
             await merge.ApplyAsync(primary.Name);

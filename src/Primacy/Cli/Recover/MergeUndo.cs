@@ -5,7 +5,13 @@ using Primacy.Rows.Merging;
 namespace Primacy.Cli.Recover;
 
 /// <summary>Takes a merge back in all of its databases, after a dry run and a confirmation.</summary>
-internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, PrimaryLogin primary, MergeRunner runner)
+internal sealed class MergeUndo(
+    CommandCall call,
+    RecoveryDialog dialog,
+    PrimaryLogin primary,
+    MergeRunner runner,
+    DecisionKeeper keeper
+)
 {
     readonly RecoveryOutput _output = new(call);
 
@@ -48,6 +54,7 @@ internal sealed class MergeUndo(CommandCall call, RecoveryDialog dialog, Primary
             return report with { Declined = true };
         foreach (var (index, shown) in results.Index().Where(one => one.Item.Applied > 0).ToArray())
         {
+            await keeper.KeepCautionsAsync(shown, proposed: []);
             results[index] = await dialog.RunAsync(
                 $"Undoing in {shown.Database}",
                 () => UndoAsync(shown, options[shown.Database])

@@ -150,7 +150,8 @@ internal sealed class RecoverCommand(
     async Task<int> EditAnswersAsync()
     {
         var primary = service is null ? await Primaries.FindAsync() : null;
-        var answers = primary is null ? KeptAnswers.Of(call, service!) : KeptAnswers.OfUser(call, primary);
+        var options = new DecisionOptions(call);
+        var answers = primary is null ? options.CreateKeeper(service!) : options.CreateKeeper(primary);
         try
         {
             if (answers.File is not null)
@@ -161,7 +162,7 @@ internal sealed class RecoverCommand(
         {
             dialog.Warn($"the names in {answers.File} are not checked: {fault.Message}");
         }
-        await answers.EditAsync(primary is null ? null : CreateRunner(primary));
+        await options.EditAsync(answers, primary is null ? null : CreateRunner(primary));
         return ExitCodes.Success;
     }
 
@@ -210,9 +211,9 @@ internal sealed class RecoverCommand(
     {
         var from = call.GetValue(RecoverOptions.From);
         var primary = await Primaries.FindAsync();
-        var answers = service is null ? KeptAnswers.OfUser(call, primary) : KeptAnswers.Of(call, service);
+        var answers = CreateKeeper(primary);
         var runner = CreateRunner(primary);
-        await answers.LoadAsync(await runner.ListDatabasesAsync());
+        await answers.LoadAsync(await new DecisionOptions(call).ReadAsync(), await runner.ListDatabasesAsync());
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
@@ -307,8 +308,20 @@ internal sealed class RecoverCommand(
     async Task<RecoveryReport> UndoAsync()
     {
         var primary = await Primaries.FindAsync();
-        var undone = await new MergeUndo(call, dialog, primary, CreateRunner(primary)).RunAsync();
+        var undone = await new MergeUndo(
+            call,
+            dialog,
+            primary,
+            CreateRunner(primary),
+            CreateKeeper(primary)
+        ).RunAsync();
         return await ReportAsync(primary, undone is null ? [] : [undone]);
+    }
+
+    DecisionKeeper CreateKeeper(PrimaryLogin primary)
+    {
+        var options = new DecisionOptions(call);
+        return service is null ? options.CreateKeeper(primary) : options.CreateKeeper(service);
     }
 
     MergeRunner CreateRunner(PrimaryLogin primary) =>

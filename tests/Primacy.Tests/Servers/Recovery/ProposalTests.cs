@@ -95,7 +95,10 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Assert.Equal("(232)", await ListValuesAsync(Database, "sales"));
         Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 0);
         Expect(await RecoverAsync(Database, ["--yes"]), 3, "15 transactions are held back");
-        Expect(await RecoverAsync(Database, ["--answers"]), 0, "no answers are kept");
+        Assert.Matches(
+            @"^\[screen\]( wait \d+ at [\d.]+ '[^']*'){3} $",
+            (await RecoverAsync(Database, ["--answers"])).Out
+        );
         Expect(await RecoverAsync(Database, ["--yes", "--auto"]), 3, "6 transactions are back");
     }
 

@@ -82,6 +82,31 @@ public sealed class SkipLineTests : IAsyncLifetime
         Assert.Equal("0 customers, 1 orders", await CountAsync());
     }
 
+    [Fact]
+    public async Task Skip_WithAWrongIdOrTime_StopsTheMerge()
+    {
+        Expect(
+            await RunAsync([.. Decide("skip ID0 at TIME"), "--yes"]),
+            1,
+            "line 2: the copy has no",
+            $"is {_deletion}"
+        );
+        Expect(await RunAsync([.. Decide($"skip {_order} at TIME"), "--yes"]), 1, "line 2: it has no effect");
+        Expect(await RunAsync([.. Decide("skip ID ID0 at TIME"), "--yes"]), 1, "Correct the ID");
+        Expect(await RunAsync([.. Decide("skip ID at 20200101000000.000000"), "--yes"]), 1, $"at {_time}");
+        Expect(await RunAsync([.. Decide("skip ID0 at 20200101000000.000000"), "--yes"]), 1, "another loss");
+        Expect(await RunAsync([.. Decide("skip ID at TIME", "[postgers]"), "--yes"]), 1, "under [postgres]");
+        var script = await _lab.TryMergeAsync(Database, _lab.Decide(Database, $"skip {_deletion}0 at {_time}"));
+        Assert.Contains("this script has no transaction", script.StandardError, StringComparison.Ordinal);
+        Expect(await RunAsync(["--answers", .. Decide("skip ID0 at TIME")]), 0);
+        Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: the copy has no");
+        Assert.Equal("5 customers, 0 orders", await CountAsync());
+
+        Expect(await RunAsync(["--answers", .. Decide("skip ID at 20200101000000.000000")]), 0);
+        Expect(await RunAsync([.. Decide("skip ID at TIME\nskip ID0 at 29990101000000.000000"), "--yes"]), 0, "line 3");
+        Assert.Equal("5 customers, 1 orders", await CountAsync());
+    }
+
     [Theory]
     [InlineData(false, "6 customers, 0 orders")]
     [InlineData(true, "1 customers, 1 orders")]

@@ -18,6 +18,8 @@ CREATE INDEX ON merge_names (name);
 CREATE TEMP TABLE merge_decisions (
     place text, verb text, root regclass, col name, type oid, is_pattern bool, kind name, kind_value text, prefix text,
     parent regclass, parent_col name);
+-- The columns and tables whose proposals a person has declined, named as in a proposal.
+CREATE TEMP TABLE merge_refusals (root regclass, col name, name text);
 
 CREATE FUNCTION parse_line(origin text, place text, line text) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
 DECLARE
@@ -203,6 +205,17 @@ BEGIN
     END IF;
 END $$;
 
+-- A refusal also ends a proposal that an earlier merge has accepted, but not a person's own answer.
+CREATE PROCEDURE read_refusals() LANGUAGE plpgsql AS $$
+BEGIN
+    WITH declined AS (DELETE FROM merge_decisions WHERE verb = 'decline' RETURNING root, col)
+    INSERT INTO merge_refusals
+    SELECT root, col, CASE WHEN col IS NULL THEN root::text ELSE name_of(root, col) END FROM declined;
+    DELETE FROM merge_decisions
+     WHERE verb IN ('sum', 'later') AND (root, col) IN (SELECT root, col FROM merge_refusals)
+       AND place IN (SELECT place FROM merge_lines WHERE origin IN ('proposal', 'accepted'));
+END $$;
+
 CREATE PROCEDURE read_decisions() LANGUAGE plpgsql AS $$
 DECLARE
     options merge_options := (SELECT o FROM merge_options AS o);
@@ -227,6 +240,7 @@ BEGIN
      WHERE verb NOT IN (TABLE merge_transaction_verbs);
     PERFORM resolve_line(l) FROM merge_lines AS l
       WHERE verb <> 'consumer' AND verb NOT IN (TABLE merge_transaction_verbs);
+    CALL read_refusals();
     -- An answer about a whole column takes precedence over its proposal.
     DELETE FROM merge_decisions WHERE verb IN ('sum', 'later') AND (root, col) IN (
         SELECT root, col FROM merge_decisions

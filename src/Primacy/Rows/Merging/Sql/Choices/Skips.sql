@@ -16,12 +16,25 @@ CREATE TEMP TABLE merge_restore (stopped text, needs_choice bool);
 -- "skip ID... at TIME". Branches use the same IDs, so it applies only if one of them was committed at that time.
 CREATE TEMP TABLE merge_kept_skips (id int8, anchor text);
 
-CREATE PROCEDURE read_kept_skips() LANGUAGE sql AS $$
+CREATE PROCEDURE read_kept_skips() LANGUAGE plpgsql AS $$
+DECLARE
+    wrong merge_lines;
+BEGIN
+    -- "recover" compares the lines with all databases of the copy (DecisionCheck.cs). A script has only its own.
+    SELECT * INTO wrong FROM merge_lines
+     WHERE (SELECT is_psql FROM merge_options) AND verb = 'skip'
+       AND prefix IN (SELECT exact_time(committed) FROM merge_transactions)
+       AND name NOT IN (SELECT id::text FROM merge_transactions);
+    IF FOUND THEN
+        RAISE '%: this script has no transaction %', wrong.place, wrong.name
+              USING ERRCODE = 'config_file_error',
+                    HINT = 'Correct the ID. A transaction of another script needs its own line, with its commit time.';
+    END IF;
     WITH lines AS (DELETE FROM merge_lines WHERE verb = 'skip' RETURNING *)
     INSERT INTO merge_kept_skips
     SELECT unnest(array_agg(id)), prefix FROM lines JOIN merge_transactions ON id::text = name
-     GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix)
-$$;
+     GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix);
+END $$;
 
 -- The transactions for which such a line comes too late.
 CREATE TEMP VIEW merge_applied_skips AS

@@ -9,6 +9,7 @@ CREATE TEMP VIEW merge_verbs (verb, subject, anchor, usage) AS VALUES
     ('add', 'numeric column', NULL, 'TABLE.COLUMN...: the changes of both sides are added'),
     ('sum', 'numeric column', NULL, 'TABLE.COLUMN +|- CHILD.AMOUNT|1 where CHILD.LINK = TABLE.KEY: a checked add'),
     ('later', 'column', NULL, 'TABLE.COLUMN by SECONDS: of two renewals by this time, the later one wins'),
+    ('decline', 'table or column', NULL, 'TABLE[.COLUMN]...: gets no proposal to add, renew or skip'),
     ('greatest', 'column of numbers, times or texts', 'fork', 'TABLE.COLUMN... [at FORK]: the greater value wins'),
     ('kept', 'column', 'fork', 'TABLE.COLUMN... [at FORK]: the value of the current primary wins'),
     ('loser', 'column', 'fork', 'TABLE.COLUMN... [at FORK]: the lost value wins'),

@@ -1,0 +1,38 @@
+using System.Globalization;
+using Primacy.Proposals;
+
+namespace Primacy.Recovery;
+
+/// <summary>The lines "decline". Each names a column, or the table of pairs that are not to be skipped unasked.</summary>
+internal static class Refusals
+{
+    public static IEnumerable<string> ListLines(Proposal proposal, RowEvidence? evidence)
+    {
+        if (proposal.Rule is not Proposal.Unique)
+            return [$"decline {proposal.Subject}"];
+        HashSet<long> proposed = [.. proposal.Lines.Select(FirstIdOf)];
+        return (evidence?.Pairs ?? [])
+            .Where(pair => proposed.Contains(pair.Work[0].Id))
+            .Select(pair => $"decline {Quote(pair.MainTable.Name)}")
+            .Distinct();
+
+        static long FirstIdOf(string line) => long.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Removes what would lead to a declined proposal. Such pairs then wait like all others.</summary>
+    public static async Task<RowEvidence> RemoveDeclinedAsync(MergeSession session, RowEvidence evidence)
+    {
+        HashSet<string> declined = [.. await session.ListAsync("SELECT name FROM merge_refusals", row => row[0])];
+        var waiting = evidence.Pairs.Where(pair => declined.Contains(pair.MainTable.Name));
+        return evidence with
+        {
+            Columns = [.. evidence.Columns.Where(one => !declined.Contains(one.Subject))],
+            Unique = evidence.Unique.Except(waiting.SelectMany(pair => pair.Work).Select(work => work.Id)).ToHashSet(),
+        };
+    }
+
+    static string Quote(string name) =>
+        name.All(one => char.IsLetterOrDigit(one) || one is '.' or '_')
+            ? name
+            : $"'{name.Replace("'", "''", StringComparison.Ordinal)}'";
+}
