@@ -3,7 +3,7 @@ using Primacy.Proposals;
 
 namespace Primacy.Recovery;
 
-/// <summary>The lines "decline". Each names a column, or the table of pairs that are not to be skipped unasked.</summary>
+/// <summary>The lines "decline". Each names a column, or a table whose pairs must not be skipped unasked.</summary>
 internal static class Refusals
 {
     public static IEnumerable<string> ListLines(Proposal proposal, RowEvidence? evidence)
