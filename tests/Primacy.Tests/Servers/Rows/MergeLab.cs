@@ -224,6 +224,21 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
             """
         );
 
+    /// <summary>Restores a dump of the kept side into a new database, which checks all constraints.</summary>
+    public async Task AssertDumpRestoresAsync(string database)
+    {
+        var (lab, file, copy) = (servers.Lab, _directory[$"{database}.dump"], $"copy_{Guid.NewGuid():N}");
+        await CliWrap
+            .Cli.Wrap(Path.Combine(lab.PostgresDirectory, "pg_dump"))
+            .WithArguments(["--no-sync", "--file", file, LabPsql.ConnectionOf(lab.Instances[Kept - 1], database)])
+            .ExecuteBufferedAsync(Cancellation);
+        await servers.RunAsync(Kept, $"CREATE DATABASE {copy}");
+        string[] options = ["--single-transaction", "--set=ON_ERROR_STOP=1"];
+        var result = await LabPsql.RunAsync(lab, Kept, copy, file, options, Cancellation);
+        Assert.True(result.IsSuccess, result.StandardError);
+        await servers.RunAsync(Kept, $"DROP DATABASE {copy}");
+    }
+
     public async ValueTask DisposeAsync()
     {
         _directory.Dispose();

@@ -104,6 +104,7 @@ BEGIN
     PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f WHERE NOT links_only_inserts(f);
     PERFORM link_reference(c, d) FROM merge_references;
     ANALYZE merge_links;
+    CALL hold_references_to_deleted();
     CALL hold_references_to_incomplete();
     CALL hold_references_across_truncations();
 END $$;

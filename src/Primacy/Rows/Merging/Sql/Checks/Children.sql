@@ -7,7 +7,8 @@
 -- Returns the places of the rows of a table whose key is removed, if a foreign key may refer to that.
 CREATE FUNCTION removed_parents(t merge_tables) RETURNS tid[] LANGUAGE plpgsql AS $$
 DECLARE
-    keys name[] := ARRAY(SELECT unnest(parent_columns) FROM merge_foreign_keys WHERE parent = ANY (t.ancestors));
+    keys name[] := ARRAY(SELECT unnest(parent_columns) FROM merge_foreign_keys
+                          WHERE parent = ANY (t.ancestors) AND is_enforced);
     places tid[];
 BEGIN
     EXECUTE format('SELECT array_agg("#place") FROM %I AS b WHERE "#change" = ''k'' AND NOT "#is_held" AND %s AND $1',
@@ -40,18 +41,23 @@ BEGIN
     END;
 END $$;
 
--- Returns the removed rows of a parent to which rows refer that the merge leaves as they are.
-CREATE FUNCTION find_referred_rows(f merge_foreign_keys) RETURNS int[] LANGUAGE sql AS $$
-    SELECT ARRAY(
-        SELECT DISTINCT field[1]::int FROM ask_once(f.child,
-                   'SELECT ARRAY[a.r::text, b.rel::text, b.place::text] FROM '
-                   || net_changes(f.parent, f.parent_columns, '{k}')
-                   || format(' AS a JOIN (SELECT t.tableoid AS rel, t.ctid AS place, %s FROM %s AS t) AS b ON %s',
-                             list('%I AS "#%s"', f.child_columns), whole(f.child), matches(f.conpfeqop, f.collations))
-               ) AS answer, CAST(answer AS text[]) AS field
-         WHERE NOT EXISTS (SELECT FROM merge_places WHERE (rel, place) = (field[2]::oid, field[3]::tid)))
-      FROM merge_modified WHERE f.parent = ANY ((t).ancestors) AND removed_parents(t) IS NOT NULL LIMIT 1
-$$;
+-- Returns the removed rows of a parent to which rows refer that the merge leaves as they are, with their periods.
+CREATE FUNCTION find_referred_rows(f merge_foreign_keys) RETURNS TABLE (r int, period text) LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM merge_modified
+                    WHERE f.parent = ANY ((t).ancestors) AND removed_parents(t) IS NOT NULL) THEN
+        RETURN;
+    END IF;
+    RETURN QUERY
+    SELECT DISTINCT field[1]::int, field[4] FROM ask_once(f.child,
+               concat('SELECT ARRAY[a.r::text, b.rel::text, b.place::text',
+                      CASE WHEN f.has_period THEN format(', b."#%s"::text', cardinality(f.child_columns)) END)
+               || '] FROM ' || net_changes(f.parent, f.parent_columns, '{k}')
+               || format(' AS a JOIN (SELECT t.tableoid AS rel, t.ctid AS place, %s FROM %s AS t) AS b ON %s',
+                         list('%I AS "#%s"', f.child_columns), whole(f.child), matches(f.conpfeqop, f.collations))
+           ) AS answer, CAST(answer AS text[]) AS field
+     WHERE NOT EXISTS (SELECT FROM merge_places WHERE (rel, place) = (field[2]::oid, field[3]::tid));
+END $$;
 
 CREATE FUNCTION hold_used_parents(t merge_tables) RETURNS void LANGUAGE sql AS $$
     INSERT INTO merge_held

@@ -1,4 +1,17 @@
--- Holds back the groups that would violate a constraint.
+-- Holds back the groups that would violate a constraint. The server does not check foreign keys while a merge writes.
+
+-- A later version of PostgreSQL may add a kind of constraint, or a flag that changes the meaning of one, as conperiod
+-- did. A constraint trigger (t) is known, and fires no more than any other trigger.
+CREATE PROCEDURE hold_unknown_constraints() LANGUAGE sql AS $$
+    SELECT hold(format('SELECT "#group" FROM %I', (t).staged),
+                format('this version of Primacy cannot check the constraint %I of %s', conname, conrelid::regclass),
+                'check', (t).root)
+      FROM merge_writable JOIN pg_constraint AS k ON ARRAY[conrelid, confrelid]::regclass[] && (t).ancestors
+     WHERE contype NOT IN ('c', 'f', 'n', 'p', 't', 'u', 'x') OR contype = 'f' AND confmatchtype NOT IN ('f', 's')
+        OR EXISTS (SELECT FROM jsonb_each(to_jsonb(k))
+                    WHERE value = 'true' AND key NOT IN ('condeferrable', 'condeferred', 'conenforced', 'conislocal',
+                                                         'connoinherit', 'conperiod', 'convalidated'))
+$$;
 
 -- A row in the default partition prevents the creation of its proper one, so a new key must not move it there.
 CREATE FUNCTION check_partition(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
@@ -74,35 +87,66 @@ BEGIN
     END IF;
 END $$;
 
--- Returns a condition: a query (as "a") has no row that matches "b".
-CREATE FUNCTION lacks(query text, operators oid[], collations oid[]) RETURNS text LANGUAGE sql AS $$
-    SELECT coalesce('NOT EXISTS (SELECT FROM ' || query || ' AS a WHERE ' || matches(operators, collations) || ')',
-                    'true')
+-- Returns a condition: a query (as "a") has no parent for "b". A period may need several, which together cover it.
+CREATE FUNCTION lacks(query text, f merge_foreign_keys, operators oid[]) RETURNS text LANGUAGE sql AS $$
+    SELECT format(CASE WHEN query IS NULL THEN 'true'
+                       WHEN f.has_period
+                       THEN '(b."#%3$s" <@ (SELECT range_agg(a."#%3$s") FROM %1$s AS a WHERE %2$s)) IS NOT TRUE'
+                       ELSE 'NOT EXISTS (SELECT FROM %1$s AS a WHERE %2$s)' END,
+                  query, matches(operators, f.collations), cardinality(operators))
 $$;
+
+-- Returns a query of the groups that write a child without a parent.
+CREATE FUNCTION groups_without_parent(f merge_foreign_keys) RETURNS text LANGUAGE sql AS $$
+    SELECT 'SELECT g FROM ' || net_changes(f.child, f.child_columns, '{i,u}') || ' AS b WHERE ('
+           || list('b."#%2$s" IS NOT NULL', f.child_columns, CASE WHEN f.is_full_match THEN ' OR ' ELSE ' AND ' END)
+           || ') AND ' || CASE WHEN f.has_period AND written IS NOT NULL
+                               THEN lacks(format('(SELECT %s FROM %s AS w UNION ALL %s)',
+                                                 list('"#%2$s"', f.parent_columns), written, present), f, f.conpfeqop)
+                               ELSE lacks(written, f, f.conpfeqop) || ' AND ' || lacks(present, f, f.conpfeqop) END
+      FROM net_changes(f.parent, f.parent_columns, '{i,u}', false) AS written,
+           kept(f.parent, list('%I AS "#%s"', f.parent_columns)) AS present
+$$;
+
+-- Returns queries of the groups that take the parent from a child which stays.
+CREATE FUNCTION groups_removing_parents(f merge_foreign_keys) RETURNS SETOF text LANGUAGE plpgsql AS $$
+DECLARE
+    last int := cardinality(f.parent_columns);
+    replaced text := net_changes(f.parent, f.parent_columns, '{k}');
+    is_removed text := lacks(net_changes(f.parent, f.parent_columns, '{i,u}', false), f, f.conppeqop);
+    removed text := 'SELECT g FROM (SELECT * FROM ' || replaced || ' AS b WHERE ' || is_removed || ') AS a WHERE ';
+    updated_children text :=
+        net_changes(f.child, f.child_columns, '{u}', false) || ' AS b WHERE ' || matches(f.conpfeqop, f.collations);
+    rows int[];
+    periods text[];
+BEGIN
+    SELECT array_agg(r), array_agg(period) INTO rows, periods FROM find_referred_rows(f);
+    IF NOT f.has_period THEN
+        RETURN QUERY SELECT removed || format('r IN (SELECT unnest(%L::int[]))', rows) WHERE rows IS NOT NULL;
+        RETURN NEXT removed || 'EXISTS (SELECT FROM ' || updated_children || ')';
+        RETURN;
+    END IF;
+    -- The parents of a key do not overlap. So what a replaced parent has covered of a child, the written ones must.
+    RETURN QUERY
+    SELECT format('SELECT g FROM (SELECT g, %1$s, a."#%2$s" * c.period AS "#%2$s" FROM %3$s AS a %4$s) AS b WHERE %5$s',
+                  list('a."#%2$s"', f.parent_columns[:last - 1]), last, replaced, children, is_removed)
+      FROM pg_attribute, base_type(atttypid, -1) AS base, LATERAL (VALUES
+           (format('JOIN unnest(%L::int[], %L::%s[]) AS c (r, period) USING (r)', rows, periods, base.type::regtype)),
+           (format(', LATERAL (SELECT b."#%s" FROM ', last) || updated_children || ') AS c (period)')) AS j (children)
+     WHERE (attrelid, attname) = (f.child, f.child_columns[last]) AND num_nulls(replaced, children) = 0;
+END $$;
 
 -- Each query reads one of the two tables, since their owners may differ. It is null if nothing is to be checked.
 CREATE FUNCTION check_foreign_key(f merge_foreign_keys) RETURNS void LANGUAGE plpgsql AS $$
-DECLARE
-    written text := net_changes(f.parent, f.parent_columns, '{i,u}', false);
-    removed text := '(SELECT * FROM ' || net_changes(f.parent, f.parent_columns, '{k}') || ' AS b WHERE '
-                    || lacks(written, f.conppeqop, f.collations) || ')';
 BEGIN
-    PERFORM hold_as_owner(f.parent,
-        'SELECT g FROM ' || net_changes(f.child, f.child_columns, '{i,u}') || ' AS b WHERE '
-            || list('b."#%2$s" IS NOT NULL', f.child_columns, ' AND ')
-            || ' AND ' || lacks(written, f.conpfeqop, f.collations)
-            || ' AND ' || lacks(kept(f.parent, list('%I AS "#%s"', f.parent_columns)), f.conpfeqop, f.collations),
-        format('refers to a row of %s that does not exist (%I)', f.parent, f.name), 'parent-missing');
+    PERFORM hold_as_owner(f.parent, groups_without_parent(f),
+                          format('refers to a row of %s that does not exist (%I)', f.parent, f.name), 'parent-missing');
     PERFORM blame_steps(f.child_columns);
-    PERFORM hold_as_owner(f.child, 'SELECT g FROM ' || removed || ' AS a WHERE ' || condition,
-                          format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name),
-                          'referred-to')
-       FROM (SELECT format('r IN (SELECT unnest(%L::int[]))', rows) FROM find_referred_rows(f) AS rows
-              WHERE rows <> '{}'
-             UNION ALL
-             SELECT 'EXISTS (SELECT FROM ' || net_changes(f.child, f.child_columns, '{u}', false) || ' AS b WHERE '
-                    || matches(f.conpfeqop, f.collations) || ')') AS c (condition)
-      WHERE EXISTS (SELECT FROM merge_places);
+    IF EXISTS (SELECT FROM merge_places) THEN
+        PERFORM hold_as_owner(f.child, groups,
+                              format('removes a row of %s that %s refers to (%I)', f.parent, f.child, f.name),
+                              'referred-to') FROM groups_removing_parents(f) AS groups;
+    END IF;
     PERFORM blame_steps(f.parent_columns);
 END $$;
 
@@ -114,6 +158,7 @@ DECLARE
 BEGIN
     PERFORM drop_overruled_cells(t) FROM merge_replayed
       WHERE (t).staged IN (SELECT staged FROM merge_conflicts WHERE net IS NOT NULL);
+    CALL hold_unknown_constraints();
     CALL spread_holds();
     CALL fold_nets(folds_all => true);
     PERFORM check_rows(t) FROM merge_writable;
@@ -129,7 +174,7 @@ BEGIN
         PERFORM check_freed_keys(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
           WHERE (t).has_steps;
         PERFORM mark_parents(t) FROM merge_modified;
-        PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f;
+        PERFORM check_foreign_key(f) FROM merge_foreign_keys AS f WHERE is_enforced;
         PERFORM hold_used_parents(t), blame_steps('{}') FROM merge_modified;
         EXIT WHEN held = (SELECT count(*) FROM merge_held);
     END LOOP;

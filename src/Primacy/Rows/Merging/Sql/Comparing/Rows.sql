@@ -69,8 +69,11 @@ DECLARE
     whole_row text;
 BEGIN
     IF key.rel IS NOT NULL THEN
+        -- The index compares periods by their overlap, but one that merely overlaps is that of another row.
         RETURN format('(SELECT ctid, xmin, *, %1$s FROM ONLY %2$s) AS a JOIN (SELECT *, %1$s FROM %3$s) AS b ON %4$s',
-                      list('%I AS "#%s"', key.keys), t.rel, olds, matches(key.operators, key.collations));
+                      list('%I AS "#%s"', key.keys), t.rel, olds,
+                      concat(matches(key.operators, key.collations), CASE WHEN key.has_period
+                             THEN format(' AND a."#%1$s" = b."#%1$s"', cardinality(key.keys)) END));
     END IF;
     -- Without a key, only a row with all values of the fork is the same. Of several, each change gets another one,
     -- the oldest first. They are searched before the locks, and only read again under them.

@@ -77,6 +77,18 @@ BEGIN
                  'parent-deleted', c.root);
 END $$;
 
+-- Without enforcement, a child can outlive its parent, and would then refer to this server's row with that key.
+CREATE PROCEDURE hold_references_to_deleted() LANGUAGE sql AS $$
+    SELECT hold_as_owner(child, 'SELECT g FROM ' || changes(child, ARRAY[own], '{i,u}')
+                                || format(' AS b WHERE b."#1"::text IN (SELECT unnest(%L::text[]))', keys),
+                         format('refers to a deleted row of %s, whose key belongs to another row here', parent),
+                         'parent-deleted')
+      FROM merge_foreign_keys, unnest(child_columns, parent_columns) AS pair (own, far), LATERAL (
+           SELECT array_agg(value) FROM merge_new_keys
+            WHERE (root, col, state) = (root_of(parent), far, 'deleted')) AS deleted (keys)
+     WHERE NOT is_enforced AND keys IS NOT NULL
+$$;
+
 -- Returns a condition for the values that may be the key of a row that is not merged.
 CREATE FUNCTION may_be_missing(i merge_incomplete, columns name[], value text) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN i.key_column IS NULL OR columns <> ARRAY[i.key_column] THEN 'true'

@@ -50,6 +50,7 @@ SELECT c.oid::regclass AS rel, nspname AS schema, relname AS name, relispartitio
 -- Unique indexes and exclusion constraints. "columns" includes those of expressions and conditions.
 CREATE TEMP VIEW catalog_indexes AS
 SELECT indrelid AS rel, indexrelid::regclass AS name, indisprimary AS is_primary, indisunique AS is_unique,
+       indisunique AND indisexclusion AS has_period,
        coalesce(pg_get_expr(indpred, indrelid), 'true') AS condition, k.expressions, k.collations,
        coalesce((SELECT conexclop FROM pg_constraint WHERE conindid = indexrelid AND conexclop IS NOT NULL),
                 k.operators) AS operators,
@@ -73,13 +74,16 @@ CREATE FUNCTION is_enforced(k pg_constraint) RETURNS bool LANGUAGE sql AS $$
     SELECT to_jsonb(k) ->> 'conenforced' IS DISTINCT FROM 'false'
 $$;
 
+-- The merge follows all foreign keys, but checks only the enforced ones. A period is the last column of its key.
 CREATE TEMP VIEW catalog_foreign_keys AS
 SELECT oid, conname AS name, conrelid::regclass AS child, names(conrelid, conkey) AS child_columns,
        confrelid::regclass AS parent, names(confrelid, confkey) AS parent_columns, conppeqop,
        conpfeqop, ARRAY(SELECT attcollation FROM unnest(confkey) WITH ORDINALITY AS n (number, i)
-                          JOIN pg_attribute ON attrelid = confrelid AND attnum = number ORDER BY i) AS collations
-  FROM pg_constraint
- WHERE contype = 'f' AND conparentid = 0 AND is_enforced(pg_constraint)
+                          JOIN pg_attribute ON attrelid = confrelid AND attnum = number ORDER BY i) AS collations,
+       is_enforced(k), coalesce(to_jsonb(k) ->> 'conperiod' = 'true', false) AS has_period,
+       confmatchtype = 'f' AS is_full_match
+  FROM pg_constraint AS k
+ WHERE contype = 'f' AND conparentid = 0
    AND ARRAY[conrelid, confrelid]::regclass[] && ARRAY(SELECT unnest(ancestors) FROM merge_tables);
 
 CREATE TEMP TABLE merge_indexes (LIKE catalog_indexes);
