@@ -9,6 +9,9 @@ internal sealed record MergeCase(string Fork, string Lost, string Kept, string Q
     public string Variables { get; init; } = "";
 
     public string? Decisions { get; init; }
+
+    /// <summary>A part of a masked value, which no output may have.</summary>
+    public string? Secret { get; init; }
 }
 
 internal static class MergeCases
@@ -42,6 +45,7 @@ internal static class MergeCases
         new(
             MergeDecisionCases
                 .All.Concat(MergeInferenceCases.All)
+                .Concat(MergeLimitCases.All)
                 .Concat(MergeRepeatCases.All)
                 .Concat(MergeServerCases.All)
                 .Concat(MergeStepCases.All)

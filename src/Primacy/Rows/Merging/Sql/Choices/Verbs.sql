@@ -8,6 +8,8 @@ CREATE TEMP VIEW merge_verbs (verb, subject, anchor, usage) AS VALUES
     ('sequence', 'column', NULL, 'TABLE.COLUMN... SEQUENCE|none: the client draws these keys from the sequence'),
     ('add', 'numeric column', NULL, 'TABLE.COLUMN...: the changes of both sides are added'),
     ('sum', 'numeric column', NULL, 'TABLE.COLUMN +|- CHILD.AMOUNT|1 where CHILD.LINK = TABLE.KEY: a checked add'),
+    ('signed', 'column', NULL, 'TABLE.COLUMN...: this sum may fall below zero'),
+    ('nolimit', 'column', NULL, 'TABLE.COLUMN...: a sum in its row may exceed it'),
     ('later', 'column', NULL, 'TABLE.COLUMN by SECONDS: of two renewals by this time, the later one wins'),
     ('greatest', 'column of numbers, times or texts', 'fork', 'TABLE.COLUMN... [at FORK]: the greater value wins'),
     ('kept', 'column', 'fork', 'TABLE.COLUMN... [at FORK]: the value of the current primary wins'),

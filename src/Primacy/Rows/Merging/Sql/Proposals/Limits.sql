@@ -1,7 +1,7 @@
 -- Holds back what would take a checked sum (Sums.sql) past a limit that its row has kept on both sides: below zero, or
--- above another column, such as a capacity.
+-- above another column, such as a capacity. The answers "signed" and "nolimit" each remove one of these limits.
 
-CREATE TEMP TABLE merge_passed_limits (col name, reason text);
+CREATE TEMP TABLE merge_passed_limits (col name, capacity name, reason text);
 
 -- "capacity" is null for the limit zero. Each side is judged by the capacity that it had itself.
 CREATE FUNCTION check_limit(t merge_tables, c merge_columns, capacity name) RETURNS void
@@ -21,23 +21,37 @@ DECLARE
 BEGIN
     IF has_rows(groups) THEN
         PERFORM hold(groups, reason, 'limit', t.root), blame_steps(ARRAY[c.name]);
-        INSERT INTO merge_passed_limits VALUES (c.name, reason);
+        INSERT INTO merge_passed_limits VALUES (c.name, capacity, reason);
     END IF;
 END $$;
 
--- Another number counts as a capacity if the sum stays within it in most of the changed rows.
+-- Another number is a capacity if the sum stays within it in most of the changed rows, and in nearly all of a sample of
+-- the table. A reference or a part of a unique key identifies something, and so is not a quantity.
+CREATE FUNCTION is_capacity(t merge_tables, c merge_columns, other merge_columns) RETURNS bool LANGUAGE sql AS $$
+    SELECT CASE
+        WHEN NOT is_number(other.type) OR other.role <> 'content' OR rule_of(other) = 'add' OR is_reference(other)
+             OR other.name = ANY (t.matched) OR is_decided(other, 'nolimit')
+             OR other.name IN (SELECT unnest(keys) FROM merge_indexes WHERE rel = t.rel AND is_unique) THEN false
+        WHEN has_rows(format('SELECT FROM %1$I WHERE "#change" = ''k'' AND %3$I > 0 '
+                             'HAVING avg((%2$I <= %3$I)::int) >= 0.5', t.staged, c.name, other.name))
+        THEN (SELECT ask_once(t.rel, format(
+                  'SELECT count(*) FILTER (WHERE total > capacity) <= greatest(1, count(*) / 10) '
+                  'FROM (SELECT %I, %I FROM ONLY %s LIMIT 1000) AS s (total, capacity) WHERE capacity > 0',
+                  c.name, other.name, t.rel)))::bool
+        ELSE false END
+$$;
+
 CREATE FUNCTION check_limits(t merge_tables, c merge_columns) RETURNS void LANGUAGE sql AS $$
-    SELECT check_limit(t, c, NULL);
-    SELECT check_limit(t, c, name) FROM columns_of(t) AS other
-     WHERE CASE WHEN is_number(type) AND role = 'content' AND rule_of(other) IS DISTINCT FROM 'add'
-                     AND name <> ALL (t.matched)
-                THEN has_rows(format('SELECT FROM %1$I WHERE "#change" = ''k'' AND %3$I > 0 '
-                                     'HAVING avg((%2$I <= %3$I)::int) >= 0.5', t.staged, c.name, name)) END;
+    SELECT check_limit(t, c, NULL) WHERE NOT is_decided(c, 'signed');
+    SELECT check_limit(t, c, name) FROM columns_of(t) AS other WHERE is_capacity(t, c, other);
 $$;
 
 CREATE PROCEDURE doubt_limits() LANGUAGE sql AS $$
     INSERT INTO merge_doubts (subject, question, example, groups, is_cause, labels, lines)
-    SELECT 'limit ' || name, format('The changes of %s. Is that allowed?', min(reason)), '', array_agg(g), true,
-           '{"Yes: add both changes in all rows, without any check"}', ARRAY['add ' || name]
-      FROM merge_passed_limits JOIN merge_held USING (reason), name_of(root, col) AS name GROUP BY name
+    SELECT concat('limit ', name_of(root, col), ' above ' || quote_word(capacity)),
+           format('The changes of %s. Is that allowed?', reason), '', array_agg(g), true,
+           ARRAY[coalesce('Yes, ' || quote_ident(capacity) || ' is not a limit', 'Yes, it may be negative')],
+           ARRAY[CASE WHEN capacity IS NULL THEN 'signed ' || name_of(root, col)
+                      ELSE 'nolimit ' || name_of(root, capacity) END]
+      FROM merge_passed_limits JOIN merge_held USING (reason) GROUP BY root, col, capacity, reason
 $$;
