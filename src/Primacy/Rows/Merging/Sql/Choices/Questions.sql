@@ -113,7 +113,7 @@ LANGUAGE sql AS $$
         SELECT 6, CASE WHEN is_rest THEN 'No, but ask about numbers after a word, as in "order 41"'
                        ELSE 'No, leave the value as it is' END,
                concat(plain, clauses_of(s), CASE WHEN is_rest THEN ' after ''''' END)
-          FROM (SELECT s.prefix IS NULL OR is_partial AND s.prefix = '') AS r (is_rest)
+          FROM (SELECT s.prefix IS NULL AND NOT is_secret(s) OR is_partial AND s.prefix = '') AS r (is_rest)
         UNION ALL
         SELECT 7, 'No, and nothing else in this column does', plain
          WHERE is_partial IS NOT FALSE AND NOT is_inferred
@@ -123,6 +123,7 @@ $$;
 -- Also names the column and its likely parent in the reasons of the groups that it holds back.
 CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
     CALL find_candidates();
+    CALL mask_prefixes();
     WITH suspects AS MATERIALIZED (
         SELECT s, root, col, groups, is_cause, example, likely_parents(s) AS parents,
                name_of(root, col) || clauses_of(s) AS subject,

@@ -74,6 +74,10 @@ CREATE PROCEDURE infer_references() LANGUAGE sql AS $$
     DELETE FROM merge_candidates WHERE score = 0 AND (parent, parent_col) NOT IN (SELECT root, col FROM merge_new_keys);
 $$;
 
+CREATE FUNCTION is_secret(s merge_slots) RETURNS bool LANGUAGE sql AS $$
+    SELECT EXISTS (SELECT FROM merge_columns WHERE (root, name, hint) = (s.root, s.col, 'secret'))
+$$;
+
 -- A match is chance if the slot has had such numbers before they were keys: many, or exactly the mentioned ones. A name
 -- that suggests a reference, or a key from the same transaction, leaves the question to a person.
 CREATE PROCEDURE rule_out_parents() LANGUAGE sql AS $$
@@ -87,7 +91,13 @@ CREATE PROCEDURE rule_out_parents() LANGUAGE sql AS $$
     SELECT as_comment(format('%s does not refer to %s', name_of(root, col) || clauses_of(s), parents)),
            'existing rows had such numbers before they were keys'
       FROM merge_slots AS s JOIN (SELECT slot, string_agg(parent::text, ', ' ORDER BY parent::text) AS parents
-                                    FROM merge_unrelated GROUP BY 1) AS u USING (slot);
+                                    FROM merge_unrelated GROUP BY 1) AS u USING (slot)
+     WHERE prefix = '' OR NOT is_secret(s);
+$$;
+
+-- The prefix of a slot is a part of its values. So for a secret, nothing prints it, and answers are about the column.
+CREATE PROCEDURE mask_prefixes() LANGUAGE sql AS $$
+    UPDATE merge_slots AS s SET prefix = NULL WHERE prefix <> '' AND is_secret(s)
 $$;
 
 -- Runs once, before any value follows a new key. A merge that renumbers and holds back nothing does not need it.

@@ -32,12 +32,10 @@ SELECT r, col, CASE WHEN is_known THEN to_json(fork) ELSE '"(unknown)"' END AS b
   FROM merge_conflicts JOIN columns USING (staged, col)
  WHERE rule IS NULL AND transaction IN (SELECT id FROM merge_open);
 
--- The questions that are neither about a conflict nor about repeated work. A prefix may be a part of a secret.
+-- The questions that are neither about a conflict nor about repeated work.
 CREATE TEMP VIEW merge_case_questions AS
 SELECT subject, id FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_open USING (g)
- WHERE subject NOT LIKE 'conflict %' AND subject NOT IN (SELECT subject FROM merge_items)
-   AND subject <> ALL (ARRAY(SELECT 'reference ' || name_of(root, col) || clauses_of(s) FROM merge_slots AS s
-                              WHERE prefix <> '' AND hint_of(col, 'text'::regtype) = 'secret'));
+ WHERE subject NOT LIKE 'conflict %' AND subject NOT IN (SELECT subject FROM merge_items);
 
 -- Returns the rows of this server that have a unique key of a lost row. A held row may not fit the index at all.
 CREATE FUNCTION find_clashes(t merge_tables, i merge_indexes) RETURNS TABLE (r int, key jsonb) LANGUAGE plpgsql AS $$
