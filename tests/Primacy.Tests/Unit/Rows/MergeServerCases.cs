@@ -67,6 +67,36 @@ internal static class MergeServerCases
                 "(1,10,90,80,new) (2,10,20,10,new)",
                 "would violate b_span_check"
             ),
+            ["table_named_like_a_record_holds_nothing"] = new(
+                "CREATE TABLE bird_migrations (bird text); CREATE TABLE immigration_cases (who text); CREATE TABLE t (x int)",
+                "INSERT INTO bird_migrations VALUES ('stork') | CREATE INDEX ON t (x) | "
+                    + "INSERT INTO immigration_cases VALUES ('ann') | "
+                    + "INSERT INTO bird_migrations VALUES ('crane') | INSERT INTO bird_migrations VALUES ('swift')",
+                "SELECT",
+                "TABLE bird_migrations UNION ALL TABLE immigration_cases",
+                null,
+                "4 carried, 1 held back"
+            ),
+            ["record_of_an_unknown_tool_is_held"] = new(
+                "CREATE TABLE app_migrations (name text); CREATE TABLE t (x int)",
+                "CREATE INDEX ON t (x) | INSERT INTO app_migrations VALUES ('index')",
+                "SELECT",
+                "SELECT count(*) FROM app_migrations",
+                "(0)",
+                "may record a migration"
+            ),
+            ["question_has_no_prefix_of_a_secret"] = new(
+                "CREATE TABLE t (id serial PRIMARY KEY, n text); CREATE TABLE login (api_token text); "
+                    + "SELECT setval('t_id_seq', 40)",
+                "INSERT INTO t (n) VALUES ('lost') | INSERT INTO login VALUES ('sesame-41')",
+                "INSERT INTO t (n) VALUES ('kept')",
+                "SELECT count(*) FROM login",
+                "(0)",
+                "1 carried, 1 held back"
+            )
+            {
+                Secret = "sesame",
+            },
             ["wide_row_holds_only_itself"] = new(
                 $"CREATE TABLE wide (id int PRIMARY KEY {ForEachColumn(i => $", c{i} float8")})",
                 $"INSERT INTO wide VALUES (1 {ForEachColumn(_ => ", -1 / 7e9")}) | INSERT INTO wide VALUES (2)",

@@ -79,7 +79,7 @@ CREATE FUNCTION has_stamps(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT CASE WHEN is_timestamp(c.type) THEN EXISTS (
         SELECT FROM merge_saved_rows JOIN merge_transactions ON id = transaction
          WHERE target = (SELECT rel FROM merge_tables WHERE staged = c.staged) AND c.name = ANY (changed)
-           AND abs(as_seconds(loser ->> c.name::text, c.type) - date_part('epoch', committed)) < 60) END
+           AND follows_commit(as_seconds(loser ->> c.name::text, c.type) - date_part('epoch', committed), c.type)) END
 $$;
 
 -- Sums are reduced by what the merge has added. Beside them, a time of change stays if the application has set it.

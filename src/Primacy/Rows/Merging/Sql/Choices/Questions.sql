@@ -139,8 +139,8 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
                       CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
                       ELSE 'Should it follow the key of a table? Files and other systems keep the old number.' END),
                example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups,
-               -- An answer about the whole column, its sum or its table may settle this, too.
-               is_cause AND place = 1 AND NOT is_named_as_cache(root) AND (root, col) NOT IN (
+               -- An answer about the whole column or its sum may settle this, too.
+               is_cause AND place = 1 AND (root, col) NOT IN (
                    SELECT (c).root, (c).name FROM merge_contested WHERE rule_of(c) IS NULL), labels, lines,
                (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
                    AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
@@ -256,25 +256,6 @@ CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
            name_of(root, col) AS name GROUP BY name, col
 $$;
 
-CREATE PROCEDURE doubt_caches() LANGUAGE plpgsql AS $$
-DECLARE
-    t merge_tables;
-    name text;
-    groups int[];
-BEGIN
-    FOR t IN SELECT * FROM merge_tables WHERE is_named_as_cache(root) LOOP
-        name := name_of(t.root, NULL);
-        EXECUTE format('SELECT array_agg(DISTINCT h.g) FROM %I AS b JOIN merge_held AS h ON h.g = b."#group" '
-                       'WHERE h.root = $1', t.staged) INTO groups USING t.root;
-        INSERT INTO merge_doubts
-        SELECT 'cache ' || name, format('By its name, %s may be a cache. Can its lost rows be omitted?', name),
-               example_of(t.staged, NULL, ''), groups,
-               EXISTS (SELECT FROM merge_held WHERE root = t.root AND code <> 'conflict'),
-               '{"Yes, omit them"}', ARRAY['omit ' || name]
-         WHERE groups IS NOT NULL;
-    END LOOP;
-END $$;
-
 CREATE PROCEDURE list_questions() LANGUAGE plpgsql AS $$
 BEGIN
     IF NOT EXISTS (SELECT FROM merge_held WHERE state = 'held') THEN
@@ -287,7 +268,6 @@ BEGIN
     PERFORM doubt_consumer(slot) FROM merge_consumers GROUP BY slot;
     CALL doubt_overwrites();
     CALL doubt_sequences();
-    CALL doubt_caches();
     WITH counted AS (
         SELECT subject, count(DISTINCT id) AS transactions
           FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_open USING (g) GROUP BY 1),

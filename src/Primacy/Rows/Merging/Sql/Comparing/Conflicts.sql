@@ -19,15 +19,15 @@ $$;
 CREATE FUNCTION is_stamp(x merge_conflicts, type regtype) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (
         SELECT FROM as_seconds(x.loser, type) AS loser, as_seconds(x.kept, type) AS kept, LATERAL (
-               SELECT 0 FROM merge_transactions
-                WHERE (g = x.g OR id = x.transaction)
-                  AND committed BETWEEN to_timestamp(loser - 60) AND to_timestamp(loser + 60)
-               UNION ALL
-               SELECT zone FROM merge_transactions, LATERAL (SELECT loser - date_part('epoch', committed)) AS a (ahead),
-                                LATERAL (SELECT 900 * round(ahead / 900)) AS z (zone)
-                WHERE id = x.transaction AND type = 'timestamp'::regtype AND x.loser !~ '[05]:00$'
-                  AND abs(zone) <= 14 * 3600 AND abs(ahead - zone) < 10) AS z (zone)
-         WHERE kept BETWEEN coalesce(as_seconds(x.fork, type), loser - 86400)
+               SELECT committed, true FROM merge_transactions WHERE id = x.transaction
+               UNION ALL SELECT max(committed), false FROM merge_transactions
+                          WHERE g = x.g AND committed <= to_timestamp(loser)
+               UNION ALL SELECT min(committed), false FROM merge_transactions
+                          WHERE g = x.g AND committed > to_timestamp(loser)) AS m (committed, is_own),
+               LATERAL (SELECT loser - date_part('epoch', committed)) AS a (ahead),
+               LATERAL (SELECT 900 * round(ahead / 900)) AS z (zone)
+         WHERE follows_commit(ahead, type) AND (zone = 0 OR is_own AND x.loser !~ '[05]:00$')
+           AND kept BETWEEN coalesce(as_seconds(x.fork, type), loser - 86400)
                         AND date_part('epoch', clock_timestamp()) + zone + 60)
 $$;
 

@@ -19,10 +19,6 @@ CREATE FUNCTION is_named_as_sum(name text) RETURNS bool IMMUTABLE LANGUAGE sql A
            AND NOT is_named_as_key(name)
 $$;
 
-CREATE FUNCTION is_named_as_cache(root regclass) RETURNS bool STABLE LANGUAGE sql AS $$
-    SELECT root::text ~* 'cache(?!d)|session'
-$$;
-
 CREATE FUNCTION stem_of(name text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
     SELECT regexp_replace(singular(name), '_(id|pk|fk|uuid)$', '')
 $$;

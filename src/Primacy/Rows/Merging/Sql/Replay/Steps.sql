@@ -78,12 +78,13 @@ BEGIN
     EXECUTE format($query$
         INSERT INTO merge_cells
         SELECT $1, b."#net", b."#row", b."#group", v.col, v.number,
-               CASE WHEN abs(v.ahead) <= 60 THEN 'free' ELSE v.kind END,
-               (v.is_touch OR abs(v.ahead) <= 60 AND v.is_renewed) IS TRUE, v.difference, v.ahead, v.old, v.new,
-               v.is_renewed
+               CASE WHEN s.is_stamp THEN 'free' ELSE v.kind END, (v.is_touch OR s.is_stamp AND v.is_renewed) IS TRUE,
+               v.difference, v.ahead, v.old, v.new, v.is_renewed
           FROM %1$I AS b JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" = 'o'
           JOIN merge_transactions AS m ON m.id = b."#transaction",
-               LATERAL (%2$s) AS v (col, number, kind, is_touch, difference, ahead, old, new, is_renewed)
+               LATERAL (%2$s) AS v (col, number, kind, is_touch, difference, ahead, old, new, is_renewed),
+               -- One cell cannot tell a time zone from an interval, so classify_cells recognises local times.
+               LATERAL (SELECT follows_commit(v.ahead, 'timestamptz')) AS s (is_stamp)
          WHERE b."#net" IS NOT NULL AND b."#change" = 'u'
         $query$, t.staged, cells) USING t.staged;
 END $$;

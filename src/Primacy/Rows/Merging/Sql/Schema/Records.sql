@@ -3,16 +3,19 @@
 
 CREATE TEMP TABLE merge_recorders (staged text, is_likely bool);
 
--- Rates a table by its name: that of a "known" tool or of a decision, a "likely" or a "possible" one, or "none".
+-- Rates a table by its name. It is "known" by a decision, or as the table of a tool whose columns Reruns.sql knows. It
+-- is "likely" as that of another tool, and "possible" by a word that an application may use, too.
 CREATE FUNCTION recording_of(name text, rel regclass) RETURNS text LANGUAGE sql AS $$
     SELECT CASE
         WHEN $1 ~* ('[.]"?_*(((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_)?migrations|schema_version'
                     '|flyway_schema_history|alembic_version|goose_db_version|databasechangelog|sequelizemeta'
                     '|efmigrationshistory|doctrine_migration_versions)"?$')
              OR $2 IN (SELECT root FROM merge_decisions WHERE verb = 'migrations') THEN 'known'
-        WHEN $1 ~* '([._]|pg)(migrations?|schema_revisions)"?$' THEN 'likely'
-        WHEN $1 ~* ('migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version|databasechangelog'
-                    '|evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$') THEN 'possible'
+        WHEN $1 ~* '[.]"?(pgmigrations|atlas_schema_revisions|(mikro_orm|kysely|seaql|typeorm|gorp)_migrations?)"?$'
+        THEN 'likely'
+        WHEN $1 ~* ('(?<![._"]im|[._"]e)migrat|schema_?(version|history|info|revision)|(db|database|alembic)_?version'
+                    '|databasechangelog|(?<!r)evolutions|sequelizemeta|sqitch|[.]"?(version|updatelog|changelog)"?$')
+        THEN 'possible'
         ELSE 'none' END
 $$;
 
@@ -34,10 +37,24 @@ CREATE FUNCTION is_written_by_ordinary_work(t merge_tables) RETURNS bool LANGUAG
                    SELECT staged FROM merge_tables WHERE staged <> t.staged), ' UNION '), 'NULL')))
 $$;
 
--- Any other name than a tool's own counts only if the lost rows fit it.
+-- Checks that at least half of its writers change definitions, or are its first writer after such a change.
+CREATE FUNCTION follows_definitions(t merge_tables) RETURNS bool LANGUAGE sql AS $$
+    SELECT has_rows(format($query$
+        SELECT FROM (SELECT changes_definitions OR lag(changes_definitions) OVER (ORDER BY committed, id), writes
+                       FROM merge_transactions, LATERAL (SELECT id IN (SELECT "#transaction" FROM %I)) AS w (writes)
+                      WHERE writes OR changes_definitions) AS m (follows, writes)
+         WHERE writes HAVING 2 * count(*) FILTER (WHERE follows) >= count(*)
+        $query$, t.staged))
+$$;
+
+-- Any other name than a tool's own counts only if the lost rows fit it. Without lost definitions, no record is held.
 CREATE PROCEDURE find_recorders() LANGUAGE sql AS $$
     INSERT INTO merge_recorders
-    SELECT staged, rating IN ('known', 'likely') FROM merge_tables AS t, recording_of(name, root) AS rating
+    SELECT staged, rating IN ('known', 'likely') OR name ~* '_(migrations?|schema_revisions)"?$'
+      FROM merge_tables AS t, recording_of(name, root) AS rating
      WHERE CASE WHEN rating = 'known' THEN true
-                WHEN rating <> 'none' OR has_version_of_schema(t) THEN NOT is_written_by_ordinary_work(t) END
+                WHEN rating = 'none' AND has_version_of_schema(t) IS NOT TRUE THEN false
+                WHEN is_written_by_ordinary_work(t) THEN false
+                ELSE rating = 'likely' OR follows_definitions(t)
+                     OR NOT EXISTS (SELECT FROM merge_transactions WHERE changes_definitions) END
 $$;

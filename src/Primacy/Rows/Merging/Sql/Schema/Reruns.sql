@@ -20,8 +20,7 @@ SELECT c.staged, c.name, c.number, is_record,
   FROM merge_tables AS t JOIN merge_columns AS c USING (staged), LATERAL (
        SELECT recording_of(t.name, t.root) = 'known'
               AND NOT EXISTS (SELECT FROM merge_foreign_keys WHERE parent = t.root)) AS r (is_record)
- WHERE role <> 'derived'
-   AND NOT (is_timestamp(c.type) AND (has_default OR is_record))
+ WHERE role NOT IN ('derived', 'clock') AND NOT (is_record AND is_timestamp(c.type))
    AND NOT (is_record AND (c.name ~* '^(execution_time|installed_by|deployment_id|batch)$'
                            OR c.name = 'id' AND (has_default OR t.name ~ '_prisma_migrations')));
 
