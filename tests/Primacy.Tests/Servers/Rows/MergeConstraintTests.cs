@@ -91,9 +91,9 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
             People,
             $"{Buy.Replace(" |", ";", StringComparison.Ordinal)}; DELETE FROM person | {Register}",
             Register,
-            "SELECT count(*) FROM sale",
-            "(0)",
-            "refers to a deleted row of public.person"
+            Buyers,
+            "()",
+            "2 carried, 0 held back"
         ),
         ["full_match_rejects_some_nulls"] = new(
             """

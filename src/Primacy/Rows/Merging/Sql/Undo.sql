@@ -127,12 +127,11 @@ CREATE PROCEDURE find_referring_columns() LANGUAGE sql AS $$
     SELECT DISTINCT 'reference', c.rel, attname, t.root, matched[1]
       FROM merge_tables AS t JOIN catalog_tables AS p ON p.rel = t.root, singular(p.name), candidates AS c
      WHERE cardinality(matched) = 1 AND (c.rel, attname) <> (t.root, matched[1]) AND name_score(stem, singular) > 1;
-    -- No check of constraints protects the parents of these foreign keys.
+    -- No check of constraints protects the parents of these foreign keys. Of several columns, the last is compared.
     INSERT INTO merge_decisions (verb, root, col, parent, parent_col)
-    SELECT 'reference', root_of(child), own, root_of(parent), far
-      FROM merge_foreign_keys, unnest(child_columns, parent_columns) AS pair (own, far)
-     WHERE NOT is_enforced AND (cardinality(child_columns) = 1
-                                OR (root_of(parent), far) IN (SELECT root, col FROM merge_serials));
+    SELECT 'reference', root_of(child), child_columns[last], root_of(parent), parent_columns[last]
+      FROM catalog_foreign_keys, LATERAL (SELECT cardinality(child_columns) - has_period::int) AS k (last)
+     WHERE NOT is_enforced;
     DELETE FROM merge_decisions WHERE verb = 'reference' AND parent NOT IN (
         SELECT root FROM merge_tables
          WHERE root IS NOT NULL AND has_rows(format('SELECT FROM %I WHERE "#change" = ''d''', staged)));
