@@ -15,25 +15,14 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
-    /// <summary>
-    /// The repetitions run cases that hold work back again, with names that suggest a cache, a secret or a sum.
-    /// </summary>
+    /// <summary>The repetitions run each case again, with misleading names.</summary>
     static readonly Dictionary<string, MergeCase> All = new([
         .. MergeCases.All,
-        .. from one in MergeRepeatCases.All.Concat(MergeStepCases.All)
-        where Repetitions.AreWanted
-        let given = one.Value
-        where given is { Decisions: null, Variables: "" } && SomeHeld().IsMatch(given.Printed)
-        select KeyValuePair.Create(
-            $"misnamed_{one.Key}",
-            given with
-            {
-                Fork = Mislead(given.Fork),
-                Lost = Mislead(given.Lost),
-                Kept = Mislead(given.Kept),
-                Query = Mislead(given.Query),
-            }
-        ),
+        .. from one in MergeCases.All
+        where Repetitions.AreWanted && !MisleadingNames.NameDependentCases.Contains(one.Key)
+        let name = $"misnamed_{one.Key}"
+        let fork = one.Value.Fork.Replace($"DATABASE {one.Key}", $"DATABASE {name}", StringComparison.Ordinal)
+        select KeyValuePair.Create(name, MisleadingNames.Apply(one.Value with { Fork = fork })),
     ]);
 
     /// <summary>Without the repetitions, all cases are merged, and every fourth one is also undone.</summary>
@@ -63,6 +52,10 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         if (Counts().Match(given.Printed) is { Success: true, Value: var counts })
             Assert.Equal(counts, $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back");
         Assert.DoesNotContain(" -v ", merge.GetRawText(), StringComparison.Ordinal);
+        if (given.Secret is not null)
+            Assert.DoesNotContain(given.Secret, merge.GetRawText(), StringComparison.Ordinal);
+        if (Constraint().IsMatch(given.Fork + given.Kept))
+            await lab.AssertDumpRestoresAsync(database);
         // Other texts than counts and reasons are printed by the script, so psql runs those cases.
         if (!MergeScriptTests.Representative.Contains(database) && !Counts().IsMatch(given.Printed))
             Assert.Contains(given.Printed, TextOf(merge), StringComparison.Ordinal);
@@ -84,8 +77,6 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             Assert.Equal(merge.GetProperty("held").GetInt32(), again.GetProperty("held").GetInt32());
         }
     }
-
-    static string Mislead(string sql) => UsualName().Replace(sql, "cache_access_token_sum_$0");
 
     static string TextOf(JsonElement merge) =>
         $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back\n"
@@ -110,11 +101,9 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         return JsonElement.Parse(run.Out);
     }
 
-    [GeneratedRegex("^[0-9]+ carried, [1-9] held back$")]
-    private static partial Regex SomeHeld();
-
-    [GeneratedRegex(@"\b(person|invoice|payment|role|city|seat|credit|balance|expires|status|\w+_at)\b")]
-    private static partial Regex UsualName();
+    /// <summary>The constraints that no index enforces while a merge writes.</summary>
+    [GeneratedRegex(@"\b(REFERENCES|CHECK)\b")]
+    private static partial Regex Constraint();
 
     [GeneratedRegex("[0-9]+ carried, [0-9]+ held back")]
     private static partial Regex Counts();

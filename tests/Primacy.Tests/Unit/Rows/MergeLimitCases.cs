@@ -33,7 +33,10 @@ internal static class MergeLimitCases
             {
                 Fork = $"{Halls}; UPDATE hall SET seats = 3, places = 3 WHERE id > 5004",
             },
-            ["number_in_a_unique_key"] = Added with { Fork = $"{Halls}; ALTER TABLE hall ADD UNIQUE (seats, places, id)" },
+            ["number_in_a_unique_key"] = Added with
+            {
+                Fork = $"{Halls}; ALTER TABLE hall ADD UNIQUE (seats, places, id)",
+            },
             ["limit_with_one_exception"] = Oversold with
             {
                 Fork = $"{Halls}; UPDATE hall SET seats = 3, places = 3 WHERE id = 5009",

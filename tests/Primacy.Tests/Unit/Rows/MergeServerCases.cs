@@ -68,7 +68,8 @@ internal static class MergeServerCases
                 "would violate b_span_check"
             ),
             ["table_named_like_a_record_holds_nothing"] = new(
-                "CREATE TABLE bird_migrations (bird text); CREATE TABLE immigration_cases (who text); CREATE TABLE t (x int)",
+                "CREATE TABLE bird_migrations (bird text); "
+                    + "CREATE TABLE immigration_cases (who text); CREATE TABLE t (x int)",
                 "INSERT INTO bird_migrations VALUES ('stork') | CREATE INDEX ON t (x) | "
                     + "INSERT INTO immigration_cases VALUES ('ann') | "
                     + "INSERT INTO bird_migrations VALUES ('crane') | INSERT INTO bird_migrations VALUES ('swift')",

@@ -47,7 +47,8 @@ CREATE FUNCTION follows_definitions(t merge_tables) RETURNS bool LANGUAGE sql AS
         $query$, t.staged))
 $$;
 
--- Any other name than a tool's own counts only if the lost rows fit it. Without lost definitions, no record is held.
+-- Any other name than a tool's own counts only if the lost rows fit it. Without lost definitions, no record is held,
+-- and a name only keeps the version of the schema from being added up like a counter.
 CREATE PROCEDURE find_recorders() LANGUAGE sql AS $$
     INSERT INTO merge_recorders
     SELECT staged, rating IN ('known', 'likely') OR name ~* '_(migrations?|schema_revisions)"?$'
@@ -56,5 +57,6 @@ CREATE PROCEDURE find_recorders() LANGUAGE sql AS $$
                 WHEN rating = 'none' AND has_version_of_schema(t) IS NOT TRUE THEN false
                 WHEN is_written_by_ordinary_work(t) THEN false
                 ELSE rating = 'likely' OR follows_definitions(t)
-                     OR NOT EXISTS (SELECT FROM merge_transactions WHERE changes_definitions) END
+                     OR name ~* '(migration|version|revision|info)s?"?$'
+                        AND NOT EXISTS (SELECT FROM merge_transactions WHERE changes_definitions) END
 $$;
