@@ -55,8 +55,8 @@ CREATE PROCEDURE find_recorders() LANGUAGE sql AS $$
       FROM merge_tables AS t, recording_of(name, root) AS rating
      WHERE CASE WHEN rating = 'known' THEN true
                 WHEN rating = 'none' AND has_version_of_schema(t) IS NOT TRUE THEN false
-                WHEN is_written_by_ordinary_work(t) THEN false
-                ELSE rating = 'likely' OR follows_definitions(t)
+                WHEN rating = 'likely' OR follows_definitions(t)
                      OR name ~* '(migration|version|revision|info)s?"?$'
-                        AND NOT EXISTS (SELECT FROM merge_transactions WHERE changes_definitions) END
+                        AND NOT EXISTS (SELECT FROM merge_transactions WHERE changes_definitions)
+                THEN NOT is_written_by_ordinary_work(t) END
 $$;
