@@ -79,7 +79,7 @@ CREATE FUNCTION has_stamps(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT CASE WHEN is_timestamp(c.type) THEN EXISTS (
         SELECT FROM merge_saved_rows JOIN merge_transactions ON id = transaction
          WHERE target = (SELECT rel FROM merge_tables WHERE staged = c.staged) AND c.name = ANY (changed)
-           AND abs(as_seconds(loser ->> c.name::text, c.type) - date_part('epoch', committed)) < 60) END
+           AND follows_commit(as_seconds(loser ->> c.name::text, c.type) - date_part('epoch', committed), c.type)) END
 $$;
 
 -- Sums are reduced by what the merge has added. Beside them, a time of change stays if the application has set it.
@@ -127,6 +127,11 @@ CREATE PROCEDURE find_referring_columns() LANGUAGE sql AS $$
     SELECT DISTINCT 'reference', c.rel, attname, t.root, matched[1]
       FROM merge_tables AS t JOIN catalog_tables AS p ON p.rel = t.root, singular(p.name), candidates AS c
      WHERE cardinality(matched) = 1 AND (c.rel, attname) <> (t.root, matched[1]) AND name_score(stem, singular) > 1;
+    -- No check of constraints protects the parents of these foreign keys. Of several columns, the last is compared.
+    INSERT INTO merge_decisions (verb, root, col, parent, parent_col)
+    SELECT 'reference', root_of(child), child_columns[last], root_of(parent), parent_columns[last]
+      FROM catalog_foreign_keys, LATERAL (SELECT cardinality(child_columns) - has_period::int) AS k (last)
+     WHERE NOT is_enforced;
     DELETE FROM merge_decisions WHERE verb = 'reference' AND parent NOT IN (
         SELECT root FROM merge_tables
          WHERE root IS NOT NULL AND has_rows(format('SELECT FROM %I WHERE "#change" = ''d''', staged)));
