@@ -129,6 +129,16 @@ internal sealed class DecisionKeeper(
         return KeepLinesAsync(result.Database, [.. lines.Select(DecisionLine.ToCaution).OfType<string>()]);
     }
 
+    /// <summary>Pairs that a proposal has skipped wait after an undo, as their twins may have changed.</summary>
+    public Task KeepBeforeUndoAsync(MergeResult result) =>
+        KeepCautionsAsync(
+            result,
+            from text in result.LoggedLines
+            let line = new DecisionLine(text, null, IsHeading: false)
+            where line.Verb is "same"
+            select $"wait{text[line.Verb.Length..]}"
+        );
+
     /// <summary>A run that applies nothing has no undo log for the choices from a report.</summary>
     public Task KeepReviewsAsync(MergeResult result) =>
         KeepLinesAsync(result.Database, result.Applied == 0 ? result.ReviewLines : []);

@@ -54,7 +54,7 @@ internal sealed class MergeUndo(
             return report with { Declined = true };
         foreach (var (index, shown) in results.Index().Where(one => one.Item.Applied > 0).ToArray())
         {
-            await keeper.KeepCautionsAsync(shown, proposed: []);
+            await keeper.KeepBeforeUndoAsync(shown);
             results[index] = await dialog.RunAsync(
                 $"Undoing in {shown.Database}",
                 () => UndoAsync(shown, options[shown.Database])

@@ -185,6 +185,30 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
     }
 
     [Fact]
+    public async Task Pair_ThatAProposalHasSkipped_WaitsAfterTheUndo()
+    {
+        _database = "married";
+        Expect(await RecoverAsync(["--yes", "--auto"]), 0, "1 transaction is skipped");
+        await RunAsync(["UPDATE votes SET who = 'ann jones'"]);
+
+        Expect(await RecoverAsync(["--yes", "--undo"]), 0);
+        Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
+
+        Assert.Equal("ann jones", await RunAsync(["SELECT string_agg(who, ', ') FROM votes"]));
+    }
+
+    [Fact]
+    public async Task Work_ThatTheMergeOfAnotherLossHasBroughtBack_Waits()
+    {
+        _database = "twice";
+        Expect(await RecoverAsync(["--yes", "--auto"], "next"), 0, "1 transaction is back");
+
+        Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
+
+        Assert.Equal("1", await RunAsync([Lamps]));
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task Refusal_ToSkipPairs_CoversTheNextLoss_AndCanBeForgotten()
     {
@@ -299,7 +323,8 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
             Lab = new(await WalEvidenceLab.StartAsync(instances: 3));
             var work = Events.ToDictionary(name => name, _ => (Lost: LostWork, Newer: NewerWork));
             work["logged"] = work["reviewed"] = ([Order("red lamp"), Free], [NewerWork[0], Order("red lamp")]);
-            work["voters"] = ([Vote, Free], [NewerWork[0], Vote]);
+            work["twice"] = ([Order("red lamp")], [NewerWork[0]]);
+            work["voters"] = work["married"] = ([Vote, Free], [NewerWork[0], Vote]);
             work["mistyped"] = ([LostWork[0], Free], []);
             await Lab.Servers.Lab.KeepWalAsync();
             // Its files are copied, so that the WAL stays small.
@@ -324,6 +349,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
             }
             await Lab.RunAsync(Other, "next", LostWork);
             await Lab.RunAsync(Other, "voters", Vote);
+            await Lab.RunAsync(Other, "twice", Order("red lamp"));
             await Lab.ExportAsync();
             await Lab.ExportAsync([Other, Kept], "next");
             await Lab.RunAsync(Lost, "longer", "INSERT INTO free VALUES ('later work')");
