@@ -28,7 +28,12 @@ internal sealed record RowEvidence(
     )
     {
         List<Proposal> columns = [];
-        HashSet<long> unexplained = [];
+        // The answer "add" does not show that the repetition has added the same amount.
+        HashSet<long> unexplained =
+        [
+            .. lost.Where(work => work.Modifications.Any(change => change.Changed.Any(column => column.IsSum)))
+                .Select(work => work.Id),
+        ];
         foreach (var changes in ColumnChange.ListUndecided(lost).Where(ColumnChange.HaveOtherWriters))
         {
             var column = changes.Key;

@@ -56,7 +56,8 @@ internal sealed class DecisionKeeper(
         _mistake =
             check.FindInFile() is { } typed ? $"{file}, {typed}"
             : check.FindInKept(onlyLasting: file is not null && !Current.HasReviews()) is { } stored
-                ? $"{KeptName}, {stored} --answers prints them, and --answers --decisions FILE replaces them."
+                ? $"{KeptName}, {stored} --answers prints them, and --answers --decisions FILE replaces them. "
+                    + "To remove a line 'wait', use --forget with its first ID."
             : null;
         _isReported = false;
         foreach (var line in check.ListLater())

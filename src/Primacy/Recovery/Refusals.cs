@@ -23,11 +23,14 @@ internal static class Refusals
     public static async Task<RowEvidence> RemoveDeclinedAsync(MergeSession session, RowEvidence evidence)
     {
         HashSet<string> declined = [.. await session.ListAsync("SELECT name FROM merge_refusals", row => row[0])];
-        var waiting = evidence.Pairs.Where(pair => declined.Contains(pair.MainTable.Name));
+        var rest = evidence.Pairs.Where(pair =>
+            evidence.Unique.Contains(pair.Work[0].Id) && !declined.Contains(pair.MainTable.Name)
+        );
         return evidence with
         {
             Columns = [.. evidence.Columns.Where(one => !declined.Contains(one.Subject))],
-            Unique = evidence.Unique.Except(waiting.SelectMany(pair => pair.Work).Select(work => work.Id)).ToHashSet(),
+            // A child is no longer proven if its parent waits.
+            Unique = UniqueRule.Find([.. rest], [.. evidence.Pairs.SelectMany(pair => pair.Work)], evidence.At),
         };
     }
 

@@ -26,6 +26,13 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
         Table(roleOf, "note", "id*", "member>", "text"),
     ];
 
+    /// <summary>Gives the answer "add" for a column.</summary>
+    public ShopRows Add(string name)
+    {
+        _tables.SelectMany(table => table.Columns).Single(column => column.FullName == name).IsSum = true;
+        return this;
+    }
+
     public RowEvidence Search(string lost, string primary)
     {
         ComparedRow[] kept = [.. Split(primary).SelectMany((rows, id) => rows.Select(row => Parse(row, 100 + id)))];

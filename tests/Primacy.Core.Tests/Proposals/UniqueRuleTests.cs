@@ -55,6 +55,17 @@ public sealed class UniqueRuleTests
     public void Pair_WithAnAmountOrAnUnexplainedValue_IsNotSkipped(string lost, string primary) =>
         Assert.Empty(new ShopRows().Search(lost, primary).Unique);
 
+    [Fact]
+    public void Pair_ThatChangesAnAddedColumn_IsNotSkipped()
+    {
+        var evidence = new ShopRows()
+            .Add("member.credit")
+            .Search($"vote,1,7,yes; {Eve},-,10 > {Eve},-,35", $"vote,9,7,yes; {Eve},-,110");
+
+        Assert.Single(evidence.Pairs);
+        Assert.Empty(evidence.Unique);
+    }
+
     [Theory]
     [InlineData("0", new[] { 0L, 1 })]
     [InlineData("9", new long[0])]

@@ -198,6 +198,22 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
     }
 
     [Fact]
+    public async Task Pair_WhoseSkipIsCancelled_WaitsInLaterRuns()
+    {
+        _database = "cancelled";
+        Expect(await RecoverAsync(["--yes", "--auto"]), 0, "1 transaction is skipped");
+        await RunAsync(["UPDATE votes SET who = 'ann jones'"]);
+
+        Expect(await RecoverAsync(["--yes", "--auto", "--skip", "none"]), 3, "1 transaction is held back");
+        Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
+        Assert.Equal("1", await RunAsync(["SELECT count(*) FROM votes"]));
+
+        var (id, time) = ListCommits(_database)[0];
+        Expect(await RecoverAsync(["--yes", .. Write($"distinct {id} at {time}")]), 0);
+        Assert.Equal("2", await RunAsync(["SELECT count(*) FROM votes"]));
+    }
+
+    [Fact]
     public async Task Work_ThatTheMergeOfAnotherLossHasBroughtBack_Waits()
     {
         _database = "twice";
@@ -324,7 +340,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
             var work = Events.ToDictionary(name => name, _ => (Lost: LostWork, Newer: NewerWork));
             work["logged"] = work["reviewed"] = ([Order("red lamp"), Free], [NewerWork[0], Order("red lamp")]);
             work["twice"] = ([Order("red lamp")], [NewerWork[0]]);
-            work["voters"] = work["married"] = ([Vote, Free], [NewerWork[0], Vote]);
+            work["voters"] = work["married"] = work["cancelled"] = ([Vote, Free], [NewerWork[0], Vote]);
             work["mistyped"] = ([LostWork[0], Free], []);
             await Lab.Servers.Lab.KeepWalAsync();
             // Its files are copied, so that the WAL stays small.

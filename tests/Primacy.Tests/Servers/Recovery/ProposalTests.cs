@@ -96,7 +96,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 0);
         Expect(await RecoverAsync(Database, ["--yes"]), 3, "15 transactions are held back");
         Assert.Matches(
-            @"^\[screen\]( wait \d+ at [\d.]+ '[^']*'){3} $",
+            @"^\[screen\]( wait \d+ at [\d.]+( '[^']*')?){6} $",
             (await RecoverAsync(Database, ["--answers"])).Out
         );
         Expect(await RecoverAsync(Database, ["--yes", "--auto"]), 3, "6 transactions are back");
@@ -133,7 +133,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(await RecoverAsync(Database, [], "1", "y"), 0, "An earlier run has found", "2 transactions are back");
 
         Assert.Equal(
-            "(5001,325,3) (5002,333,4) (5003,333,4)",
+            "(5001,341,5) (5002,349,6) (5003,349,6)",
             await Lab.ListAsync(Kept, Database, RowsOf("instalment"))
         );
     }

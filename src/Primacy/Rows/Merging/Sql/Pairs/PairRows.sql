@@ -160,13 +160,16 @@ BEGIN
     RETURN result;
 END $$;
 
--- Returns the column that grows with each new row: a key from a sequence, or the time of creation.
+-- Returns the column that grows with each new row: a key from a sequence, or the time of creation. The application may
+-- clear an optional time, so that comes last.
 CREATE FUNCTION growing_column(root regclass) RETURNS merge_columns LANGUAGE sql AS $$
     SELECT (c).* FROM merge_compared_columns AS m, LATERAL (SELECT EXISTS (
                SELECT FROM merge_serials AS s JOIN pg_sequence ON seqrelid = seq
                 WHERE (s.root, col) = (m.root, name) AND seqincrement > 0)) AS s (is_serial)
      WHERE root = $1 AND (is_serial OR (c).role = 'clock' AND NOT (c).is_touched)
-     ORDER BY NOT has_ordered_index(c), NOT is_serial, number LIMIT 1
+     ORDER BY NOT (is_serial OR (c).has_default
+                   OR (SELECT attnotnull FROM pg_attribute WHERE (attrelid, attname) = (m.root, m.name))),
+              NOT has_ordered_index(c), NOT is_serial, number LIMIT 1
 $$;
 
 -- Returns conditions that find rows by an index, with the lost values of a column such as an address or a customer.

@@ -38,7 +38,11 @@ CREATE PROCEDURE read_pair_answers() LANGUAGE plpgsql AS $$
 DECLARE
     contradicted int8;
 BEGIN
-    DELETE FROM merge_lines WHERE (origin, verb) = ('accepted', 'same') AND (SELECT replaces FROM merge_choice);
+    -- An undo log still has a proposal whose skip is cancelled. Its pair waits, even if the twin has changed since.
+    UPDATE merge_lines SET verb = 'wait'
+     WHERE (origin, verb) = ('accepted', 'same')
+       AND ((SELECT replaces FROM merge_choice)
+            OR name NOT IN (SELECT id::text FROM merge_comment_lines WHERE id IS NOT NULL));
     ANALYZE merge_lines, merge_transactions;
     WITH lines AS (DELETE FROM merge_lines WHERE verb IN (TABLE merge_transaction_verbs) RETURNING *),
     given AS (

@@ -28,7 +28,7 @@ $$;
 -- A session would end at 12:00, and a lost request at 11:30 renews it to 12:30. It is now 11:50.
 --   This server has 12:40, its own renewal at 11:40: the later time wins.
 --   This server has 11:45, the time of a logout after the lost request: that stays.
---   This server has any other time, such as an extension by hand to 12:05 or to 15:00: a person decides.
+--   This server has a time that no renewal since the loss gives, such as 15:00: a person decides.
 CREATE FUNCTION judge_renewals(c merge_columns, seconds float8) RETURNS void
 LANGUAGE sql SET enable_nestloop = off AS $$
     WITH times AS MATERIALIZED (
