@@ -51,6 +51,7 @@ internal sealed class Customer(Site site, int number)
             ManagedStack.ApplicationRole,
             Site.Database
         );
+        string? unanswered = null;
         try
         {
             await (_pending = connection.OpenAsync()).WaitAsync(Timeout);
@@ -66,12 +67,16 @@ internal sealed class Customer(Site site, int number)
                     _paid.Add(_open.Dequeue());
                 }
                 var invoice = NextMark("invoice");
+                unanswered = invoice;
                 await CommitAsync(connection, $"SELECT place('{invoice}', {_count})", invoice, invoice);
+                unanswered = null;
                 _open.Enqueue(invoice);
             }
         }
         catch (Exception e) when (StackHosts.IsConnectionError(e) || e is InvalidOperationException)
         {
+            if (unanswered is not null)
+                site.Shop.Unanswered.Enqueue(unanswered);
             Report($"fails: {e.Message.Split('\n')[0]}");
         }
         finally

@@ -68,6 +68,9 @@ internal sealed class Shop(Site site) : IDisposable
 
     public ConcurrentQueue<Receipt> Receipts { get; } = new();
 
+    /// <summary>The marks of orders that ended with an error. The server may still have committed them.</summary>
+    public ConcurrentQueue<string> Unanswered { get; } = new();
+
     public bool IsClosed { get; private set; }
 
     /// <summary>The times at which the application had stopped.</summary>
@@ -130,6 +133,10 @@ internal sealed class Shop(Site site) : IDisposable
         var marks = present.ToHashSet();
         return Array.FindAll(receipts, one => !marks.Contains(one.IsPayment ? $"paid {one.Invoice}" : one.Invoice));
     }
+
+    /// <summary>Returns those of these orders that a server lacks.</summary>
+    public async Task<string[]> FindAbsentAsync(string server, string[] marks) =>
+        [.. marks.Except(await site.Stack.QueryAsync(server, "SELECT mark FROM invoices", Site.Database))];
 
     /// <summary>Checks whether a server lacks an acknowledged payment, even if the customer has paid again.</summary>
     public async Task<bool> LacksPaymentSinceAsync(string server, double start)

@@ -14,6 +14,9 @@ internal sealed class YearJudge(Site site)
     /// <summary>The last time at which the primary lacked an acknowledged commit after a failover.</summary>
     double _lostAt = double.MinValue;
 
+    /// <summary>The unanswered orders that the primary lacked before this step's merge.</summary>
+    string[] _inDoubt = [];
+
     public List<string> Violations { get; } = [];
 
     /// <summary>The acknowledged commits that were missing after failovers, before the last merge of each.</summary>
@@ -45,9 +48,9 @@ internal sealed class YearJudge(Site site)
         Require(await site.Backups.IsArchivingAsync(), "archive: WAL does not reach it");
         var dump = await site.Backups.DumpAsync();
         Require(dump.ExitCode == 0, $"dump: {dump.Output}");
-        // A payment that was made again stays missing for good, and Primacy rightly reports it.
-        if (step.IsFault && _lostAt < start && !await site.Shop.LacksPaymentSinceAsync(site.Primary, start))
+        if (step.IsFault && !await HasLostACommitAsync(start))
             site.Alerts.CheckNoLossIsPaged(start);
+        _inDoubt = [];
         // The first alert is the test of init, and the only one that planned work may cause.
         if (!step.IsFault)
             Violations.AddRange(
@@ -75,6 +78,7 @@ internal sealed class YearJudge(Site site)
         var missing = await FindLostAsync();
         site.Note($"{missing.Length} acknowledged commits are missing");
         Lost += missing.Length;
+        _inDoubt = await site.Shop.FindAbsentAsync(site.Primary, [.. site.Shop.Unanswered]);
         var isNamed =
             missing is []
             || await site.Hosts.WithinAsync(
@@ -203,6 +207,15 @@ internal sealed class YearJudge(Site site)
             _lostAt = Timeline.Now;
         return missing;
     }
+
+    /// <summary>
+    /// A payment that was made again stays missing for good. An order that the merge has brought back was committed,
+    /// even if its answer never reached the customer.
+    /// </summary>
+    async Task<bool> HasLostACommitAsync(double start) =>
+        _lostAt >= start
+        || await site.Shop.LacksPaymentSinceAsync(site.Primary, start)
+        || (await site.Shop.FindAbsentAsync(site.Primary, _inDoubt)).Length < _inDoubt.Length;
 
     async Task CheckStatusAsync()
     {
