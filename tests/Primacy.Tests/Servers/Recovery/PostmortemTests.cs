@@ -54,7 +54,8 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         Assert.Matches("merge.apply.*merge.undo.*merge.apply", audit);
         Assert.DoesNotContain("example.com", audit, StringComparison.Ordinal);
         var options = Assert.Single(report.ReportCommands!).Split(' ')[3..^2];
-        Expect(await terminal.RecoverAsync([.. orders, .. options]), 2, "nothing more to merge", "bob@example.com");
+        // The sign-up that the first merge had skipped waits since the undo.
+        Expect(await terminal.RecoverAsync([.. orders, .. options]), 3, "1  will be held back", "bob@example.com");
 
         await using var journal = new SqliteConnection($"Data Source={directory}/state/primacy.db;Pooling=false");
         await journal.OpenAsync(Cancellation);
@@ -68,7 +69,6 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         TestContext.Current.TestOutputHelper?.WriteLine(report);
         string[] parts =
         [
-            "For up to",
             "node-2 took over from node-1",
             "were primaries for",
             "node-1 was fenced at",
@@ -84,6 +84,8 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
             "anna undid the merge of 2 transactions",
         ];
         Assert.All(parts, part => Assert.Contains(part, report, StringComparison.Ordinal));
+        // The outage is exact if the commits of the set-up were close enough to count as steady writing.
+        Assert.Matches(@"For (up to )?[\d.]+ s, from ", report);
         Assert.DoesNotMatch("node-1 took over|node-1 was promoted|example.com", report);
     }
 
