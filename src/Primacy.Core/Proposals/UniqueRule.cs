@@ -8,8 +8,8 @@ namespace Primacy.Proposals;
 /// twin. The work has no amount, and each of its other values is equal or explained.
 /// </summary>
 /// <remarks>
-/// The search is generous, because a pair only waits. This rule discards work, so it compares the values itself. It uses
-/// no <see cref="ColumnRole"/>, which a name can influence, and no other lost work, which a short loss lacks.
+/// The search is generous, because a pair only waits. This rule discards work, so it compares the values itself. It
+/// uses no <see cref="ColumnRole"/>, which a name can influence, and no other lost work, which a short loss lacks.
 /// </remarks>
 internal sealed partial class UniqueRule
 {
@@ -81,7 +81,7 @@ internal sealed partial class UniqueRule
     static bool MayBeAmount(ComparedColumn column, string? value) =>
         !ValuePattern.IsBlank(value) && (column.IsNumber || Amount().IsMatch(value!));
 
-    /// <summary>Skipping the work also skips its changes of older rows, so the primary must have them already.</summary>
+    /// <summary>Skipping the work also skips its changes of older rows, so the primary must have them.</summary>
     bool IsRepeated(LostModification change, RepeatedTimes times) =>
         !_inserters.Contains(change.Before.Identity)
         && change switch

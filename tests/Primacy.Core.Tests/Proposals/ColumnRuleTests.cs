@@ -56,7 +56,7 @@ public sealed class ColumnRuleTests
             new ShopRows().Search(Repeat(3, "{m},100 > {m},125; charge,{n},{k},25"), Repeat(3, "old {m},100")).Columns
         );
 
-    /// <summary>Repeats a transaction for several members. {m} is such a row up to its credit, and {k} its key.</summary>
+    /// <summary>Repeats a transaction for several members. {m} is a row up to its credit, and {k} its key.</summary>
     static string Repeat(int count, string transaction) =>
         string.Join(
             " | ",

@@ -6,8 +6,8 @@ namespace Primacy.Proposals;
 
 /// <summary>
 /// Reads the work of both servers from text. Transactions are separated by " | ", and their rows by "; ". A row is its
-/// table and its values, separated by ",". "old" marks a row from before the fork. A lost update is "BEFORE > AFTER", and
-/// a deletion "BEFORE > gone". "@60" is the time 60 s after the loss, and "-" is null. The search is an hour later.
+/// table and its values, separated by ",". "old" marks a row from before the fork. A lost update is "BEFORE > AFTER",
+/// and a deletion "BEFORE > gone". "@60" is the time 60 s after the loss, and "-" is null. The search is an hour later.
 /// </summary>
 /// <param name="roleOf">Replaces the role of a column that has no constraint, as the hint of a name does.</param>
 sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
@@ -17,7 +17,7 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
 
     static DateTimeOffset Loss => new(2030, 1, 1, 12, 0, 7, TimeSpan.Zero);
 
-    /// <summary>"*" marks a generated key, "!" a unique column, "#" a number, "@" a time, and ">" a reference.</summary>
+    /// <summary>"*" marks a generated key, "!" a unique column, "#" a number, "@" a time, ">" a reference.</summary>
     readonly ComparedTable[] _tables =
     [
         Table(roleOf, "member", "id*", "email!", "name", "password", "credit#", "joined@", "until@"),
