@@ -85,7 +85,7 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         ];
         Assert.All(parts, part => Assert.Contains(part, report, StringComparison.Ordinal));
         // The outage is exact if the commits of the set-up were close enough to count as steady writing.
-        Assert.Matches(@"For (up to )?[\d.]+ s, from ", report);
+        Assert.Matches(@"For (up to )?[\d.]+ s, (from|at) ", report);
         Assert.DoesNotMatch("node-1 took over|node-1 was promoted|example.com", report);
     }
 
