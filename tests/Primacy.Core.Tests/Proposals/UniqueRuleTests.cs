@@ -52,6 +52,9 @@ public sealed class UniqueRuleTests
     [InlineData($"{Ada}; note,1,1,Welcome", Again)]
     [InlineData($"{Ada} | {Ada} > {Ada},-,0,-,@5", Again)]
     [InlineData($"vote,1,7,yes; {Eve} > {Eve},voted", $"vote,9,7,yes; {Eve},left")]
+    [InlineData($"vote,1,7,yes; {Eve} > {Eve},voted", $"vote,9,7,yes; old {Eve}")]
+    [InlineData($"vote,1,7,yes; {Eve},-,10 > {Eve},voted,20", $"vote,9,7,yes; {Eve},voted,20")]
+    [InlineData($"{Ada}; note,1,1,Welcome | note,1,1,Welcome > note,1,1,Read", $"{Again}; note,9,50,Welcome")]
     public void Pair_WithAnAmountOrAnUnexplainedValue_IsNotSkipped(string lost, string primary) =>
         Assert.Empty(new ShopRows().Search(lost, primary).Unique);
 
