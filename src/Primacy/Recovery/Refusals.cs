@@ -23,6 +23,8 @@ internal static class Refusals
     public static async Task<RowEvidence> RemoveDeclinedAsync(MergeSession session, RowEvidence evidence)
     {
         HashSet<string> declined = [.. await session.ListAsync("SELECT name FROM merge_refusals", row => row[0])];
+        if (declined.Count == 0)
+            return evidence;
         var rest = evidence.Pairs.Where(pair =>
             evidence.Unique.Contains(pair.Work[0].Id) && !declined.Contains(pair.MainTable.Name)
         );
