@@ -123,10 +123,10 @@ internal sealed class DecisionCheck(
         }
     }
 
-    /// <summary>Returns a time as the function exact_time does; an empty text if the export lacks it.</summary>
+    /// <summary>Returns an empty text if the export lacks the time.</summary>
     static string ToAnchor(string committed) =>
         DateTimeOffset.TryParse(committed, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
-            ? time.UtcDateTime.ToString("yyyyMMddHHmmss.ffffff", CultureInfo.InvariantCulture)
+            ? DecisionLine.FormatAnchor(time)
             : "";
 
     sealed record Commit(string Database, string Id, string Time);

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Rows.Exporting;
 
@@ -33,6 +34,10 @@ internal sealed partial record DecisionLine(string Text, string? Database, bool 
 
     /// <summary>The transactions that a line about transactions names.</summary>
     public string[] Ids => [.. Words.Skip(1).TakeWhile(IsNotAt).Select(word => word.Trim('\''))];
+
+    /// <summary>Returns a time as the function exact_time does.</summary>
+    public static string FormatAnchor(DateTimeOffset committed) =>
+        committed.UtcDateTime.ToString("yyyyMMddHHmmss.ffffff", CultureInfo.InvariantCulture);
 
     public static DecisionLine HeadingOf(string database) =>
         new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 using Primacy.Analysis;
 using Primacy.Pairing;
@@ -104,10 +103,6 @@ internal sealed class PairQuestion(
             )),
         ]);
 
-    /// <summary>Returns a time as the function exact_time does.</summary>
-    static string FormatAnchor(DateTimeOffset committed) =>
-        committed.UtcDateTime.ToString("yyyyMMddHHmmss.ffffff", CultureInfo.InvariantCulture);
-
     bool IsNamed(NeededRow needed) =>
         needed
             .Row.Cells.Where(cell => cell.Column.IsNaming)
@@ -132,7 +127,8 @@ internal sealed class PairQuestion(
         };
 
     static string FormatLine(string verb, WorkPair pair) =>
-        $"{verb} {string.Join(' ', pair.Work.Select(work => work.Id))} at {FormatAnchor(pair.Work[0].Committed)}";
+        $"{verb} {string.Join(' ', pair.Work.Select(work => work.Id))} "
+        + $"at {DecisionLine.FormatAnchor(pair.Work[0].Committed)}";
 
     public static JsonObject ToJson(ComparedRow row, IEnumerable<ComparedColumn> columns) =>
         new(columns.Select(column => KeyValuePair.Create(column.Name, (JsonNode?)row.ValueOf(column))));
