@@ -39,7 +39,7 @@ public sealed class MainWayTests : IAsyncLifetime
         var hosts = new RejoinedServer(_lab);
         await _lab.CreateShopAsync(1, Cancellation);
         await _lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
-        await RunAsClientAsync(1, "CREATE TABLE sold (id serial PRIMARY KEY, mark text)");
+        await _lab.RunAsClientAsync(1, "CREATE TABLE sold (id serial PRIMARY KEY, mark text)");
         await SellAsync(1, "early");
         await hosts.WaitForReplayAsync(2, primary: 1);
         await using var service = await ConfiguredRepairService.StartAsync(
@@ -88,21 +88,11 @@ public sealed class MainWayTests : IAsyncLifetime
     async Task AssertBothHaveAsync(string marks)
     {
         const string Sql = "SELECT string_agg(mark, ' ' ORDER BY mark) FROM sold";
-        Assert.Equal(marks, await RunAsClientAsync(2, Sql));
+        Assert.Equal(marks, await _lab.RunAsClientAsync(2, Sql));
         await new RejoinedServer(_lab).WaitForReplayAsync(1, primary: 2);
-        Assert.Equal(marks, await RunAsClientAsync(1, Sql));
+        Assert.Equal(marks, await _lab.RunAsClientAsync(1, Sql));
     }
 
     Task<object?> SellAsync(int number, string mark) =>
-        RunAsClientAsync(number, $"INSERT INTO sold (mark) VALUES ('{mark}')");
-
-    async Task<object?> RunAsClientAsync(int number, string sql)
-    {
-        await using var client = new NpgsqlConnection(
-            _lab.ConnectionString(number, LabCluster.ShopRole, LabCluster.ShopDatabase) + ";Pooling=false"
-        );
-        await client.OpenAsync(Cancellation);
-        await using var command = new NpgsqlCommand(sql, client);
-        return await command.ExecuteScalarAsync(Cancellation);
-    }
+        _lab.RunAsClientAsync(number, $"INSERT INTO sold (mark) VALUES ('{mark}')");
 }

@@ -45,7 +45,7 @@ public sealed class PanelStoryTests : IAsyncLifetime
         _lab = await RejoinedServer.StartLabAsync();
         await _lab.CreateShopAsync(1, Cancellation);
         await _lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
-        await RunAsClientAsync(1, "CREATE TABLE sold (mark text PRIMARY KEY)");
+        await _lab.RunAsClientAsync(1, "CREATE TABLE sold (mark text PRIMARY KEY)");
         // Until the WAL shows which transactions were running, every commit counts as that of a client.
         await _lab.ExecuteAsync(1, "CHECKPOINT");
         await new RejoinedServer(_lab).WaitForReplayAsync(2, primary: 1);
@@ -98,7 +98,7 @@ public sealed class PanelStoryTests : IAsyncLifetime
         await MergeAsync();
         Assert.Equal(
             "a1 a2 b1 c1 c2 c3",
-            await RunAsClientAsync(1, "SELECT string_agg(mark, ' ' ORDER BY mark) FROM sold")
+            await _lab.RunAsClientAsync(1, "SELECT string_agg(mark, ' ' ORDER BY mark) FROM sold")
         );
         await ShowsAsync("healthy [green] | node-1", "0", "each cluster | 1 [blue]");
     }
@@ -147,7 +147,7 @@ public sealed class PanelStoryTests : IAsyncLifetime
         await _lab.StartAsync(1, Cancellation);
         await _lab.PromoteAsync(1, Cancellation);
         await hosts.RunAsync(2, primary: 1, expected: 0);
-        Assert.Equal(3L, await RunAsClientAsync(1, "SELECT count(*) FROM sold"));
+        Assert.Equal(3L, await _lab.RunAsClientAsync(1, "SELECT count(*) FROM sold"));
         await ShowsLossAsync();
     }
 
@@ -323,16 +323,6 @@ public sealed class PanelStoryTests : IAsyncLifetime
     async Task SellAsync(int number, params string[] marks)
     {
         foreach (var mark in marks)
-            await RunAsClientAsync(number, $"INSERT INTO sold VALUES ('{mark}')");
-    }
-
-    async Task<object?> RunAsClientAsync(int number, string sql)
-    {
-        await using var client = new NpgsqlConnection(
-            _lab.ConnectionString(number, LabCluster.ShopRole, LabCluster.ShopDatabase) + ";Pooling=false"
-        );
-        await client.OpenAsync(Cancellation);
-        await using var command = new NpgsqlCommand(sql, client);
-        return await command.ExecuteScalarAsync(Cancellation);
+            await _lab.RunAsClientAsync(number, $"INSERT INTO sold VALUES ('{mark}')");
     }
 }
