@@ -17,13 +17,18 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
 
     static DateTimeOffset Loss => new(2030, 1, 1, 12, 0, 7, TimeSpan.Zero);
 
-    /// <summary>"*" marks a generated key, "!" a unique column, "#" a number, "@" a time, ">" a reference.</summary>
+    /// <summary>
+    /// "*" marks a generated key, "!" a unique column, "#" a number, "@" a time, ">" a reference, and "^" the key of a
+    /// partition.
+    /// </summary>
     readonly ComparedTable[] _tables =
     [
         Table(roleOf, "member", "id*", "email!", "name", "password", "credit#", "joined@", "until@"),
         Table(roleOf, "charge", "id*", "member>", "cents#", "provider!"),
         Table(roleOf, "vote", "id*", "member>!", "choice"),
         Table(roleOf, "note", "id*", "member>", "text"),
+        Table(roleOf, "task", "id*", "queue^", "text"),
+        Table(roleOf, "post", "id*", "title", "body", "a#", "b#", "c#", "d#", "e#", "f#"),
     ];
 
     /// <summary>Gives the answer "add" for a column.</summary>
@@ -33,10 +38,10 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
         return this;
     }
 
-    public RowEvidence Search(string lost, string primary)
+    public RowEvidence Search(string lost, string primary, bool isWholeLoss = true)
     {
         ComparedRow[] kept = [.. Split(primary).SelectMany((rows, id) => rows.Select(row => Parse(row, 100 + id)))];
-        return RowEvidence.Of([.. Split(lost).Select(ToWork)], kept, isWholeLoss: true, Loss.AddHours(1));
+        return RowEvidence.Of([.. Split(lost).Select(ToWork)], kept, isWholeLoss, Loss.AddHours(1));
 
         LostWork ToWork(string[] rows, int id)
         {
@@ -84,7 +89,7 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
 
         ComparedColumn ToColumn(string definition)
         {
-            var name = definition.TrimEnd('*', '!', '#', '@', '>');
+            var name = definition.TrimEnd('*', '!', '#', '@', '>', '^');
             var (isKey, isReference) = (Has('*'), Has('>'));
             return new()
             {
@@ -96,7 +101,7 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
                     : roleOf?.Invoke(name) ?? ColumnRole.Content,
                 Parent = isReference ? $"{name}.id" : null,
                 IsUnique = isKey || Has('!'),
-                IsNaming = isKey,
+                IsNaming = isKey || Has('^'),
                 IsGenerated = isKey,
                 IsNumber = isKey || isReference || Has('#'),
                 IsTimestamp = Has('@'),
