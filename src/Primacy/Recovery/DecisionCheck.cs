@@ -18,6 +18,9 @@ internal sealed class DecisionCheck(
 {
     const string OwnLine = "needs its own line, with its own commit time";
 
+    /// <summary>The commits of two losses never have the same ID and so nearly the same microsecond.</summary>
+    const int MistypedDigitsMax = 2;
+
     /// <summary>Scripts can be large, so they are read only for a line about transactions.</summary>
     ILookup<string, Commit> ById => field ??= scripts.SelectMany(ReadCommits).ToLookup(one => one.Id);
 
@@ -71,10 +74,18 @@ internal sealed class DecisionCheck(
         return named.Where(one => databases.Contains(one.Database));
     }
 
+    /// <summary>Returns the commit whose time a line has, or whose time it has nearly, together with its ID.</summary>
+    Commit? FindAnchor(DecisionLine line) =>
+        ByTime[line.Anchor!].FirstOrDefault()
+        ?? line.Ids.SelectMany(id => ById[id]).FirstOrDefault(one => IsMistyped(line.Anchor!, one.Time));
+
+    static bool IsMistyped(string typed, string time) =>
+        typed.Length == time.Length && typed.Zip(time).Count(one => one.First != one.Second) <= MistypedDigitsMax;
+
     /// <summary>A line with the time of one of the copy's commits is about this loss, so each ID must count.</summary>
     string? Judge(DecisionLine line)
     {
-        if (ByTime[line.Anchor!].FirstOrDefault() is not { } anchor || FindUndecided(line) is not { } id)
+        if (FindAnchor(line) is not { } anchor || FindUndecided(line) is not { } id)
             return null;
         if (ById[id].FirstOrDefault() is { } commit)
             return Describe(line, commit);
