@@ -78,6 +78,15 @@ internal static class MergeServerCases
                 null,
                 "4 carried, 1 held back"
             ),
+            ["table_named_like_that_of_a_tool_needs_its_columns"] = new(
+                "CREATE TABLE migrations (bird text); CREATE TABLE t (x int)",
+                "CREATE INDEX ON t (x) | INSERT INTO migrations VALUES ('stork') | "
+                    + "INSERT INTO migrations VALUES ('crane') | INSERT INTO migrations VALUES ('swift')",
+                "SELECT",
+                "TABLE migrations",
+                null,
+                "3 carried, 1 held back"
+            ),
             ["record_of_an_unknown_tool_is_held"] = new(
                 "CREATE TABLE app_migrations (name text); CREATE TABLE t (x int)",
                 "CREATE INDEX ON t (x) | INSERT INTO app_migrations VALUES ('index')",

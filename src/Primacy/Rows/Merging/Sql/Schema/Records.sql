@@ -4,12 +4,15 @@
 CREATE TEMP TABLE merge_recorders (staged text, is_likely bool);
 
 -- Rates a table by its name. It is "known" by a decision, or as the table of a tool whose columns Reruns.sql knows. It
--- is "likely" as that of another tool, and "possible" by a word that an application may use, too.
+-- is "likely" as that of another tool, and "possible" by a word that an application may use, too. The plain name
+-- "migrations" is such a word, unless the table has the columns of Laravel, TypeORM or db-migrate.
 CREATE FUNCTION recording_of(name text, rel regclass) RETURNS text LANGUAGE sql AS $$
     SELECT CASE
-        WHEN $1 ~* ('[.]"?_*(((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_)?migrations|schema_version'
+        WHEN $1 ~* ('[.]"?_*((schema|diesel_schema|django|knex|prisma|sqlx|drizzle)_migrations|schema_version'
                     '|flyway_schema_history|alembic_version|goose_db_version|databasechangelog|sequelizemeta'
                     '|efmigrationshistory|doctrine_migration_versions)"?$')
+             OR $1 ~* '[.]"?_*migrations"?$' AND '{id,migration,batch,timestamp,name,run_on}' @> ARRAY(
+                    SELECT attname FROM pg_attribute WHERE attrelid = $2 AND attnum > 0 AND NOT attisdropped)
              OR $2 IN (SELECT root FROM merge_decisions WHERE verb = 'migrations') THEN 'known'
         WHEN $1 ~* '[.]"?(pgmigrations|atlas_schema_revisions|(mikro_orm|kysely|seaql|typeorm|gorp)_migrations?)"?$'
         THEN 'likely'
