@@ -205,10 +205,13 @@ $$;
 
 -- The transactions of the merges of other losses since the fork. A merge of this loss has repeated nothing.
 CREATE TEMP TABLE merge_other_merges (id int8);
+-- The values of the growing columns in the rows that these merges have inserted. They outlast an update of their rows.
+CREATE TEMP TABLE merge_other_inserts (root regclass, value text);
 
 CREATE PROCEDURE find_other_merges() LANGUAGE plpgsql AS $$
 DECLARE
     journal regclass;
+    found_merges int8;
 BEGIN
     FOR journal IN SELECT j.journal FROM merge_journals AS j WHERE is_readable LOOP
         EXECUTE format($query$
@@ -217,6 +220,13 @@ BEGIN
              WHERE %s AND NOT EXISTS (SELECT FROM %s AS j JOIN merge_transactions AS m
                                           ON (m.id, m.committed) = (j.transaction, j.committed))
             $query$, is_newer_than_fork(), journal) USING journal;
+        GET DIAGNOSTICS found_merges = ROW_COUNT;
+        CONTINUE WHEN found_merges = 0;
+        CALL load_journal(journal);
+        WITH growing AS MATERIALIZED (SELECT root, (growing_column(root)).name FROM merge_compared_tables)
+        INSERT INTO merge_other_inserts
+        SELECT root, after ->> name FROM merge_saved_rows JOIN growing ON root = root_of(target)
+         WHERE change = 'i' AND after ->> name IS NOT NULL;
     END LOOP;
 END $$;
 
@@ -232,8 +242,11 @@ DECLARE
     growing merge_columns := growing_column(t.root);
     first text := CASE WHEN growing.name IS NOT NULL THEN aggregate_inserts(growing, 'min(v)') END;
     is_later text := quote_ident(growing.name) || ' >= ' || quote_literal(first);
-    is_merged text := (SELECT format('"#transaction" = ANY (%L::int8[])', array_agg(id)) FROM merge_other_merges
-                       HAVING count(*) > 0);
+    is_merged text := CASE WHEN growing.name IS NULL
+        THEN (SELECT '"#transaction" = ANY (' || quote_literal(array_agg(id)) || '::int8[])' FROM merge_other_merges)
+        ELSE (SELECT format('%I = ANY (%L::%s[])', growing.name, array_agg(value), format_type(growing.type, -1))
+                FROM merge_other_inserts WHERE root = t.root HAVING count(*) > 0) END;
+    is_indexed bool := first IS NOT NULL AND has_ordered_index(growing);
     is_new text := concat_ws(' OR ', concat_ws(' AND ', is_written_since_fork(t), is_later), is_merged);
     is_large bool := scanned_bytes_max < coalesce((SELECT sum(pg_relation_size(relid)) FROM pg_partition_tree(t.root)),
                                                   pg_relation_size(t.root));
@@ -244,7 +257,7 @@ DECLARE
     older text := newer;
     part record;
 BEGIN
-    IF first IS NOT NULL AND has_ordered_index(growing) THEN
+    IF is_indexed THEN
         newer := format('%s WHERE %s ORDER BY %I LIMIT %s) AS a', all_rows, is_later, growing.name, scanned_rows_max);
         is_complete := ask_owner(t.root, 'SELECT count(*) FROM ' || newer)::int < scanned_rows_max;
         older := format('%s WHERE NOT %s ORDER BY %I DESC) AS a', all_rows, is_later, growing.name);
@@ -253,12 +266,12 @@ BEGIN
         older := newer;
         is_complete := false;
     END IF;
-    -- The rows of an earlier loss have lower keys and times than the lost ones, so the index does not lead to them.
+    -- The rows of an earlier loss have lower keys and times than the lost ones, so that range of the index lacks them.
     IF is_merged IS NOT NULL THEN
-        part := read_compared(t.root, is_new, format('%s WHERE %s) AS a WHERE %s', all_rows,
-                              CASE WHEN is_large THEN last_pages(t.root) ELSE 'true' END, is_merged), most);
+        part := read_compared(t.root, is_new, format('%s WHERE %s', CASE WHEN is_indexed THEN all_rows || ') AS a'
+                                                                         ELSE newer END, is_merged), most);
         RETURN QUERY SELECT unnest(part.rows);
-        is_complete := is_complete AND NOT is_large AND NOT part.is_cut;
+        is_complete := is_complete AND NOT part.is_cut;
     END IF;
     part := read_compared(t.root, is_new, format('%s WHERE %s', newer, is_new), most);
     RETURN QUERY SELECT unnest(part.rows);
