@@ -22,6 +22,9 @@ internal sealed class DecisionKeeper(
     /// <summary>The name of the kept answers in an error about one of their lines.</summary>
     const string KeptName = "the kept answers";
 
+    const string Remedy =
+        "Remove that cause, and repeat the command. Without a service, XDG_STATE_HOME can name another directory.";
+
     /// <summary>The kept answers and the file as they were read, for the line numbers in errors.</summary>
     DecisionText _kept = new("");
     DecisionText _given = new("");
@@ -119,26 +122,32 @@ internal sealed class DecisionKeeper(
         return KeepLinesAsync(database, lines);
     }
 
-    /// <summary>
-    /// Keeps what only makes a merge more careful, before a merge or an undo changes anything. That includes the
-    /// waiting pairs in the undo logs, where release 0.7 has stored them alone.
-    /// </summary>
-    public Task KeepCautionsAsync(MergeResult result, IEnumerable<string> proposed)
-    {
-        var given = _mistake is null ? _given.WithoutReviews().For(result.Database).Split('\n') : [];
-        string[] lines = [.. given, .. proposed, .. result.LoggedLines, .. result.ReviewLines];
-        return KeepLinesAsync(result.Database, [.. lines.Select(DecisionLine.ToCaution).OfType<string>()]);
-    }
+    /// <summary>Keeps what only makes a merge more careful, before the merge changes anything.</summary>
+    public Task KeepCautionsAsync(MergeResult result, IEnumerable<string> proposed) =>
+        KeepLinesAsync(result.Database, ListCautions(result, proposed));
 
-    /// <summary>Pairs that a proposal has skipped wait after an undo, as their twins may have changed.</summary>
-    public Task KeepBeforeUndoAsync(MergeResult result) =>
-        KeepCautionsAsync(
-            result,
-            from text in result.LoggedLines
-            let line = new DecisionLine(text, null, IsHeading: false)
-            where line.Verb is "same"
-            select $"wait{text[line.Verb.Length..]}"
-        );
+    /// <summary>
+    /// An undo removes the undo log. That has the only record of a waiting pair if the merge could not keep it, or was
+    /// one of release 0.7. So the undo must not go on without this.
+    /// </summary>
+    /// <exception cref="RecoveryException">The kept answers cannot be read or written.</exception>
+    public async Task KeepBeforeUndoAsync(MergeResult result)
+    {
+        if (ListCautions(result, []) is not [_, ..] lines)
+            return;
+        try
+        {
+            await KeepAsync(kept => kept.AddMissing(result.Database, lines));
+        }
+        catch (Exception fault) when (IsExpected(fault))
+        {
+            throw new RecoveryException(
+                $"the merge in {result.Database} is not undone, because its possible duplicates could not be kept, and "
+                    + $"a later merge would apply them: {fault.Message.TrimEnd('.')}. {Remedy}",
+                fault
+            );
+        }
+    }
 
     /// <summary>A run that applies nothing has no undo log for the choices from a report.</summary>
     public Task KeepReviewsAsync(MergeResult result) =>
@@ -231,19 +240,32 @@ internal sealed class DecisionKeeper(
     Task KeepLinesAsync(string database, IReadOnlyList<string> lines) =>
         lines is [] ? Task.CompletedTask : TryKeepAsync(kept => kept.AddMissing(database, lines));
 
+    string[] ListCautions(MergeResult result, IEnumerable<string> proposed)
+    {
+        var given = _mistake is null ? _given.WithoutReviews().For(result.Database).Split('\n') : [];
+        string[] lines = [.. given, .. proposed, .. result.LoggedLines, .. result.ReviewLines];
+        return [.. lines.Select(DecisionLine.ToCaution).OfType<string>()];
+    }
+
+    /// <summary>A full disk of the service must not keep lost rows from coming back.</summary>
     async Task TryKeepAsync(Func<DecisionText, DecisionText> change)
     {
         try
         {
-            var before = await read();
-            var after = change(before);
-            if (after != before)
-                await write(after);
+            await KeepAsync(change);
         }
         catch (Exception fault) when (IsExpected(fault))
         {
-            warn($"the answer is not kept for later runs: {fault.Message}");
+            warn($"the answer is not kept for later runs: {fault.Message.TrimEnd('.')}. {Remedy}");
         }
+    }
+
+    async Task KeepAsync(Func<DecisionText, DecisionText> change)
+    {
+        var before = await read();
+        var after = change(before);
+        if (after != before)
+            await write(after);
     }
 
     static bool IsExpected(Exception fault) => fault is RecoveryException or IOException or UnauthorizedAccessException;

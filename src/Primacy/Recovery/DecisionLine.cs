@@ -43,12 +43,12 @@ internal sealed partial record DecisionLine(string Text, string? Database, bool 
         new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
 
     /// <summary>
-    /// Returns the part of a decision that outlasts an undo; null if there is none. A pair that was decided in a report
-    /// then waits again.
+    /// Returns the part of a decision that outlasts its merge; null if there is none. A pair that was skipped, or
+    /// decided in a report, then waits again: its twin may have changed, so that the search no longer finds it.
     /// </summary>
     public static string? ToCaution(string text) =>
         new DecisionLine(text, null, IsHeading: false).IsCaution ? text
-        : PairChoice().Match(text) is { Success: true } choice ? $"review wait {text[choice.Length..]}"
+        : PairChoice().IsMatch(text) ? PairChoice().Replace(text, "wait")
         : null;
 
     public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
@@ -77,6 +77,6 @@ internal sealed partial record DecisionLine(string Text, string? Database, bool 
     [GeneratedRegex(@"^[0-9]{14}\.[0-9]{6}$")]
     private static partial Regex Time();
 
-    [GeneratedRegex("^review (?:same|distinct) ")]
+    [GeneratedRegex(@"^same(?=\s)|(?<=^review )(same|distinct)(?= )", RegexOptions.IgnoreCase)]
     private static partial Regex PairChoice();
 }

@@ -39,6 +39,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
 
     const int Declined = 5;
     const string Free = "INSERT INTO free VALUES ('other work')";
+    const string LoseMerge = "DROP SCHEMA primacy_merge CASCADE; DELETE FROM free";
     const string Correct = "UPDATE orders SET item = 'sofa', address = 'care of the neighbour'";
     const string Lamps = "SELECT count(*) FROM orders WHERE item = 'red lamp'";
 
@@ -134,7 +135,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         if (name is "undone")
             Expect(await RecoverAsync(["--yes", "--undo"]), 0);
         if (name is "failover")
-            await RunAsync(["DROP SCHEMA primacy_merge CASCADE; DELETE FROM free"]);
+            await RunAsync([LoseMerge]);
         await RunAsync(Gated.Select(table => $"ALTER TABLE {table} DROP CONSTRAINT gate"));
         var export = name is "longer" or "next" ? name : "rows";
         Expect(await RecoverAsync(["--yes"], export), 3);
@@ -184,14 +185,19 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         Assert.Equal("0", await RunAsync([Lamps]));
     }
 
-    [Fact]
-    public async Task Pair_ThatAProposalHasSkipped_WaitsAfterTheUndo()
+    [Theory]
+    [InlineData("married", true)]
+    [InlineData("forgotten", false)]
+    public async Task Pair_ThatAProposalHasSkipped_WaitsOnceItsMergeIsUndoneOrLost(string database, bool isUndone)
     {
-        _database = "married";
+        _database = database;
         Expect(await RecoverAsync(["--yes", "--auto"]), 0, "1 transaction is skipped");
         await RunAsync(["UPDATE votes SET who = 'ann jones'"]);
 
-        Expect(await RecoverAsync(["--yes", "--undo"]), 0);
+        if (isUndone)
+            Expect(await RecoverAsync(["--yes", "--undo"]), 0);
+        else
+            await RunAsync([LoseMerge]);
         Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
 
         Assert.Equal("ann jones", await RunAsync(["SELECT string_agg(who, ', ') FROM votes"]));
@@ -214,10 +220,26 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
     }
 
     [Fact]
-    public async Task Work_ThatTheMergeOfAnotherLossHasBroughtBack_Waits()
+    public async Task Undo_ThatCannotKeepTheWaitingPairs_ChangesNothing()
     {
-        _database = "twice";
+        _database = "unkept";
+        Expect(await RecoverAsync(["--yes", "--auto"]), 3);
+        Directory.Delete(_home["state"], recursive: true);
+        await File.WriteAllTextAsync(_home["state"], "not a directory", Cancellation);
+
+        Expect(await RecoverAsync(["--yes", "--undo"]), 1, "could not be kept");
+
+        Assert.Equal("1", await RunAsync(["SELECT count(*) FROM free"]));
+    }
+
+    [Theory]
+    [InlineData("twice", "SELECT")]
+    [InlineData("updated", "UPDATE orders SET item = item")]
+    public async Task Work_ThatTheMergeOfAnotherLossHasBroughtBack_Waits(string database, string laterWork)
+    {
+        _database = database;
         Expect(await RecoverAsync(["--yes", "--auto"], "next"), 0, "1 transaction is back");
+        await RunAsync([laterWork]);
 
         Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
 
@@ -338,9 +360,13 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         {
             Lab = new(await WalEvidenceLab.StartAsync(instances: 3));
             var work = Events.ToDictionary(name => name, _ => (Lost: LostWork, Newer: NewerWork));
-            work["logged"] = work["reviewed"] = ([Order("red lamp"), Free], [NewerWork[0], Order("red lamp")]);
-            work["twice"] = ([Order("red lamp")], [NewerWork[0]]);
-            work["voters"] = work["married"] = work["cancelled"] = ([Vote, Free], [NewerWork[0], Vote]);
+            foreach (var name in (string[])["logged", "reviewed", "unkept"])
+                work[name] = ([Order("red lamp"), Free], [NewerWork[0], Order("red lamp")]);
+            // The lost order has a higher ID than the one of the other loss, as after a gap in the sequence.
+            foreach (var name in (string[])["twice", "updated"])
+                work[name] = (["SELECT setval('orders_id_seq', 5000)", Order("red lamp")], [NewerWork[0]]);
+            foreach (var name in (string[])["voters", "married", "forgotten", "cancelled"])
+                work[name] = ([Vote, Free], [NewerWork[0], Vote]);
             work["mistyped"] = ([LostWork[0], Free], []);
             await Lab.Servers.Lab.KeepWalAsync();
             // Its files are copied, so that the WAL stays small.
@@ -366,6 +392,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
             await Lab.RunAsync(Other, "next", LostWork);
             await Lab.RunAsync(Other, "voters", Vote);
             await Lab.RunAsync(Other, "twice", Order("red lamp"));
+            await Lab.RunAsync(Other, "updated", Order("red lamp"));
             await Lab.ExportAsync();
             await Lab.ExportAsync([Other, Kept], "next");
             await Lab.RunAsync(Lost, "longer", "INSERT INTO free VALUES ('later work')");
