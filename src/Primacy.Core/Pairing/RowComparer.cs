@@ -48,10 +48,19 @@ internal sealed class RowComparer(ContentIndex index, Func<LostKey, string, bool
             return ours.IsClockTime || theirs.IsClockTime ? Likeness.Irrelevant : Explain(row, column, lost, theirs);
         if (column.Parent is not null)
             return IsSameParent(column, lost, again) ? Likeness.Equal : ExplainParent(row, column, lost);
-        return ours.Wording == theirs.Wording && ours.Parts.Zip(theirs.Parts).All(both => IsSamePart(column, both))
-            ? RateAgreement(column, lost, again)
-            : Explain(row, column, lost, theirs);
+        if (ours.Wording != theirs.Wording || !ours.Parts.Zip(theirs.Parts).All(both => IsSamePart(column, both)))
+            return Explain(row, column, lost, theirs);
+        return MayReferToOtherRow(row, lost, again) ? Likeness.Explained : RateAgreement(column, lost, again);
     }
+
+    /// <summary>
+    /// If each page gets one permission, permission 97 is about page 97, and permission 120 about page 120. These
+    /// numbers look like copies of the rows' own keys, although the pages differ.
+    /// </summary>
+    bool MayReferToOtherRow(ComparedRow row, string lost, string again) =>
+        lost != again
+        && index.LostKeys[lost].Where(key => key.Row != row).ToArray() is [_, ..] others
+        && !others.Any(key => corresponds(key, again));
 
     /// <summary>A token that the primary has, too, is that of a client's retry, and admits no other twin.</summary>
     Likeness CompareKeys(ComparedColumn column, string lost, string? again)

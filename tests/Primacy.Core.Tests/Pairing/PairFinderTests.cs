@@ -29,6 +29,8 @@ public sealed class PairFinderTests
     [InlineData("order,1,7,,open; job,4,order 1", "order,90,7,,open; job,70,order 90", "1=90 4=70")]
     [InlineData("order,1,7,Gate,open; job,4,order 1", "order,90,7,Gate,open", "1=90")]
     [InlineData("customer,8,a@b,Ada | order,1,8,,open", "customer,50,a@b,Ada | order,90,50,,open", "8=50 | 1=90")]
+    [InlineData("order,5,7,5,open", "order,90,7,90,open", "5=90")]
+    [InlineData("cart,5 | order,5,7,5,open; job,4,Pack tea", "order,90,7,90,open; job,70,Pack tea", "4=70 5=90")]
     [InlineData("cart,1 | line,5,1,tea", "cart,20 | cart,21 | line,30,21,tea", "1=21 5=30")]
     [InlineData("visit,1,7,2030-01-01 10:00:13", "visit,9,7,2030-01-01 10:07:41", "1=9")]
     [InlineData($"payment,1,{Token},50", $"payment,8,{OtherToken},50 | payment,9,{Token},50", "1=9")]
@@ -51,6 +53,7 @@ public sealed class PairFinderTests
     [InlineData("customer,8,a@b,Ada | order,1,8,Gate,open", "customer,8,c@d,Cy | order,1,8,Gate,open")]
     [InlineData("visit,1,7,2030-01-01 10:00:00", "visit,9,7,2030-01-02 10:30:00")]
     [InlineData("cart,1", "cart,20")]
+    [InlineData("cart,5 | order,5,7,5,open", "order,90,7,90,open")]
     public void Work_WithOtherContent_IsNotPaired(string lost, string primary) => Assert.Empty(Find(lost, primary));
 
     [Theory]
