@@ -18,9 +18,6 @@ internal sealed class DecisionCheck(
 {
     const string OwnLine = "needs its own line, with its own commit time";
 
-    /// <summary>The commits of two losses never have the same ID and so nearly the same microsecond.</summary>
-    const int MistypedDigitsMax = 2;
-
     /// <summary>Scripts can be large, so they are read only for a line about transactions.</summary>
     ILookup<string, Commit> ById => field ??= scripts.SelectMany(ReadCommits).ToLookup(one => one.Id);
 
@@ -79,8 +76,9 @@ internal sealed class DecisionCheck(
         ByTime[line.Anchor!].FirstOrDefault()
         ?? line.Ids.SelectMany(id => ById[id]).FirstOrDefault(one => IsMistyped(line.Anchor!, one.Time));
 
+    /// <summary>The same ID in another loss hardly ever has the same second, or the same fraction of one.</summary>
     static bool IsMistyped(string typed, string time) =>
-        typed.Length == time.Length && typed.Zip(time).Count(one => one.First != one.Second) <= MistypedDigitsMax;
+        typed.Split('.').Zip(time.Split('.')).Any(part => part.First == part.Second);
 
     /// <summary>A line with the time of one of the copy's commits is about this loss, so each ID must count.</summary>
     string? Judge(DecisionLine line)

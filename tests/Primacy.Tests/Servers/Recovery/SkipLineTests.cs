@@ -100,9 +100,11 @@ public sealed class SkipLineTests : IAsyncLifetime
         Assert.Contains("this script has no transaction", script.StandardError, StringComparison.Ordinal);
         Expect(await RunAsync(["--answers", .. Decide("skip ID0 at TIME")]), 0);
         Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: the copy has no");
-        var mistyped = _time[..^1] + (_time[^1] is '0' ? '1' : '0');
-        Expect(await RunAsync(["--answers", .. Decide($"skip ID at {mistyped}")]), 0);
-        Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: it has no effect", $"at {_time}");
+        foreach (var mistyped in (string[])[$"{_time[..^6]}000000", $"1{_time[1..]}"])
+        {
+            Expect(await RunAsync(["--answers", .. Decide($"skip ID at {mistyped}")]), 0);
+            Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: it has no effect", $"at {_time}");
+        }
         Assert.Equal("5 customers, 0 orders", await CountAsync());
 
         Expect(await RunAsync(["--answers", .. Decide("skip ID at 20200101000000.000000")]), 0);

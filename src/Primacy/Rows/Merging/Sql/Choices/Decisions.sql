@@ -40,8 +40,7 @@ BEGIN
     IF NOT FOUND THEN
         RAISE '%: % is not a decision', place, words[1]
               USING ERRCODE = 'config_file_error', HINT = (
-                  SELECT format('Begin a line with one of: %s.', string_agg(verb, ', ')) FROM merge_verbs
-                   WHERE usage IS NOT NULL);
+                  SELECT format('Begin a line with one of: %s.', string_agg(verb, ', ')) FROM merge_verbs);
     END IF;
     IF result.verb = 'review' THEN
         RETURN QUERY SELECT * FROM parse_review(result, line, words);
