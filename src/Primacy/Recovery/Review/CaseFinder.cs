@@ -87,7 +87,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         yield return new("kept", "Keep the present value", $"The row keeps its present {names}, {Rest}", facts);
         var totals = string.Join(", ", values.Select(one => $"{one.Column} becomes {one.Total}"));
         if (values.All(one => one.Total is not ""))
-            yield return new("add", "Add both changes", $"With all lost changes, {totals}, {Rest}", facts);
+            yield return new("add", "Add both changes", $"With the changes of this work, {totals}, {Rest}", facts);
     }
 
     CaseDraft OfQuestion(MergeQuestion question)

@@ -47,6 +47,11 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
         ["undone"] = Counters,
         ["locked"] = Counters,
         ["mixed"] = ($"{Stock}; {Shop.Item1}", $"{Sale} | {Take(4)}", $"{Sale} | {Take(10)}"),
+        ["rest"] = (
+            $"{Stock}; {Shop.Item1}",
+            $"{Sale} | UPDATE stock SET n = n - 4 WHERE id = 71",
+            $"{Sale} | {Take(10)}"
+        ),
         ["sums"] = Combine("stocktaking", "sales"),
         ["halves"] = (
             Stock,
@@ -291,6 +296,19 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
             "(ann smith,cart,) (bob,home,sesame 2)",
             await ListAsync("SELECT who, page, password FROM sessions")
         );
+    }
+
+    [Fact]
+    public async Task Sum_OfARowWithAWaitingPair_IsAnnouncedAsItIsWritten()
+    {
+        await ReportAsync("rest");
+        var conflict = Assert.Single(_cases, one => one.Kind is ReviewCase.Conflict);
+        var adding = Assert.Single(conflict.Choices, one => one.Code is "add");
+
+        Expect(await DecideAsync([.. adding.Lines]), 3);
+
+        Assert.Contains("n becomes 83,", adding.Result, StringComparison.Ordinal);
+        Assert.Equal("83", await RunAsync("SELECT n FROM stock WHERE id = 71"));
     }
 
     [Fact]

@@ -167,15 +167,29 @@ CREATE FUNCTION quote_value(value text, hint text) RETURNS text LANGUAGE sql AS 
     SELECT CASE WHEN value IS NULL THEN 'NULL' ELSE quote_literal(show_value(value, hint)) END
 $$;
 
+-- Returns the value that each disputed row gets if a column is added up. The last lost value would not do: it includes
+-- the changes of transactions that stay out, such as a skipped one.
+CREATE FUNCTION list_totals(c merge_columns) RETURNS TABLE (net int, total numeric) LANGUAGE plpgsql AS $$
+BEGIN
+    IF is_number(c.type) AND may_be_added(c) AND NOT is_set_by_migration(c) THEN
+        RETURN QUERY EXECUTE format($query$
+            SELECT coalesce(x.net, x.r), min(%2$s) + sum(%3$s - %4$s) FROM merge_conflicts AS x
+              JOIN %1$I AS b ON b."#row" = x.r AND b."#change" = 'u'
+              JOIN %1$I AS o ON o."#row" = x.r AND o."#change" = 'o'
+             WHERE (x.staged, x.col) = ($1, $2) AND x.rule IS NULL AND x.transaction IN (SELECT id FROM merge_open)
+             GROUP BY 1 HAVING bool_and(x.is_known AND num_nulls(x.fork, x.loser, x.kept) = 0)
+            $query$, c.staged, exact_number(c, 'x.kept'), exact_number(c, format('b.%I', c.name)),
+            exact_number(c, format('o.%I', c.name))) USING c.staged, c.name;
+    END IF;
+END $$;
+
 -- That a column is a sum holds for later losses, too. Which side wins holds only for this one.
 CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[], OUT lines text[]) LANGUAGE sql AS $$
     SELECT array_agg(CASE WHEN place < 3 OR NOT is_partly_added(c) THEN label END ORDER BY place),
            array_agg(CASE verb WHEN 'add' THEN line ELSE for_this_loss(line || rest) END ORDER BY place)
       FROM (VALUES
-            (1, 'add', CASE WHEN NOT is_number(c.type) THEN NULL
-                            WHEN x.is_known AND may_be_added(c) AND NOT is_set_by_migration(c)
-                            THEN 'Add both changes, giving ' || x.kept::numeric + x.loser::numeric - x.fork::numeric
-                       END),
+            (1, 'add', (SELECT 'Add both changes, giving ' || total FROM list_totals(c) AS t
+                         WHERE t.net = coalesce(x.net, x.r))),
             (2, 'kept', format('Keep the value of the current primary, %s, and apply the rest',
                                quote_value(x.kept, c.hint))),
             (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value, ' || quote_value(x.loser, c.hint) END),

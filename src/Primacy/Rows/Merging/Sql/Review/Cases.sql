@@ -22,14 +22,11 @@ SELECT DISTINCT ON (c.root, number) c.root, c.name, hint = 'secret' AS is_secret
   FROM merge_columns AS c WHERE role <> 'derived' ORDER BY c.root, number;
 
 CREATE TEMP TABLE merge_case_conflicts AS
-WITH columns AS MATERIALIZED (
-    SELECT (c).staged, (c).name AS col, (c).root,
-           CASE WHEN is_number((c).type) THEN may_be_added(c) AND NOT is_set_by_migration(c) END AS is_addable
-      FROM merge_contested)
+WITH columns AS MATERIALIZED (SELECT (c).staged, (c).name AS col, (c).root FROM merge_contested),
+totals AS MATERIALIZED (SELECT (c).name, t.net AS first, total FROM merge_contested, list_totals(c) AS t)
 SELECT r, col, CASE WHEN is_known THEN to_json(fork) ELSE '"(unknown)"' END AS before, to_json(loser) AS lost,
-       is_known AND NOT has_added_steps(root, col, net) AS may_take,
-       CASE WHEN is_known AND is_addable THEN as_number(kept) + as_number(loser) - as_number(fork) END AS total
-  FROM merge_conflicts JOIN columns USING (staged, col)
+       is_known AND NOT has_added_steps(root, col, net) AS may_take, total
+  FROM merge_conflicts JOIN columns USING (staged, col) LEFT JOIN totals ON (name, first) = (col, coalesce(net, r))
  WHERE rule IS NULL AND transaction IN (SELECT id FROM merge_open);
 
 -- The questions that are neither about a conflict nor about repeated work.
