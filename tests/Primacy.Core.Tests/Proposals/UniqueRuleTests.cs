@@ -19,6 +19,7 @@ public sealed class UniqueRuleTests
     [InlineData($"{Ada},-,0,@-2,@86400", $"{Again},-,0,@600,@87002")]
     [InlineData($"{Ada},-,0,-,@86400", $"{Again},-,0,-,@86400")]
     [InlineData($"{Ada}; note,1,1,Welcome", $"{Again}; note,9,50,Welcome")]
+    [InlineData($"{Ada}; note,1,-,Welcome", $"{Again}; note,9,-,Welcome")]
     [InlineData("vote,1,7,yes", "vote,9,7,yes")]
     [InlineData($"charge,1,7,0,{Uuid}", $"charge,9,7,0,{Uuid}")]
     [InlineData($"vote,1,7,yes; {Eve} > {Eve},voted", $"vote,9,7,yes; {Eve},voted")]
@@ -48,7 +49,11 @@ public sealed class UniqueRuleTests
     // The key is counted, or there is none.
     [InlineData("member,1,INV-0041,Ada", "member,50,INV-0041,Ada")]
     [InlineData("note,1,7,Welcome", "note,9,7,Welcome")]
+    [InlineData("member,1,-,Ada", "member,50,-,Ada")]
+    // Only one of the rows has a parent.
+    [InlineData($"{Ada}; note,1,-,Welcome", $"{Again}; note,9,7,Welcome")]
     // The lost work has more than the primary.
+    [InlineData($"vote,1,7,yes; {Eve} > {Eve},voted", "vote,9,7,yes")]
     [InlineData($"{Ada}; note,1,1,Welcome", Again)]
     [InlineData($"{Ada} | {Ada} > {Ada},-,0,-,@5", Again)]
     [InlineData($"vote,1,7,yes; {Eve} > {Eve},voted", $"vote,9,7,yes; {Eve},left")]
