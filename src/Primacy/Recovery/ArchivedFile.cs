@@ -12,6 +12,9 @@ namespace Primacy.Recovery;
 /// <summary>A file of a WAL archive. Its first bytes show the compression, because Barman adds no suffix.</summary>
 internal sealed class ArchivedFile(string path)
 {
+    /// <summary>The second byte of a page of WAL, in all versions so far.</summary>
+    const byte WalMagic = 0xD1;
+
     MemoryStream? _plain;
     bool _hasFailed;
 
@@ -28,30 +31,63 @@ internal sealed class ArchivedFile(string path)
     {
         using var content = Open();
         // A partial file may end anywhere.
-        if (_hasFailed || content.Length < 1 << 20 || !BitOperations.IsPow2(content.Length))
+        if (_hasFailed || !IsSegmentSize(content.Length))
             return !Path.GetFileName(path).Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
         return WalSegmentWriter.ParseFileName(name, (ulong)content.Length) is { } start
             && SegmentDamage.HidesRecords(content, start);
     }
 
     /// <summary>Recognises the formats of OpenSSL, which pgBackRest writes, of age and of OpenPGP.</summary>
-    public bool IsEncrypted()
+    public bool IsEncrypted() =>
+        ReadStart() is var start
+        && (
+            start.SequenceEqual("Salted__"u8)
+            || start.SequenceEqual("age-encr"u8)
+            || start is [0x84 or 0x85 or 0xC1, not WalMagic, ..]
+        );
+
+    /// <summary>
+    /// Checks for content that is neither WAL nor in a known compression. Brotli and the encryption of libsodium have
+    /// no signature. A file of a few bytes, or with the very size of a segment, is more likely damaged.
+    /// </summary>
+    public bool HasUnknownFormat()
     {
-        const byte WalMagic = 0xD1;
-        Span<byte> start = stackalloc byte[8];
+        const int PackedBytesMin = 64;
+        var (start, bytes) = (ReadStart(), new FileInfo(path).Length);
+        // Primacy's own compression begins with a frame that zstd skips.
+        return start is not ([] or [_, WalMagic, ..] or [0, 0, 0, 0, ..] or [_, 0x2A, 0x4D, 0x18, ..])
+            && FindCompression(start) is null
+            && bytes >= PackedBytesMin
+            && !IsSegmentSize(bytes);
+    }
+
+    static bool IsSegmentSize(long bytes) => bytes >= 1 << 20 && BitOperations.IsPow2(bytes);
+
+    static string? FindCompression(ReadOnlySpan<byte> start) =>
+        start switch
+        {
+            [0x1F, 0x8B, ..] => "gzip",
+            [0x28, 0xB5, 0x2F, 0xFD, ..] => "zstd",
+            [0x04, 0x22, 0x4D, 0x18, ..] => "lz4",
+            [0x42, 0x5A, 0x68, ..] => "bzip2",
+            [0xFD, 0x37, 0x7A, 0x58, ..] => "xz",
+            _ => null,
+        };
+
+    /// <summary>Returns nothing for a file that cannot be opened. Its decoding reports the cause.</summary>
+    byte[] ReadStart()
+    {
+        var start = new byte[8];
         try
         {
             using var file = File.OpenRead(path);
             file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
+            return start;
         }
-        // Its decoding reports the cause.
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            return false;
+            return [];
         }
-        return start.SequenceEqual("Salted__"u8)
-            || start.SequenceEqual("age-encr"u8)
-            || start is [0x84 or 0x85 or 0xC1, not WalMagic, ..];
     }
 
     SegmentFile Saved => field ??= new(path);
@@ -60,17 +96,12 @@ internal sealed class ArchivedFile(string path)
     MemoryStream? Unpack()
     {
         using var file = File.OpenRead(path);
-        Span<byte> start = stackalloc byte[4];
-        file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
-        file.Position = 0;
-        return start switch
+        return FindCompression(ReadStart()) switch
         {
-            [0x1F, 0x8B, ..] => ReadAll(new GZipStream(file, CompressionMode.Decompress)),
-            [0x28, 0xB5, 0x2F, 0xFD] => ReadAll(new DecompressionStream(file)),
-            [0x04, 0x22, 0x4D, 0x18] => Run("lz4"),
-            [0x42, 0x5A, 0x68, _] => Run("bzip2"),
-            [0xFD, 0x37, 0x7A, 0x58] => Run("xz"),
-            _ => null,
+            null => null,
+            "gzip" => ReadAll(new GZipStream(file, CompressionMode.Decompress)),
+            "zstd" => ReadAll(new DecompressionStream(file)),
+            var program => Run(program),
         };
     }
 

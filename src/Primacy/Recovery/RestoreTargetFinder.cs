@@ -11,7 +11,7 @@ namespace Primacy.Recovery;
 internal static class RestoreTargetFinder
 {
     /// <summary>An archive can hold weeks, and a mistake is usually among its last files.</summary>
-    const int SegmentsMax = 1_000;
+    public const int SegmentsMax = 1_000;
 
     const string DatabasesSql = "SELECT oid::int8, datname::text FROM pg_database WHERE datallowconn";
 

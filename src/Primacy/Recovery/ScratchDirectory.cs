@@ -1,4 +1,5 @@
 using Primacy.Files;
+using Primacy.Losses.Copies;
 
 namespace Primacy.Recovery;
 
@@ -30,8 +31,8 @@ internal sealed class ScratchDirectory(string? volume) : IDisposable
     {
         foreach (var (path, held) in _created)
         {
-            if (Directory.Exists(path))
-                Directory.Delete(path, recursive: true);
+            // A restore_command may still be prefetching files there. The next recovery then deletes the rest.
+            SplitStore.TryDelete(path);
             held.Dispose();
         }
         _created.Clear();

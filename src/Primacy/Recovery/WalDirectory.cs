@@ -15,6 +15,10 @@ namespace Primacy.Recovery;
 /// <summary>Saved WAL: a recording of the service, a copy of pg_wal, or an archive with several timelines.</summary>
 internal sealed class WalDirectory(WalFiles files)
 {
+    /// <summary>The remedy for an archive that Primacy cannot read itself.</summary>
+    public const string FetchAdvice =
+        "Use --restore-command in place of that --from, with the restore_command of your backup tool.";
+
     static readonly Gap UnknownEnd = new(
         GapKind.UnknownEnd,
         CopyCatalog.UnnamedSide,
@@ -29,6 +33,9 @@ internal sealed class WalDirectory(WalFiles files)
 
     /// <inheritdoc cref="RecordedBranch.Progress"/>
     public Action<double>? Progress { get; init; }
+
+    /// <summary>Has the WAL before these files; null if there is no such source.</summary>
+    public WalArchive? Archive { get; init; }
 
     public WalFiles Files => files;
 
@@ -75,7 +82,7 @@ internal sealed class WalDirectory(WalFiles files)
         [
             .. from file in files.ListUnread()
             group file.Path by file.Timeline into names
-            select new DecodedWal(names.Key, [$"Files such as {names.Max()} were not read. Unpack or decrypt them."]),
+            select new DecodedWal(names.Key, [DescribeUnread(names.Max())]),
         ];
         foreach (var timeline in files.Segments.GroupBy(file => file.Timeline))
         {
@@ -112,13 +119,20 @@ internal sealed class WalDirectory(WalFiles files)
             : null;
     }
 
+    static string DescribeUnread(string? file) =>
+        $"Files such as {file} were not read: they may be encrypted, or in an unknown compression. {FetchAdvice}";
+
     /// <summary>In the last files, damage looks like the end of the WAL.</summary>
     static Gap[] FindDamage(IEnumerable<NamedSegment> segments) =>
         [
             .. from file in segments
             let name = Path.GetFileName(file.Path)
-            where new ArchivedFile(file.Path).IsDamagedSegment(file.Name)
-            select new Gap(GapKind.UnreadWal, file.Name, $"The file {name} is damaged or cut off. Copy it again."),
+            let content = new ArchivedFile(file.Path)
+            let text = content.HasUnknownFormat() ? DescribeUnread(name)
+            : content.IsDamagedSegment(file.Name) ? $"The file {name} is damaged or cut off. Copy it again."
+            : null
+            where text is not null
+            select new Gap(GapKind.UnreadWal, file.Name, text),
         ];
 
     /// <summary>Names the files between the fork and the last one that the directory lacks.</summary>
@@ -271,6 +285,7 @@ internal sealed class WalDirectory(WalFiles files)
         return new(new(CopyCatalog.UnnamedSide), info, lineage.Switches, wal, segments.Keys.Min())
         {
             HasEarlierWal = true,
+            EarlierWal = Archive?.SupplyEarlierWal(lineage),
         };
     }
 }

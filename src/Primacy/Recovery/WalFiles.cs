@@ -26,21 +26,33 @@ internal sealed partial class WalFiles(string[] directories)
             select new NamedSegment(file.FullName, name),
         ];
 
-    public bool IsEncrypted => Segments is [.., var last] && new ArchivedFile(last.Path).IsEncrypted();
+    /// <summary>The reason why Primacy cannot read these files at all, as a clause; null if it can read some.</summary>
+    public string? Obstacle =>
+        Segments is [.., var last] ? FindObstacle(last.Path, Segments.Select(one => one.Path)) : null;
 
     FileInfo[] All =>
         field ??= [
             .. directories
                 .Select(path => new DirectoryInfo(path))
                 .SelectMany(root => root.GetDirectories().Where(IsPart).Prepend(root))
-                .SelectMany(directory => directory.GetFiles()),
+                .SelectMany(directory => directory.GetFiles())
+                .Where(HasContent),
         ];
 
     ILookup<string, NamedSegment> ByName => field ??= Segments.ToLookup(file => file.Name);
 
+    /// <summary>Returns why the segments with an unknown suffix cannot be read; null if there are none.</summary>
+    public static string? DescribeUnknownFiles(IEnumerable<FileInfo> files) =>
+        files
+            .Where(file => HasContent(file) && SegmentStart().IsMatch(file.Name) && !SegmentName().IsMatch(file.Name))
+            .MaxBy(file => file.Name, StringComparer.Ordinal)
+            is { FullName: var last }
+            ? FindObstacle(last, [last]) ?? $"files such as {last} have a suffix that Primacy does not know"
+            : null;
+
     /// <summary>Returns the directory to which a segment belongs; null for any other file.</summary>
     public static string? FindDirectoryOf(FileInfo file) =>
-        !SegmentName().IsMatch(file.Name) ? null
+        !SegmentName().IsMatch(file.Name) || !HasContent(file) ? null
         : file.Directory is { Parent: { } all } part && IsPart(part) ? all.FullName
         : file.DirectoryName;
 
@@ -102,12 +114,20 @@ internal sealed partial class WalFiles(string[] directories)
         return HistoryFile.Read(text.ReadToEnd()) is { Count: > 0 } switches ? [.. switches] : null;
     }
 
+    /// <summary>Among files that can be read, one of an unknown format is reported with its timeline.</summary>
+    static string? FindObstacle(string last, IEnumerable<string> all) =>
+        new ArchivedFile(last).IsEncrypted() ? $"files such as {last} are encrypted"
+        : all.All(path => new ArchivedFile(path).HasUnknownFormat())
+            ? $"files such as {last} are probably encrypted, "
+                + "or in a compression that Primacy does not know, such as brotli"
+        : null;
+
     bool Fits(WalFiles other)
     {
         try
         {
-            return !IsEncrypted
-                && !other.IsEncrypted
+            return Obstacle is null
+                && other.Obstacle is null
                 && FindLast(null)?.System is { } system
                 && other.FindLast(null)?.System == system
                 && Segments.Select(file => file.Timeline).Distinct().All(timeline => Agrees(other, timeline));
@@ -151,6 +171,9 @@ internal sealed partial class WalFiles(string[] directories)
     static ValidSegment? FindValid(IEnumerable<NamedSegment> files) =>
         files.Select(ValidSegment.Read).FirstOrDefault(segment => segment is not null);
 
+    /// <summary>An empty file is what Barman, or a redirection, leaves of a file that the archive lacks.</summary>
+    static bool HasContent(FileInfo file) => file is { Exists: true, Length: > 0 };
+
     /// <summary>pgBackRest and Barman have a directory for each 4 GiB, beside the histories.</summary>
     static bool IsPart(DirectoryInfo directory) =>
         directory.Name.Length == 16 && directory.Name.All(char.IsAsciiHexDigitUpper);
@@ -159,8 +182,8 @@ internal sealed partial class WalFiles(string[] directories)
     [GeneratedRegex(@"\A[0-9A-F]{24}(?:\.partial)?(?:-[0-9a-f]{40})?(?:\.(?:gz|zst|zstd|lz4|bz2|xz))?(?:\.partial)?\z")]
     private static partial Regex SegmentName();
 
-    /// <summary>The label of a backup begins with the name of a segment, too.</summary>
-    [GeneratedRegex(@"\A[0-9A-F]{24}(?!\.[0-9A-F]{8}\.backup)")]
+    /// <summary>The label of a backup, and a summary of WAL, begin like the name of a segment, too.</summary>
+    [GeneratedRegex(@"\A[0-9A-F]{24}(?![0-9A-F]|\.[0-9A-F]{8}\.backup)")]
     private static partial Regex SegmentStart();
 }
 

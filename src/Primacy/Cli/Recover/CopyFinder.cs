@@ -1,3 +1,5 @@
+using Primacy.Analysis;
+using Primacy.Files;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Web.Api;
@@ -16,6 +18,11 @@ internal sealed class CopyFinder(
     ScratchDirectory scratch
 )
 {
+    const string ArchiveName = "the archive";
+
+    /// <summary>That of --restore-command; null without one.</summary>
+    WalArchive? _archive;
+
     /// <summary>The newest timeline among those that the primary's restore has left; null if there is none.</summary>
     ExportedCopy? _restored;
 
@@ -38,28 +45,43 @@ internal sealed class CopyFinder(
     }
 
     /// <summary>Returns none if a dry run has only found targets for a restore.</summary>
-    public async Task<ExportedCopy[]> FindAsync(string[] paths)
+    public async Task<ExportedCopy[]> FindAsync()
     {
+        var paths = call.GetValue(RecoverOptions.From) ?? [];
         if (Array.Find(paths, path => !Path.Exists(path)) is { } missing)
+            throw new RecoveryException(
+                $"--from: '{missing}' does not exist on this host. If it is a remote archive: "
+                    + WalDirectory.FetchAdvice
+            );
+        string[] names = [.. paths.Select(path => $"'{path}'")];
+        if (call.GetValue(RecoverOptions.RestoreCommand) is { } command)
         {
-            var cause = $"'{missing}' does not exist";
-            throw FetchCommands.IsRemote(missing)
-                ? await RefuseArchiveAsync(missing, $"{cause} on this host, and Primacy reads no remote repository")
-                : new RecoveryException($"--from: {cause}");
+            _archive = await FetchWalAsync(command);
+            (paths, names) = ([_archive.Files, .. paths], [ArchiveName, .. names]);
         }
-        return await SelectAsync(paths, $"'{string.Join("' with '", paths)}'");
+        return await SelectAsync(paths, string.Join(" with ", names));
     }
 
-    /// <summary>Prints the commands that fetch the needed files, and returns the error.</summary>
-    async Task<RecoveryException> RefuseArchiveAsync(string archive, string cause)
+    async Task<WalArchive> FetchWalAsync(string command)
     {
-        var isForMerge = !call.GetValue(RecoverOptions.DryRun);
-        new ConsoleOutput(call.Error).Commands(
-            "Fetch the WAL with your backup tool, as the user who runs it:",
-            await FetchCommands.ListAsync(archive, isForMerge, primary.Settings, call.Time, call.Cancellation)
+        var (archive, isDryRun) = (new WalArchive(command, scratch.Create()), call.GetValue(RecoverOptions.DryRun));
+        var newest = RecoverOptions.ReadWalFiles(call);
+        await dialog.WaitAsync(
+            () => $"Fetching WAL, {HumanReadable.Count(archive.Fetched, "file")} so far",
+            async () =>
+            {
+                await archive.FetchAsync(primary.Settings, newest, isDryRun, call.Time, call.Cancellation);
+                return true;
+            }
         );
-        return new($"--from: {cause}. Run the commands above, and name the directory wal in its place.");
+        if (isDryRun && archive.MayHaveOlderFiles)
+            call.Report($"the newest {newest} WAL files are searched for mistakes. For more, add --wal-files N.");
+        return archive;
     }
+
+    /// <summary>The directory of the fetched files is temporary, and so means nothing to the user.</summary>
+    string NameOf(WalDirectory directory) =>
+        string.Join(" and ", directory.Files.Directories.Select(path => path == _archive?.Files ? ArchiveName : path));
 
     async Task<ExportedCopy[]> SelectAsync(string[] paths, string name)
     {
@@ -130,7 +152,7 @@ internal sealed class CopyFinder(
         }
         catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
-            dialog.Warn($"{directory.Name} was not searched for destructive transactions: {fault.Message}");
+            dialog.Warn($"{NameOf(directory)} was not searched for destructive transactions: {fault.Message}");
         }
     }
 
@@ -152,10 +174,13 @@ internal sealed class CopyFinder(
         return others;
     }
 
-    static string Describe(ExportedCopy copy) =>
+    string Describe(ExportedCopy copy) =>
         copy.Wal is { } wal
-            ? $"--from {string.Join(" --from ", wal.Select(ConsoleOutput.ShellQuoted))} --side {copy.Branch}"
-            : $"--from {ConsoleOutput.ShellQuoted(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
+            ? $"{string.Join(' ', wal.Select(AsOption))} --side {copy.Branch}"
+            : $"{AsOption(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
+
+    string AsOption(string path) =>
+        path == _archive?.Files ? "--restore-command COMMAND" : $"--from {ConsoleOutput.ShellQuoted(path)}";
 
     /// <summary>
     /// The first of equal copies is used. That is an export, unless only the WAL separates its transactions.
@@ -164,16 +189,14 @@ internal sealed class CopyFinder(
     {
         var copies = paths.SelectMany(path => CopyCatalog.FindExports(path)).ToList();
         var recordings = WalDirectory.FindAll(paths.Where(Directory.Exists));
-        var encrypted = Array.FindAll(recordings, one => one.Files.IsEncrypted);
-        recordings = [.. recordings.Except(encrypted)];
-        List<string> unused = [.. encrypted.Select(one => $"the files in {one.Name} are encrypted")];
-        if (encrypted is [var first, ..])
-        {
-            var refusal = await RefuseArchiveAsync(first.Name, unused[0]);
-            // One directory may have a plain repository beside an encrypted one.
-            if (paths.Length > 1 || copies.Count + recordings.Length == 0)
-                throw refusal;
-        }
+        List<string> unused =
+        [
+            .. ListObstacles(paths, recordings, copies).Select(one => $"{one}. {WalDirectory.FetchAdvice}"),
+        ];
+        recordings = Array.FindAll(recordings, one => one.Files.Obstacle is null);
+        // One directory may have a plain repository beside an encrypted one.
+        if (unused is [var first, ..] && (paths.Length > 1 || copies.Count + recordings.Length == 0))
+            throw new RecoveryException($"--from: {first}");
         List<string> proofs = [];
         foreach (var recording in recordings)
         {
@@ -206,6 +229,24 @@ internal sealed class CopyFinder(
         return recordings is [] || copies is [_] ? copies : [.. copies.OrderBy(copy => copy.IsSecondChoice())];
     }
 
+    /// <summary>
+    /// Returns why some of the archives cannot be read. Beside readable data, other files are no sign of one.
+    /// </summary>
+    static IEnumerable<string> ListObstacles(string[] paths, WalDirectory[] recordings, List<ExportedCopy> copies)
+    {
+        string[] used =
+        [
+            .. recordings.SelectMany(one => one.Files.Directories),
+            .. copies.Select(one => one.Directory),
+        ];
+        var unknown =
+            from path in paths.Where(Directory.Exists)
+            let root = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path))
+            where !used.Any(one => $"{one}/".StartsWith($"{root}/", StringComparison.Ordinal))
+            select WalFiles.DescribeUnknownFiles(FileTree.Find(path, "*"));
+        return recordings.Select(one => one.Files.Obstacle).Concat(unknown).OfType<string>();
+    }
+
     /// <summary>Returns a copy for each timeline with lost rows.</summary>
     /// <param name="reasons">Gets a sentence for WAL that gives no script, but may have lost rows.</param>
     /// <param name="proofs">Gets a sentence if the primary is proven to have all of its commits.</param>
@@ -217,7 +258,11 @@ internal sealed class CopyFinder(
             var timelines = await dialog.WaitAsync(
                 "Decoding the saved WAL",
                 () =>
-                    new WalDirectory(recording.Files) { Progress = dialog.Progress.Reach }.ExportAsync(
+                    new WalDirectory(recording.Files)
+                    {
+                        Progress = dialog.Progress.Reach,
+                        Archive = _archive,
+                    }.ExportAsync(
                         primary.Settings,
                         () => Path.Combine(scratch.Create(), "decoded"),
                         call.Time,
@@ -234,17 +279,17 @@ internal sealed class CopyFinder(
                 }
                 else
                     reasons.Add(
-                        $"Timeline {decoded.Timeline} in {recording.Name} cannot be merged, "
+                        $"Timeline {decoded.Timeline} in {NameOf(recording)} cannot be merged, "
                             + $"but may have lost rows. {string.Join(' ', decoded.Gaps)}"
                     );
             }
             _hasUndecodedBranch |= timelines.Count(one => one is { IsEmpty: false, Path: not null }) > copies.Count;
             if (timelines.TrueForAll(one => one.IsEmpty))
-                proofs.Add($"No lost rows are in {recording.Name}: {primary.Name} has all commits in these files.");
+                proofs.Add($"No lost rows are in {NameOf(recording)}: {primary.Name} has all commits in these files.");
         }
         catch (Exception fault) when (RecoverCommand.IsExpected(fault) && !call.Cancellation.IsCancellationRequested)
         {
-            reasons.Add($"The WAL in {recording.Name} cannot be decoded: {fault.Message}");
+            reasons.Add($"The WAL in {NameOf(recording)} cannot be decoded: {fault.Message}");
         }
         return copies;
     }

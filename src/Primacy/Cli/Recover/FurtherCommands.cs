@@ -6,10 +6,12 @@ namespace Primacy.Cli.Recover;
 /// <summary>The commands that follow a run of <c>primacy recover</c>, for the same servers and the same copy.</summary>
 internal static class FurtherCommands
 {
+    static readonly Option[] Sources = [RecoverOptions.RestoreCommand, RecoverOptions.From];
+
     public static string Undo(CommandCall call)
     {
         var namesPrimary = (call.GetValue(RecoverOptions.Cluster) ?? call.GetValue(RecoverOptions.Primary)) is not null;
-        return Format(call, "--undo", namesPrimary ? [] : [RecoverOptions.From]);
+        return Format(call, "--undo", namesPrimary ? [] : Sources);
     }
 
     public static string Report(CommandCall call) =>
@@ -19,13 +21,13 @@ internal static class FurtherCommands
     public static ReportCommands ForReport(CommandCall call) =>
         new(
             ForCopy(call, null),
-            Format(call, "--dry-run --output csv", [RecoverOptions.From, RecoverOptions.Side, RecoverOptions.Loss])
+            Format(call, "--dry-run --output csv", [.. Sources, RecoverOptions.Side, RecoverOptions.Loss])
         );
 
     static string ForCopy(CommandCall call, string? arguments) =>
-        Format(call, arguments, [RecoverOptions.From, RecoverOptions.Side]);
+        Format(call, arguments, [.. Sources, RecoverOptions.Side]);
 
-    /// <summary>Repeats the options that select the servers, except for a connection string with a password.</summary>
+    /// <summary>Repeats the options that select the servers, except for values that may contain a password.</summary>
     static string Format(CommandCall call, string? arguments, Option[] ofCopy)
     {
         List<string> words = ["primacy recover"];
@@ -45,8 +47,10 @@ internal static class FurtherCommands
         {
             foreach (var token in call.Arguments.GetResult(option)?.Tokens ?? [])
             {
-                var isSecret = option == RecoverOptions.Primary && PrimaryFinder.HasPassword(token.Value);
-                words.Add($"{option.Name} {(isSecret ? "CONNINFO" : ConsoleOutput.ShellQuoted(token.Value))}");
+                var isSecret =
+                    option == RecoverOptions.RestoreCommand
+                    || (option == RecoverOptions.Primary && PrimaryFinder.HasPassword(token.Value));
+                words.Add($"{option.Name} {(isSecret ? option.HelpName : ConsoleOutput.ShellQuoted(token.Value))}");
             }
         }
         return string.Join(' ', words);

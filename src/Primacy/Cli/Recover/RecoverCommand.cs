@@ -31,6 +31,8 @@ internal sealed class RecoverCommand(
             Undo the last merge.
         primacy recover --from lost --primary 'host=db2 user=postgres' --yes
             Apply an export or saved WAL, without a service and without questions.
+        primacy recover --restore-command 'wal-g wal-fetch %f %p' --primary 'host=db1 user=postgres'
+            After a point-in-time restore, apply the work that followed the mistake, from the WAL archive.
         kubectl exec -it primacy-0 -- /app/primacy recover shop.orders
             On Kubernetes, use the login that Primacy has discovered.
         """;
@@ -209,7 +211,6 @@ internal sealed class RecoverCommand(
     /// <summary>Merges or lists these losses, or the copy of --from.</summary>
     async Task<RecoveryReport> MergeAsync(LossReport[] losses, ScratchDirectory scratch)
     {
-        var from = call.GetValue(RecoverOptions.From);
         var primary = await Primaries.FindAsync();
         var answers = CreateKeeper(primary);
         var runner = CreateRunner(primary);
@@ -218,7 +219,7 @@ internal sealed class RecoverCommand(
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
-        if (from is [_, ..] && await finder.FindAsync(from) is [_, ..] found)
+        if (RecoverOptions.HasFrom(call) && await finder.FindAsync() is [_, ..] found)
             copies.AddRange(await merge.RunAsync(found, choice).ToListAsync());
         LossReport[] chosen =
             choice is not null && losses.Length > 1 ? [await FindLossAsync(choice, losses, finder, scratch)] : losses;

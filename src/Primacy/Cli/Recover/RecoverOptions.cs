@@ -9,6 +9,9 @@ namespace Primacy.Cli.Recover;
 /// <summary>The command line of <c>primacy recover</c>.</summary>
 internal static class RecoverOptions
 {
+    /// <summary>With the usual segments, that is 1 GB.</summary>
+    const int WalFilesDefault = 64;
+
     public static readonly Argument<string?> Cluster = new("CLUSTER")
     {
         Description = "The name of the cluster. Without it, no service is used.",
@@ -46,6 +49,19 @@ internal static class RecoverOptions
         Description = "Use this export, or the saved WAL in and below this directory. Repeat it to join several.",
         HelpName = "DIR",
     };
+
+    public static readonly Option<string?> RestoreCommand = Text(
+        "--restore-command",
+        "COMMAND",
+        "Fetch WAL from an archive with this restore_command, which has %f and %p as in PostgreSQL."
+    );
+
+    static readonly Option<string?> WalFiles = Text(
+        "--wal-files",
+        "N",
+        $"With --restore-command, search the newest N files for mistakes, "
+            + $"up to {RestoreTargetFinder.SegmentsMax}. Default: {WalFilesDefault}."
+    );
 
     public static readonly Option<string?> Loss = Text(
         "--loss",
@@ -133,6 +149,8 @@ internal static class RecoverOptions
         Show,
         Primary,
         From,
+        RestoreCommand,
+        WalFiles,
         Loss,
         Side,
         Database,
@@ -165,16 +183,17 @@ internal static class RecoverOptions
                 "CLUSTER must be a name: use --primary for a connection string, and --from for a directory"
             );
         var needsRows = !Has(Undo) && !Has(Answers) && !Has(Forget) && !Has(Prune);
-        if (cluster is null && !Has(From) && (needsRows || !Has(Primary)))
+        if (cluster is null && !Has(From) && !Has(RestoreCommand) && (needsRows || !Has(Primary)))
             result.AddError(
                 $"a CLUSTER of 'primacy status' is required, or {(needsRows ? "--from DIR" : "--primary CONNINFO")}"
             );
         foreach (var option in All.Where(one => result.GetResult(one)?.Tokens.Any(given => given.Value is "") is true))
             result.AddError($"{option.Name} must not be empty");
         Require(KeepLast, Undo);
-        Require(Side, From);
+        Require(Side, Has(RestoreCommand) ? RestoreCommand : From);
+        Require(WalFiles, RestoreCommand);
         Require(Loss, DryRun);
-        Exclude(Loss, From, Undo, Prune);
+        Exclude(Loss, From, RestoreCommand, Undo, Prune);
         Exclude(Undo, Decisions, Skip, Answers, Forget);
         Exclude(Prune, Undo, Decisions, Skip, Answers, Forget);
         Exclude(Auto, Undo, Prune, Answers, Forget);
@@ -182,6 +201,11 @@ internal static class RecoverOptions
         Exclude(Forget, DryRun, Decisions);
         if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
             result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
+        if (
+            result.GetResult(RestoreCommand)?.Tokens is [var command]
+            && !Recovery.RestoreCommand.HasPlaceholders(command.Value)
+        )
+            result.AddError("--restore-command requires %f for the name of a file, and %p for the path to copy it to");
         var format = result.GetResult(SharedOptions.OutputWithCsv)?.Tokens is [var given] ? given.Value : null;
         if (format is "csv" or "draft" or "html" && (!needsRows || (Has(Yes) && !Has(DryRun))))
             result.AddError($"--output {format} only writes a list, so use it with --dry-run");
@@ -214,7 +238,18 @@ internal static class RecoverOptions
     public static TransactionChoice? ReadChoice(CommandCall call) =>
         call.GetValue(Skip) is { } text ? TransactionChoice.Parse(text) : null;
 
-    public static bool HasFrom(CommandCall call) => call.GetValue(From) is [_, ..];
+    /// <summary>Checks whether the user names the saved data, in a directory or in an archive.</summary>
+    public static bool HasFrom(CommandCall call) =>
+        call.GetValue(From) is [_, ..] || call.GetValue(RestoreCommand) is not null;
+
+    public static int ReadWalFiles(CommandCall call) =>
+        call.GetValue(WalFiles) is not { } text ? WalFilesDefault
+        : int.TryParse(text, CultureInfo.InvariantCulture, out var count)
+        && count is > 0 and <= RestoreTargetFinder.SegmentsMax
+            ? count
+        : throw new RecoveryException(
+            $"--wal-files must be between 1 and {RestoreTargetFinder.SegmentsMax}, got '{text}'"
+        );
 
     public static bool IsCsv(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "csv";
 

@@ -83,14 +83,17 @@ internal sealed class RecoveryDialog(CommandCall call)
     }
 
     /// <summary>Runs a step, and prints its name, duration and estimated rest while it takes long.</summary>
-    public async Task<T> WaitAsync<T>(string step, Func<Task<T>> run)
+    public Task<T> WaitAsync<T>(string step, Func<Task<T>> run) => WaitAsync(() => step, run);
+
+    /// <param name="describe">Returns the name of the step, with its state. Another thread calls it.</param>
+    public async Task<T> WaitAsync<T>(Func<string> describe, Func<Task<T>> run)
     {
         var started = call.Time.GetTimestamp();
         Progress.Start();
         await using var timer = call.Time.CreateTimer(
             _ =>
                 _error.WriteLine(
-                    $"{ConsoleOutput.Sanitize(step)} … {call.Time.GetElapsedTime(started).TotalSeconds:0} s"
+                    $"{ConsoleOutput.Sanitize(describe())} … {call.Time.GetElapsedTime(started).TotalSeconds:0} s"
                         + (Progress.Rest is { } rest ? $", about {Math.Ceiling(rest.TotalSeconds):0} s left" : "")
                 ),
             null,

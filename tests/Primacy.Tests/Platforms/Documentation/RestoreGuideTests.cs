@@ -32,7 +32,6 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
 
     const string Functions = """
         pg_ctlcluster() { pg_ctl -D ~/data -l ~/log -t 300 "$3" </dev/null >/dev/null || { cat ~/log; false; }; }
-        barman() { /usr/bin/barman -c ~/barman.conf "$@"; }
         """;
 
     readonly TemporaryDirectory _home = new();
@@ -40,32 +39,26 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
     readonly int _port = FreePort.Take();
     string _backup = "";
     string _listedMistake = "";
-    int _fetches;
+    bool _readsDirectory;
 
     [Fact]
-    public async Task Restore_WithAnEncryptedPgBackRest_LosesOnlyTheMistake()
-    {
-        await RestoreWithPgBackRestAsync("repo1-cipher-type=aes-256-cbc\nrepo1-cipher-pass=example");
-
-        Assert.Equal(2, _fetches);
-    }
+    public Task Restore_WithAnEncryptedPgBackRest_LosesOnlyTheMistake() =>
+        RestoreWithPgBackRestAsync("repo1-cipher-type=aes-256-cbc\nrepo1-cipher-pass=example");
 
     [Fact]
     [Trait("Category", "Repetition")]
-    public async Task Restore_WithAPlainPgBackRest_LosesOnlyTheMistake()
+    public Task Restore_FromTheDirectoryOfAPlainPgBackRest_LosesOnlyTheMistake()
     {
-        await RestoreWithPgBackRestAsync("");
-
-        Assert.Equal(0, _fetches);
+        _readsDirectory = true;
+        return RestoreWithPgBackRestAsync("");
     }
 
     [Fact]
-    [Trait("Category", "Repetition")]
     public async Task Restore_WithAStreamingBarman_LosesOnlyTheMistake()
     {
         await StartAsync("/usr/bin/barman", "");
         _account.WriteFile(
-            _home["barman.conf"],
+            _home[".barman.conf"],
             $"""
             [barman]
             barman_user = {_account.Name}
@@ -200,13 +193,9 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
     async Task RecoverAsync(string command)
     {
         await WaitForAsync("NOT pg_is_in_recovery()");
-        var (exit, output) = await TypeAsync(command);
-        if (output.Contains("are encrypted", StringComparison.Ordinal))
-        {
-            _fetches++;
-            await TypeAsync($"set +e\n{string.Join('\n', FetchLine().Matches(output).Select(line => line.Value))}");
-            (exit, output) = await TypeAsync(command.Replace(_home["pgbackrest/archive/orders"], "wal"));
-        }
+        var (exit, output) = await TypeAsync(
+            _readsDirectory ? RestoreCommand().Replace(command, $"--from {_home["pgbackrest/archive"]}") : command
+        );
         Assert.DoesNotMatch("damaged|lacks the file|warning", output);
         var isSearch = command.EndsWith("--dry-run", StringComparison.Ordinal);
         Assert.True(exit == (isSearch ? 2 : 3), output);
@@ -236,7 +225,8 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
         [
             .. command.StartsWith("primacy ", StringComparison.Ordinal) ? [] : _account.Switched(),
             "env",
-            $"PATH={Path.GetDirectoryName(TestedProgram.Path)}:/usr/lib/postgresql/{DebianTools.Major}/bin:/usr/bin:/bin",
+            $"PATH={Path.GetDirectoryName(TestedProgram.Path)}:"
+                + $"/usr/lib/postgresql/{DebianTools.Major}/bin:/usr/bin:/bin",
             $"HOME={_home.Path}",
             $"XDG_STATE_HOME={_home.Path}",
             $"PGBACKREST_CONFIG={_home["pgbackrest.conf"]}",
@@ -263,8 +253,8 @@ public sealed partial class RestoreGuideTests : IAsyncDisposable
     [GeneratedRegex(@"^\w+\$ (?!patronictl)(.*)$", RegexOptions.Multiline)]
     private static partial Regex Command();
 
-    [GeneratedRegex("^ *(mkdir|get|n=).*", RegexOptions.Multiline)]
-    private static partial Regex FetchLine();
+    [GeneratedRegex("--restore-command '[^']*'")]
+    private static partial Regex RestoreCommand();
 
     [GeneratedRegex("20261229[-T]020001F?")]
     private static partial Regex BackupName();

@@ -158,7 +158,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
 
         Expect(run, 3, "The last commit that was read is from 20");
         Assert.Equal("39 lost second third", await ReadShopAsync());
-        Expect(await RecoverAsync("s3://backups/pgbackrest/archive/shop"), 1, "no remote", "pgbackrest --stanza=shop");
+        Expect(await RecoverAsync("s3://backups/pgbackrest/archive/shop"), 1, "remote", "--restore-command");
     }
 
     [Fact]
