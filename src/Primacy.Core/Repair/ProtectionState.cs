@@ -98,6 +98,9 @@ internal sealed record ProtectionFacts(
     /// <summary>The reason why the journal, WAL or rows cannot be written; null if none is known.</summary>
     public string? StorageFault { get; init; }
 
+    /// <summary>The hosts of the other services that repair the cluster, without a common Lease.</summary>
+    public EquatableArray<string> OtherServices { get; init; }
+
     /// <inheritdoc cref="ProtectionTracker.MetBefore"/>
     public EquatableArray<string> MetBefore { get; init; }
 
@@ -159,6 +162,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         [
             .. OfRouting(),
             .. OfSites(),
+            .. OfOtherServices(),
             .. OfStorage(),
             .. OfPodHook(),
             .. OfCheck(),
@@ -204,6 +208,16 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             { Doubt: { } doubt } => [new(Unverified, $"The state of the database is unknown: {doubt}.")],
             _ => [],
         };
+
+    IEnumerable<ProtectionGap> OfOtherServices() =>
+        from host in facts.OtherServices
+        select new ProtectionGap(
+            "services",
+            $"Another service of Primacy, on {host}, repairs this cluster without a common Lease, so each would run "
+                + "its own repair. Stop one of them, set 'repair: observe' there, or give both the same 'leadership'.",
+            CheckDelay,
+            View.At
+        );
 
     IEnumerable<ProtectionGap> OfStorage() =>
         facts.StorageFault is { } fault ? [new("space", fault, CheckDelay, View.At)] : [];

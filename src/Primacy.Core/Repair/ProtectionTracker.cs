@@ -69,7 +69,14 @@ internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
             return [];
         var requirements = members.SelectMany(one => one.Requirements).ToArray();
         // A check lists these only if they are not met.
-        List<string> tried = [RepairRequirement.Login, "space", "hook", .. requirements.Select(one => one.Name)];
+        List<string> tried =
+        [
+            RepairRequirement.Login,
+            "space",
+            "hook",
+            "services",
+            .. requirements.Select(one => one.Name),
+        ];
         if (facts.Context.Rules.IsAutomatic && !state.Gaps.Any(gap => gap.Name is ProtectionGaps.Unverified))
             tried.Add("manager");
         return tried

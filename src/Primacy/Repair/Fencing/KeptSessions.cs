@@ -7,7 +7,8 @@ namespace Primacy.Repair.Fencing;
 /// Keeps a session of the role for repairs on each primary. A server that is full or in a smart shutdown refuses new
 /// ones, while its clients go on committing.
 /// </summary>
-internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
+/// <param name="mark">Shows this service to others in those sessions; null for none.</param>
+internal sealed class KeptSessions(TimeProvider time, ServiceMark? mark = null) : IAsyncDisposable
 {
     /// <summary>PostgreSQL 13 lacks the setting. Reading pg_settings would cost as much as several probes.</summary>
     const string NoIdleTimeout = """
@@ -31,6 +32,16 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
         if (slot.Refresh.IsCompleted)
             slot.Refresh = RefreshAsync(slot, login, stop);
     }
+
+    /// <summary>Returns the hosts of the other services that repair a cluster, without a common Lease.</summary>
+    public EquatableArray<string> ListOtherServices(string cluster) =>
+        [
+            .. _slots
+                .Where(one => one.Key.Server.Cluster == cluster)
+                .SelectMany(one => one.Value.OtherServices)
+                .Distinct()
+                .Order(StringComparer.Ordinal),
+        ];
 
     /// <summary>Closes the sessions that are neither needed nor in use.</summary>
     public async Task ReleaseAllButAsync(Func<RepairTarget, ConnectionSettings, bool> isNeeded)
@@ -88,7 +99,12 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
         using (var deadline = new Deadline(StatementTimeout, time, stop))
         {
             // The readiness reports a login that fails.
-            Task check = UseInTurnAsync(slot, login, session => CheckAsync(session, login, isNew), deadline.Token);
+            Task check = UseInTurnAsync(
+                slot,
+                login,
+                session => CheckAsync(slot, session, login, isNew),
+                deadline.Token
+            );
             await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         slot.IsOpening = false;
@@ -96,12 +112,14 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
     }
 
     /// <summary>A new session loads the catalogs that a fence reads, which takes longer than its statements.</summary>
-    static async Task<bool> CheckAsync(PostgresConnection session, ConnectionSettings login, bool isNew)
+    async Task<bool> CheckAsync(Slot slot, PostgresConnection session, ConnectionSettings login, bool isNew)
     {
         await QueryQueue.WhenAllAsync(
             session.QueryAsync(NoIdleTimeout),
             isNew && !session.IsWalSender ? DatabaseAccess.ReadAsync(session, login, []) : Task.CompletedTask
         );
+        // The other services see only the last statement.
+        slot.OtherServices = mark is null ? [] : await mark.ExchangeAsync(session);
         return true;
     }
 
@@ -150,6 +168,8 @@ internal sealed class KeptSessions(TimeProvider time) : IAsyncDisposable
         public PostgresConnection? Connection { get; set; }
 
         public bool IsOpening { get; set; }
+
+        public string[] OtherServices { get; set; } = [];
 
         /// <summary>Completes when the next check is due.</summary>
         public Task Refresh { get; set; } = Task.CompletedTask;

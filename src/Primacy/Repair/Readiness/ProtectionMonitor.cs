@@ -5,6 +5,7 @@ using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Automation;
+using Primacy.Repair.Fencing;
 
 namespace Primacy.Repair.Readiness;
 
@@ -28,6 +29,7 @@ internal sealed partial class ProtectionMonitor(
     RepairReadinessCheck check,
     IProtectionStore store,
     SplitStore copies,
+    KeptSessions sessions,
     CatchUpListenerState catchUp,
     TimeProvider time,
     ILogger<ProtectionMonitor> logger
@@ -78,6 +80,7 @@ internal sealed partial class ProtectionMonitor(
             Policy = snapshot.Sites?.Policy ?? cluster.Policy.Analysis,
             Sites = snapshot.Sites,
             StorageFault = snapshot.JournalError ?? diskFault,
+            OtherServices = sessions.ListOtherServices(name),
             CatchUp = catchUp.GetAccess(cluster),
         };
         var after = _trackers[name] = Synchronize(cluster, before.Step(facts));
