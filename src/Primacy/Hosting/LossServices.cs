@@ -46,6 +46,7 @@ internal static class LossServices
         services.AddSingleton<FindEarlierWal>(provider =>
             (manifest, directory) => new MemberWal(manifest, directory, provider.GetRequiredService<IServerLookup>())
         );
+        services.AddSingleton<MergeReader>();
         services.AddSingleton<LossEvidenceReader>();
         services.AddSingleton<WalRetainer>();
         services.AddSingleton<SegmentKeeper>();

@@ -5,7 +5,6 @@ using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.Rows.Merging;
 using Primacy.Saving;
 using Primacy.Topology;
 
@@ -17,6 +16,7 @@ internal sealed class LossEvidenceReader(
     IServerLookup lookup,
     DivergenceMonitor divergences,
     CopyCatalog catalog,
+    MergeReader merges,
     TimeProvider time
 )
 {
@@ -36,13 +36,21 @@ internal sealed class LossEvidenceReader(
         ReadAsync(
             snapshot,
             one => CopyJobs.NeedsEvidence(one, time.GetUtcNow()) || MayHaveLostMerge(one, snapshot.View),
+            isRequested: false,
             cancellation
         );
 
     /// <summary>Includes all merged losses, because a merge or an undo has just ended.</summary>
     public async Task RefreshAsync(ClusterSnapshot snapshot, CancellationToken cancellation)
     {
-        await ReadAsync(snapshot, one => one.Loss?.Outcome?.Kind is null or LossEnding.Merged, cancellation);
+        // Directly after a start, the saved copies may not have been compared with the primary yet.
+        catalog.Synchronize(snapshot.Cluster);
+        await ReadAsync(
+            snapshot,
+            one => one.Loss?.Outcome?.Kind is null or LossEnding.Merged,
+            isRequested: true,
+            cancellation
+        );
         // The rows of a fenced primary can be merged before its split ends.
         losses.Change(
             snapshot.Cluster,
@@ -55,11 +63,16 @@ internal sealed class LossEvidenceReader(
                 snapshot.Branches.IsLive(loss)
                 && snapshot.View.Primaries.FirstOrDefault(one => one.Id == loss.Kept) is { } kept
             )
-                await ReadMergesAsync(snapshot, incident, kept, deadline.Token);
+                await ReadMergesAsync(snapshot, incident, kept, isRequested: true, deadline.Token);
         }
     }
 
-    async Task ReadAsync(ClusterSnapshot snapshot, Func<Incident, bool> isWanted, CancellationToken cancellation)
+    async Task ReadAsync(
+        ClusterSnapshot snapshot,
+        Func<Incident, bool> isWanted,
+        bool isRequested,
+        CancellationToken cancellation
+    )
     {
         var view = snapshot.View;
         var counts = FindCounts(snapshot).ToArray();
@@ -86,14 +99,20 @@ internal sealed class LossEvidenceReader(
             if (await ReadRecoveryPointAsync(loss, view, deadline.Token) is { } point)
                 Update(one => one.WithRecoveryPoint(point.Timeline, point.At));
             if (loss.IsCertain || loss.IsMerged || incident.FiredAt is { })
-                await ReadMergesAsync(snapshot, incident, primary, deadline.Token);
+                await ReadMergesAsync(snapshot, incident, primary, isRequested, deadline.Token);
 
             void Update(Func<Loss, Loss> change) =>
                 losses.Change(view.Cluster, ledger => ledger.Update(incident.Key, change));
         }
     }
 
-    async Task ReadMergesAsync(ClusterSnapshot snapshot, Incident incident, Member primary, CancellationToken stop)
+    async Task ReadMergesAsync(
+        ClusterSnapshot snapshot,
+        Incident incident,
+        Member primary,
+        bool isRequested,
+        CancellationToken stop
+    )
     {
         if (
             incident.Loss is not { Fork: { } fork } loss
@@ -106,7 +125,7 @@ internal sealed class LossEvidenceReader(
             Lineage.Of(snapshot.View, primary),
             time.GetUtcNow(),
             IsUndisputed: snapshot.Branches.Undisputed == primary.Id,
-            await MergeHistory.ReadAsync(settings, DatabasesOf(loss), fork, loss.Timeline, stop)
+            await merges.ReadAsync(snapshot.Cluster, loss, settings, isRequested, stop)
         );
         var hasTwin = MergeResults.ListTwins(losses.LedgerOf(snapshot.Cluster), loss).Any();
         var copies = hasTwin ? catalog.List(snapshot.Cluster) : [];
@@ -128,15 +147,6 @@ internal sealed class LossEvidenceReader(
         && loss.Merges.Any(merge =>
             merge.MayBeLostOn(Lineage.Of(view, primary), losses.LedgerOf(view.Cluster).ListReverts(loss))
         );
-
-    /// <summary>Returns none, which means all, if further databases may have lost rows.</summary>
-    static string[] DatabasesOf(Loss loss) =>
-        loss switch
-        {
-            { Outcome: not null } => [.. loss.Merges.Select(merge => merge.Database)],
-            { IsExact: true } => [.. loss.Count.Databases],
-            _ => [],
-        };
 
     /// <summary>A former primary that runs as a standby has the whole branch, and adds nothing to it.</summary>
     IEnumerable<SavedCopy> FindCounts(ClusterSnapshot snapshot)

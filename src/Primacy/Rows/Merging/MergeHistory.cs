@@ -15,39 +15,42 @@ internal static class MergeHistory
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>Returns the merges and undos for a fork in each readable database.</summary>
-    /// <param name="databases">The databases to read; empty for all.</param>
+    /// <summary>Returns the databases that the role may read.</summary>
+    public static async Task<IEnumerable<string>> ListDatabasesAsync(
+        ConnectionSettings primary,
+        CancellationToken cancellation
+    ) => (await QueryAsync(primary, DatabasesSql, cancellation)).Select(row => row[0]).OfType<string>();
+
+    /// <summary>Returns the merges and undos for a fork; null if the database is gone, or refuses the role.</summary>
     /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
     /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not answer.</remarks>
-    public static async Task<IReadOnlyList<MergeLog>> ReadAsync(
+    public static async Task<MergeLog?> ReadAsync(
         ConnectionSettings primary,
-        IReadOnlyList<string> databases,
+        string database,
         Lsn fork,
         TimelineId? timeline,
         CancellationToken cancellation
     )
     {
-        if (databases is [])
-            databases = [.. (await QueryAsync(primary.Database, DatabasesSql)).Select(row => row[0]).OfType<string>()];
-        List<MergeLog> logs = [];
-        foreach (var database in databases)
+        try
         {
-            try
-            {
-                var rows = await QueryAsync(database, ResultSql(fork, timeline));
-                logs.Add(new(database, [.. rows.Select(row => ToLine(database, row))]));
-            }
-            // The database was dropped or refuses the role, so its merge remains unknown.
-            catch (ServerErrorException) { }
+            var rows = await QueryAsync(primary with { Database = database }, ResultSql(fork, timeline), cancellation);
+            return new(database, [.. rows.Select(row => ToLine(database, row))]);
         }
-        return logs;
+        catch (ServerErrorException)
+        {
+            return null;
+        }
+    }
 
-        async Task<IReadOnlyList<string?[]>> QueryAsync(string database, string sql)
-        {
-            var login = primary with { Database = database };
-            await using var session = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
-            return (await session.QueryAsync(sql)).Rows;
-        }
+    static async Task<IReadOnlyList<string?[]>> QueryAsync(
+        ConnectionSettings login,
+        string sql,
+        CancellationToken cancellation
+    )
+    {
+        await using var session = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
+        return (await session.QueryAsync(sql)).Rows;
     }
 
     static MergeLogLine ToLine(string database, string?[] row)

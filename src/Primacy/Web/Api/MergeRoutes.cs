@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
@@ -9,7 +10,13 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Api;
 
 /// <summary>Adds merges to the audit log. Only the primary's own notes change the state of a loss.</summary>
-internal sealed class MergeRoutes(ClusterLookup clusters, LossRegistry losses, IRepairStore audit, TimeProvider time)
+internal sealed class MergeRoutes(
+    ClusterLookup clusters,
+    LossRegistry losses,
+    MergeReader merges,
+    IRepairStore audit,
+    TimeProvider time
+)
 {
     const int BodyBytesMax = 512 << 10;
     const int LineMax = 25_000;
@@ -34,6 +41,8 @@ internal sealed class MergeRoutes(ClusterLookup clusters, LossRegistry losses, I
         var cluster = clusters.Get(request.Cluster).Cluster;
         if (merge.Decisions.Any(string.IsNullOrWhiteSpace))
             throw new RequestException(422, "'decisions' must not contain an empty line.");
+        if (merge.Fork is { } fork)
+            merges.Expect(fork, merge.Database);
         var lines = merge.Decisions.Prepend(Describe(merge)).Select(line => TextSanitizer.ToSingleLine(line, LineMax));
         var action = merge.Undo ? AuditEntry.UndoAction : AuditEntry.MergeAction;
         var target = FindLoss(cluster, merge) ?? cluster;

@@ -82,11 +82,11 @@ public sealed partial class MergeSafetyTests
         Assert.Empty(await ReadAsync(fork, 1));
 
         Task<IReadOnlyList<MergeLog>> ReadLogsAsync(Lsn at, uint timeline, string[] databases) =>
-            MergeHistory.ReadAsync(
+            new MergeReader(TimeProvider.System).ReadAsync(
+                "orders",
+                new(new("node-1"), new("node-2"), new(timeline), at) { Count = new() { Databases = [.. databases] } },
                 WalEvidenceLab.Settings(lab.Servers.Lab, Kept),
-                databases,
-                at,
-                new TimelineId(timeline),
+                isRequested: true,
                 Cancellation
             );
 

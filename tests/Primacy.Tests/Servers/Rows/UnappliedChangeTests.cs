@@ -128,14 +128,11 @@ public sealed class UnappliedChangeTests
         {
             await lab.MergeAsync(database, export: "decoded");
             var primary = WalEvidenceLab.Settings(lab.Servers.Lab, Kept);
-            var logs = await MergeHistory.ReadAsync(
-                primary,
-                [Database, "template1"],
-                side.Fork,
-                null,
-                TestContext.Current.CancellationToken
+            var logs = await Task.WhenAll(
+                from name in (string[])[Database, "template1"]
+                select MergeHistory.ReadAsync(primary, name, side.Fork, null, TestContext.Current.CancellationToken)
             );
-            return loss.WithMerges([.. logs.Select(log => log.Fullest).OfType<LossMerge>()]).FindOutcome() is not null;
+            return loss.WithMerges([.. logs.Select(log => log?.Fullest).OfType<LossMerge>()]).FindOutcome() is not null;
         }
     }
 
