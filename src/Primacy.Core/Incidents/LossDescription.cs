@@ -35,6 +35,7 @@ internal static class LossDescription
                 LossStep.Wait,
             // A standby overwrites its WAL when it connects to a reverted primary, so a rescue would find nothing.
             (LossSource.StoppedMember, { Branch.Revert: null }) or (_, { Copies.Failure: not null }) => LossStep.Rescue,
+            (_, { Copies.SilentReplica: not null, IsMerged: false }) => LossStep.Wait,
             _ => LossStep.Dismiss,
         };
 
@@ -168,6 +169,11 @@ internal static class LossDescription
         else if (loss is { Export: null, Copies.AwaitsHook: true })
             yield return $"The hook on {loss.Instance} saves its WAL before a rewind, and Primacy fetches it after "
                 + $"the rejoin. {PlatformAdvice.KeepData(loss.Platform, loss.Instance)}";
+        else if (loss is { Export: null, Copies.SilentReplica: { } replica })
+        {
+            yield return $"The replica {replica} of Primacy was the leader then, and may have saved its commits.";
+            yield return more;
+        }
         else if (loss.Export is null)
             yield return loss.Copies.Holders.Count > 0
                 ? $"The last copy is on {holders}, and a rewind or a new clone destroys it."
@@ -252,6 +258,10 @@ internal static class LossDescription
             ),
             (LossStep.Wait, _) when loss.Copies.FetchObstacle is not null => (
                 "Let Primacy fetch the WAL, and then get the rows back",
+                recover
+            ),
+            (LossStep.Wait, _) when loss.Copies is { AwaitsHook: false, SilentReplica: { } replica } => (
+                $"Start the replica {replica} of Primacy with its volume, and get the rows back at that replica",
                 recover
             ),
             (LossStep.Wait, _) => (

@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Topology;
 
@@ -76,15 +77,24 @@ internal static class LossReports
             HasUnsentNews = false,
         };
 
+    /// <summary>Notes that a replica has an entry for a branch, which names all copies that it has.</summary>
+    public static LossLedger WithAnswerOf(this LossLedger ledger, string replica, Loss shared) =>
+        ledger.FindShared(shared) is { Loss.Copies.SilentReplica: { } silent } known && silent == replica
+            ? ledger.Update(known.Key, loss => loss.WithSilentReplica(null))
+            : ledger;
+
+    public static Loss WithSilentReplica(this Loss loss, string? replica) =>
+        loss with
+        {
+            Copies = loss.Copies with { SilentReplica = replica },
+        };
+
     /// <summary>
     /// Adds the entry of another replica. Its dismissal applies if it covers all that is counted here.
     /// </summary>
     public static LossLedger AddShared(this LossLedger ledger, Loss shared)
     {
-        var known =
-            ledger.Find(shared)
-            ?? ledger.Incidents.LastOrDefault(one => shared.Fork is null && one.Loss?.Label == shared.Label);
-        if (known is null)
+        if (ledger.FindShared(shared) is not { } known)
             return shared.Outcome is null ? ledger.Add(shared) : ledger;
         return ledger.Update(
             known.Key,
@@ -115,4 +125,8 @@ internal static class LossReports
             }
         );
     }
+
+    static Incident? FindShared(this LossLedger ledger, Loss shared) =>
+        ledger.Find(shared)
+        ?? ledger.Incidents.LastOrDefault(one => shared.Fork is null && one.Loss?.Label == shared.Label);
 }

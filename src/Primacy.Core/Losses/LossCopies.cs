@@ -43,6 +43,12 @@ internal sealed record LossCopies
     /// <summary>The saved WAL that reaches furthest; null if none has a commit of the branch.</summary>
     public LossRecording? Recording { get; init; }
 
+    /// <summary>
+    /// The replica of Primacy that was the leader, and so the one to record, when the branch was last seen. Null if it
+    /// was this one, or has since reported what it has.
+    /// </summary>
+    public string? SilentReplica { get; init; }
+
     /// <summary>The reason why a rescue has failed, as a sentence; null if none has.</summary>
     public string? Failure { get; init; }
 }

@@ -2,9 +2,11 @@ using System.Diagnostics.Metrics;
 using Primacy.Configuration;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Notifications.Pipeline;
+using Primacy.Postgres;
 using Primacy.Storage;
 using Primacy.Web;
 
@@ -26,10 +28,16 @@ internal static class LeadershipServices
     public static void Add(IServiceCollection services, WatchOptions options)
     {
         if (options.Leadership is not { } leadership)
+        {
+            services.AddSingleton(new ServiceMark(Environment.MachineName, lease: null));
             return;
+        }
         // A separate connection, so that discovery never delays a renewal.
         var connection = KubernetesConnection.Open(options.Kubernetes ?? new KubernetesOptions());
         var identity = GetIdentity();
+        services.AddSingleton(
+            new ServiceMark(identity, $"{leadership.Namespace ?? connection.Namespace}/{leadership.Lease}")
+        );
         services.AddSingleton(provider => CreateElector(provider, connection, identity, leadership));
         services.AddSingleton<NotificationLogCache>();
         services.AddSingleton<SharedMutes>();
@@ -72,6 +80,9 @@ internal static class LeadershipServices
         };
         elector.Grant = (request, status) =>
             provider.GetRequiredService<LeaseReplicaCoordinator>().Grant(request, status);
+        var saving = provider.GetRequiredService<FindSavingPolicy>();
+        provider.GetRequiredService<LossRegistry>().FindRecorder = (cluster, at) =>
+            saving(cluster).RecordsUnreplicatedWal ? elector.FindOtherLeader(at) : null;
         elector.SharedState = provider.GetRequiredService<SharedMutes>();
         provider.GetRequiredService<ActiveMutes>().Changed += elector.Wake;
         LeadershipMetrics.Observe(provider.GetRequiredService<IMeterFactory>(), elector, () => feed.Newest.Keys);

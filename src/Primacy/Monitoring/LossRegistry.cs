@@ -43,10 +43,15 @@ internal sealed partial class LossRegistry(
     readonly ConcurrentDictionary<string, EquatableArray<Incident>> _byCluster = new();
     readonly ConcurrentDictionary<string, EquatableArray<CatchUpReceipt>> _receipts = new();
     readonly List<LossChange> _unwritten = [];
-    ILookup<string, Loss>? _shared;
+    ILookup<string, (string Replica, Loss Loss)>? _shared;
     bool _isLoaded;
 
     public ILossStore Store => store;
+
+    /// <summary>
+    /// Returns the other replica that was to record the WAL of a cluster at a time; null if none was.
+    /// </summary>
+    public Func<string, DateTimeOffset, string?> FindRecorder { get; set; } = (_, _) => null;
 
     /// <summary>The clusters that have or had a loss.</summary>
     public IEnumerable<string> Clusters => _byCluster.Keys;
@@ -112,17 +117,26 @@ internal sealed partial class LossRegistry(
             logger.LogIfDefect("Listing saved copies", fault);
             LogUnlisted(cluster, fault.Message);
         }
+        if (branch.Branch.SeenAt is { } seenAt)
+            branch = branch.WithSilentReplica(FindRecorder(cluster, seenAt));
         Change(cluster, ledger => ledger.Add(CatchUpReceipt.AddTo(branch, ReceiptsOf(cluster))));
     }
 
     /// <summary>Notes the losses of the other replicas, by cluster. It never waits for the journal.</summary>
-    public void SetShared(ILookup<string, Loss> shared) => Volatile.Write(ref _shared, shared);
+    public void SetShared(ILookup<string, (string Replica, Loss Loss)> shared) => Volatile.Write(ref _shared, shared);
 
     /// <summary>Adds the losses of the other replicas to the ledgers.</summary>
     public void AddShared()
     {
         foreach (var cluster in Volatile.Read(ref _shared)?.ToArray() ?? [])
-            Change(cluster.Key, ledger => cluster.Aggregate(ledger, LossReports.AddShared));
+            Change(
+                cluster.Key,
+                ledger =>
+                    cluster.Aggregate(
+                        ledger,
+                        (next, one) => next.AddShared(one.Loss).WithAnswerOf(one.Replica, one.Loss)
+                    )
+            );
     }
 
     /// <summary>Reads the stored losses once, and writes the waiting changes. Returns the error, if any.</summary>

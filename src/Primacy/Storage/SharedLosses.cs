@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Primacy.Kubernetes.Leadership;
 using Primacy.Ledger;
+using Primacy.Losses;
 using Primacy.Monitoring;
 
 namespace Primacy.Storage;
@@ -33,7 +34,7 @@ internal sealed class SharedLosses(string replica, LossRegistry losses, TimeProv
         {
             var all = JsonSerializer.Deserialize(text ?? "[]", StorageJson.Default.StoredSharedLossArray) ?? [];
             _others = Array.FindAll(all, one => one is not null && one.Replica != replica);
-            losses.SetShared(_others.ToLookup(one => one.Cluster, one => one.Loss.ToLoss()));
+            losses.SetShared(_others.ToLookup(one => one.Cluster, one => (one.Replica, ToLoss(one.Loss))));
         }
         // The annotation was edited. Each replica writes its entries again.
         catch (Exception fault) when (fault is JsonException or FormatException or OverflowException)
@@ -63,6 +64,10 @@ internal sealed class SharedLosses(string replica, LossRegistry losses, TimeProv
         ];
         return all is [] && _text is null ? null : SerializeWithinLimit(all);
     }
+
+    /// <summary>A replica that has returned without its volume must not wait for itself.</summary>
+    Loss ToLoss(StoredLoss shared) =>
+        shared.SilentReplica == replica ? shared.ToLoss().WithSilentReplica(null) : shared.ToLoss();
 
     /// <summary>Leaves out the entries for which the earlier ones have left no room.</summary>
     static string SerializeWithinLimit(StoredSharedLoss[] entries)

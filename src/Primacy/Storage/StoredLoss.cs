@@ -59,7 +59,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingNull)] string? HeldTo = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? WithoutClientsTo = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);

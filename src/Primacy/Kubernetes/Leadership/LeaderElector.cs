@@ -78,6 +78,9 @@ internal sealed partial class LeaderElector(
             || !Volatile.Read(ref _assignment).IsAssigned(lease.Holder, cluster)
         );
 
+    /// <inheritdoc cref="LeaseState.FindOtherHolder"/>
+    public string? FindOtherLeader(DateTimeOffset at) => Volatile.Read(ref _lease).FindOtherHolder(at);
+
     public void Wake() => _wake.Set();
 
     public void Submit(DeliveryClaim request)

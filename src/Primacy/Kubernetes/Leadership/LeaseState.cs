@@ -14,7 +14,12 @@ internal sealed record LeaseState(string Identity, TimeSpan Duration)
     /// </summary>
     const double LeaderShare = 2.0 / 3;
 
+    const int HoldersMax = 16;
+
     public LeaseRecord? Lease { get; private init; }
+
+    /// <summary>The last holders that this replica has seen, with the start of each by its own clock.</summary>
+    EquatableArray<(string Holder, DateTime? Since)> Holders { get; init; }
 
     ReplicaRegistry Replicas { get; init; } = ReplicaRegistry.Empty;
 
@@ -57,6 +62,15 @@ internal sealed record LeaseState(string Identity, TimeSpan Duration)
     public EquatableArray<string> FindEstablishedReplicas(TimeSpan now) =>
         HeartbeatsAsOf(now) is { } asOf ? Replicas.FindEstablished(Duration, asOf) : [];
 
+    /// <summary>
+    /// Returns the other replica that was the last to acquire the Lease before a time; null if none is known. This is
+    /// only for advice, since it compares the clocks of two hosts.
+    /// </summary>
+    public string? FindOtherHolder(DateTimeOffset at) =>
+        Holders.LastOrDefault(one => one.Since <= at.UtcDateTime).Holder is var holder && holder != Identity
+            ? holder
+            : null;
+
     /// <summary>Records that the API server is unreachable or rejects requests.</summary>
     public LeaseState Disconnected(TimeSpan now) =>
         this with
@@ -90,6 +104,9 @@ internal sealed record LeaseState(string Identity, TimeSpan Duration)
         this with
         {
             Lease = record,
+            Holders = record.Holder is ""
+                ? Holders
+                : [.. Holders.Union([(record.Holder, record.AcquiredAt)]).TakeLast(HoldersMax)],
             Replicas = Replicas.Update(record.Replicas, receivedAt),
             RenewalSeenAt = Lease?.IsSameRenewal(record) is true ? RenewalSeenAt : receivedAt,
             ReadAt = requestedAt,

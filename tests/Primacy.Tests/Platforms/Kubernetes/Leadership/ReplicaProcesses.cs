@@ -17,6 +17,11 @@ sealed class ReplicaProcesses(ControlPlane plane, string ns, ServiceLab lab, Rec
 
     public IReadOnlyList<WatchProcess> All => _all;
 
+    /// <summary>Further settings of each cluster, each after a comma.</summary>
+    public string ClusterSettings { get; init; } = "";
+
+    public string PathOf(string name) => _directory[name];
+
     /// <summary>Starts three replicas that monitor the lab as the cluster "orders".</summary>
     public static async Task<ReplicaProcesses> StartAsync(
         ControlPlane plane,
@@ -49,7 +54,7 @@ sealed class ReplicaProcesses(ControlPlane plane, string ns, ServiceLab lab, Rec
         _proxies.Add(TcpProxy.To(plane.Admin.Server.Port));
         var kubeconfig = _proxies[number].Kubeconfig(plane, _directory[$"kubeconfig-{number}"]);
         var clusters = monitored.Select(one =>
-            $$"""{ name: {{one.Name}}, connection: "{{one.Conninfo}}", interval: 200ms }"""
+            $$"""{ name: {{one.Name}}, connection: "{{one.Conninfo}}", interval: 200ms{{ClusterSettings}} }"""
         );
         File.WriteAllText(_directory[$"anna-{number}.token"], WatchProcess.Token);
         File.WriteAllText(
@@ -61,7 +66,7 @@ sealed class ReplicaProcesses(ControlPlane plane, string ns, ServiceLab lab, Rec
             kubernetes: { kubeconfig: "{{kubeconfig}}", namespaces: [{{ns}}], presets: [patroni], events: false }
             leadership: { namespace: {{ns}}, {{leadership}} }
             clusters: [{{string.Join(", ", clusters)}}]
-            web: { tokens: [{ name: anna, file: anna-{{number}}.token }] }
+            web: { tokens: [{ name: anna, file: anna-{{number}}.token, may: approve }] }
             """
         );
         _all.Add(Start(number));
