@@ -14,9 +14,6 @@ namespace Primacy.Ledger;
 /// </param>
 internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incidents, DateTimeOffset Now)
 {
-    /// <summary>An older recording without an entry had one, which the journal no longer keeps.</summary>
-    static readonly TimeSpan OrphanAgeMax = TimeSpan.FromDays(7);
-
     public EquatableArray<LossChange> Changes { get; private init; }
 
     /// <summary>The newest incident of each branch.</summary>
@@ -138,28 +135,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     /// </summary>
     public LossLedger WithCopies(IReadOnlyList<SavedCopy> copies, ClusterView view, BranchTracker branches)
     {
-        var ledger = this;
-        if (branches is { Undisputed: { } id, WaitingSince: null } && view[id] is { } primary && !view.IsRemote(id))
-        {
-            // A site that is no longer in the view may be a separate database.
-            var related = copies.Where(one => view[one.Instance] is { } || RemoteMembers.Split(one.Instance) is null);
-            foreach (var wal in related.Where(one => one.Kind is CopyKind.Wal && Now - one.At < OrphanAgeMax))
-            {
-                var fork = wal.Lineage?.FindFork(Lineage.Of(view, primary));
-                if (wal.System == view.System && wal.LastCommit > fork && !ledger.Losses.Any(wal.IsOf))
-                    ledger = ledger.Add(
-                        new(wal.Instance, id, wal.Timeline, fork)
-                        {
-                            Branch = new()
-                            {
-                                System = wal.System,
-                                Lineage = wal.Lineage,
-                                Reached = wal.To,
-                            },
-                        }
-                    );
-            }
-        }
+        var ledger = this.Adopt(copies, view, branches);
         return ledger
             .Entries.Where(entry => !branches.IsLive(entry.Loss))
             .Aggregate(ledger, (next, entry) => next.Update(entry.Incident.Key, loss => loss.WithCopies(copies)))

@@ -1,6 +1,7 @@
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
+using Primacy.Topology;
 
 namespace Primacy.Saving;
 
@@ -47,8 +48,18 @@ internal static class CopyJobs
     public static bool AwaitsEvidence(SavingState state, LossLedger ledger) =>
         FindNewest(ledger) is { } newest && !state.HasEnded(new SavingJob.ReadEvidence(newest.Key));
 
+    /// <summary>Checks for a history that no listing has compared with the copies, which may show a loss.</summary>
+    public static bool HasNewHistory(SavingState state, ClusterView view, BranchTracker branches) =>
+        OrphanedCopies.FindHistory(view, branches) is { } history && history != state.ListedFor;
+
     public static void List(SavingStep step)
     {
+        if (HasNewHistory(step.State, step.Facts.View, step.Facts.Branches))
+            step.State = step.State with
+            {
+                Listing = Listing.Outdated,
+                ListedFor = OrphanedCopies.FindHistory(step.Facts.View, step.Facts.Branches),
+            };
         if (
             step.State.Listing is Listing.Outdated
             && step.TryStart(

@@ -36,6 +36,9 @@ internal sealed record SavingState
 
     public Listing Listing { get; init; }
 
+    /// <summary>The primary's history when the last listing was requested; null if none was known.</summary>
+    public Lineage? ListedFor { get; init; }
+
     /// <summary>The recordings whose stream has ended without closing them. A later stream has another.</summary>
     public EquatableArray<string> Unclosed { get; init; }
 

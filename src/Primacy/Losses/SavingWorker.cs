@@ -88,6 +88,7 @@ internal sealed class SavingWorker(
         var isAwaited = _waiting.Exists(one => one.Cluster == cluster);
         var isIdle =
             state.IsIdle
+            && !CopyJobs.HasNewHistory(state, site.View, site.Branches)
             && !RevertJobs.AwaitsVerification(state, site.View, site.Branches)
             && !RestartJobs.IsDue(state, site.View, site.Branches)
             && !EarlierCopyJobs.IsDue(state, site.View, site.Branches);

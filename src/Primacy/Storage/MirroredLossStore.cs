@@ -5,13 +5,16 @@ using System.Text.Json;
 using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.Ledger;
+using Primacy.Losses;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 
 namespace Primacy.Storage;
 
 /// <summary>
 /// Keeps each loss and each cluster's branches in a file, besides the journal. Other incidents are detected again after
-/// the journal was damaged, but no server shows a loss any more.
+/// the journal was damaged, but no server shows a loss any more. A loss also has a file in each of its saved copies, so
+/// that a copy is never without it, and a closed loss stays closed for as long as one exists.
 /// </summary>
 internal sealed partial class MirroredLossStore(
     ILossStore journal,
@@ -21,6 +24,12 @@ internal sealed partial class MirroredLossStore(
 ) : ILossStore
 {
     const string BranchesExtension = "branches";
+    const string InCopyExtension = "loss";
+
+    readonly SplitStore _copies = new(stateDirectory, new(), time);
+
+    /// <summary>The parts of each loss that its copies have. Other changes are not worth a listing of those.</summary>
+    readonly Dictionary<string, (LossOutcome?, EquatableArray<LossMerge>, string?, string?)> _inCopies = [];
 
     readonly string _directory = Path.Combine(stateDirectory, "losses");
 
@@ -36,18 +45,31 @@ internal sealed partial class MirroredLossStore(
         var stored = journal.LoadLosses();
         foreach (var incident in stored.Where(one => !File.Exists(PathOf(one))))
             Write(incident);
-        var restored = ListFiles()
+        foreach (var cluster in stored.GroupBy(one => one.Cluster))
+            WriteToCopies(cluster.Key, cluster, onlyMissing: true);
+        var restored = ListFiles(
+                _directory,
+                () => Path.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : []
+            )
             .Except(stored.Select(PathOf))
-            .Select(Read)
+            .Select(file => Read(file, mayExpire: true))
+            .Concat(ListFiles(stateDirectory, ListFilesInCopies).Select(file => Read(file, mayExpire: false)))
             .OfType<Incident>()
             .Select(one => one.ResolvedAt is null ? one with { Phase = IncidentPhase.Pending, FiredAt = null } : one);
-        return [.. stored.Concat(restored).OrderBy(one => one.Since)];
+        return [.. stored.Concat(restored).DistinctBy(one => one.Key).OrderBy(one => one.Since)];
     }
 
     public void Append(LossChange change)
     {
         if (!ReferenceEquals(_written, change.Incident))
             Write(_written = change.Incident);
+        if (change.Incident is { Loss: { } loss } incident)
+        {
+            var parts = (loss.Outcome, loss.Merges, loss.LocalExport?.Path, loss.Copies.Recording?.Path);
+            if (!_inCopies.TryGetValue(incident.Key, out var known) || known != parts)
+                WriteToCopies(incident.Cluster, [incident], onlyMissing: false);
+            _inCopies[incident.Key] = parts;
+        }
         journal.Append(change);
     }
 
@@ -88,30 +110,51 @@ internal sealed partial class MirroredLossStore(
 
     string PathOf(Incident incident) => PathOf(incident.Key, "json");
 
-    string PathOf(string name, string extension) =>
-        Path.Combine(
-            _directory,
-            $"{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)))[..32]}.{extension}"
-        );
+    string PathOf(string name, string extension) => Path.Combine(_directory, NameOf(name, extension));
 
-    string[] ListFiles()
+    static string NameOf(string name, string extension) =>
+        $"{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)))[..32]}.{extension}";
+
+    T[] ListFiles<T>(string directory, Func<IEnumerable<T>> list)
     {
         try
         {
-            return Path.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : [];
+            return [.. list()];
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            LogFailed(_directory, fault.Message);
+            LogFailed(directory, fault.Message);
             return [];
         }
     }
 
-    void Write(Incident incident) =>
-        TryWrite(
-            PathOf(incident),
-            file => DurableFile.Write(file, Encoding.UTF8.GetBytes(StoredIncident.Write(incident)))
+    /// <summary>The rows of a recording are in a subdirectory, which outlasts its WAL.</summary>
+    IEnumerable<string> ListFilesInCopies() =>
+        from entry in _copies.AllEntries
+        from directory in SplitStore.List(entry).Prepend(entry)
+        from file in Directory.GetFiles(directory, $"*.{InCopyExtension}")
+        orderby File.GetLastWriteTimeUtc(file) descending
+        select file;
+
+    void WriteToCopies(string cluster, IEnumerable<Incident> incidents, bool onlyMissing)
+    {
+        var copies = ListFiles(
+            stateDirectory,
+            () => _copies.FindEntries(cluster).SelectMany(entry => CopyCatalog.ReadEntry(entry.Path))
         );
+        var files =
+            from incident in incidents
+            from copy in copies
+            where incident.Loss is { } loss && copy.IsOf(loss) && (copy.Commits > 0 || copy.LastCommit > loss.Fork)
+            select (Path.Combine(copy.Path, NameOf(incident.Key, InCopyExtension)), incident);
+        foreach (var (file, incident) in files.Where(one => !onlyMissing || !File.Exists(one.Item1)))
+            Write(incident, file);
+    }
+
+    void Write(Incident incident) => Write(incident, PathOf(incident));
+
+    void Write(Incident incident, string path) =>
+        TryWrite(path, file => DurableFile.Write(file, Encoding.UTF8.GetBytes(StoredIncident.Write(incident))));
 
     /// <summary>On a full disk, every check of a cluster tries again, so only the first failure is logged.</summary>
     void TryWrite(string file, Action<string> write)
@@ -129,13 +172,14 @@ internal sealed partial class MirroredLossStore(
         }
     }
 
-    /// <summary>Returns null for a damaged file, and deletes one that is as old as what the journal deletes.</summary>
-    Incident? Read(string file)
+    /// <summary>Returns null for a damaged file.</summary>
+    /// <param name="mayExpire">True to delete a file that is as old as what the journal deletes.</param>
+    Incident? Read(string file, bool mayExpire)
     {
         try
         {
             var incident = StoredIncident.Read(File.ReadAllText(file));
-            if (!(time.GetUtcNow() - incident.ResolvedAt > JournalRetention.History))
+            if (!(mayExpire && time.GetUtcNow() - incident.ResolvedAt > JournalRetention.History))
                 return incident;
             File.Delete(file);
         }

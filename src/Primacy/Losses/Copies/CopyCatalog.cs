@@ -34,7 +34,9 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             var copies = List(cluster);
             if (feed.Newest.GetValueOrDefault(cluster) is not { } snapshot)
                 return copies;
-            var ledger = losses.Change(cluster, one => one.WithCopies(copies, snapshot.View, snapshot.Branches));
+            var known = losses.LedgerOf(cluster).Losses;
+            var identified = copies.ConvertAll(copy => known.Any(copy.IsOf) ? copy : WithSystem(copy));
+            var ledger = losses.Change(cluster, one => one.WithCopies(identified, snapshot.View, snapshot.Branches));
             foreach (var sides in copies.Where(one => one.Kind is CopyKind.Export).GroupBy(one => one.Path))
             {
                 var isMerged =
@@ -107,6 +109,15 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
             group script by (Export: export, Side: SideOf(script)) into files
             select new ExportedCopy(ReadSide(files.Key.Export, files.Key.Side), [.. files]),
         ];
+
+    /// <summary>Only its scripts show that an export is not of an earlier cluster with this name.</summary>
+    static SavedCopy WithSystem(SavedCopy copy) =>
+        copy is { Kind: CopyKind.Export, System: null, Commits: > 0, IsMerged: false }
+            ? copy with
+            {
+                System = ListScripts(copy).Select(MergeScriptReader.ReadSystem).FirstOrDefault(one => one is not null),
+            }
+            : copy;
 
     static void TryWrite(ExportSummary summary, string directory)
     {

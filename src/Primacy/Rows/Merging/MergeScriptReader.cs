@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
+using Primacy.Topology;
 
 namespace Primacy.Rows.Merging;
 
@@ -50,6 +51,21 @@ internal static partial class MergeScriptReader
             .Groups[1]
             .Value.Replace("''", "'", StringComparison.Ordinal)
             .Replace(@"\\", @"\", StringComparison.Ordinal);
+    }
+
+    /// <summary>Returns the database system of the lost server; null for an unreadable script.</summary>
+    public static SystemIdentifier? ReadSystem(string path)
+    {
+        try
+        {
+            using var reader = new StreamReader(path);
+            var third = Literal().Matches(ReadSource(reader, path)).ElementAtOrDefault(2)?.Groups[1].Value;
+            return ulong.TryParse(third, CultureInfo.InvariantCulture, out var system) ? new(system) : null;
+        }
+        catch (Exception fault) when (fault is InvalidDataException or FileNotFoundException)
+        {
+            return null;
+        }
     }
 
     /// <summary>Returns the ID and the time of each commit, which are the same in every copy of a branch.</summary>

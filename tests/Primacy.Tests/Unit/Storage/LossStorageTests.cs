@@ -1,8 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
+using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Webhook;
 using Primacy.Storage;
@@ -44,6 +46,48 @@ public sealed class LossStorageTests : IDisposable
         File.WriteAllText(_files["losses/damaged.json"], "{");
 
         Assert.Equal([Saved], Open(Mirror(_second)).LedgerOf("orders").Losses);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void DismissedLoss_StaysClosed_WhileOnlyItsCopyIsLeftAfterAYear(bool isOfEarlierRelease)
+    {
+        var rows = Directory.CreateDirectory(_files["splits/orders/export"]).FullName;
+        new ExportSummary(default, [new("db1", "0/5000", 5, []) { Timeline = 2 }], []).Write(rows);
+        var losses = isOfEarlierRelease ? Open(_first) : Open(Mirror(_first));
+        var key = losses.Change("orders", ledger => ledger.Add(Saved)).Incidents[0].Key;
+        losses.Change("orders", ledger => ledger.Dismiss(key, "Anna has accepted that."));
+        if (isOfEarlierRelease)
+            Open(Mirror(_first));
+        Directory.Delete(_files["losses"], recursive: true);
+
+        var later = new FakeTimeProvider(DateTimeOffset.UtcNow.AddYears(1));
+        var restored = new MirroredLossStore(_second, _files.Path, later, NullLogger<MirroredLossStore>.Instance);
+
+        Assert.Equal(LossEnding.Accepted, Assert.Single(restored.LoadLosses()).Loss!.Outcome?.Kind);
+    }
+
+    [Fact]
+    public void Loss_WhoseLeaderIsSilent_AdvisesADismissalOnlyAfterThatHasReported()
+    {
+        var (leader, follower) = (Open(_first), Open(_second));
+        var unsaved = Saved with { Branch = Saved.Branch with { SeenAt = DateTimeOffset.UnixEpoch }, Copies = new() };
+        SharedLosses[] shared = [new("r1", leader, TimeProvider.System), new("r2", follower, TimeProvider.System)];
+        follower.FindRecorder = (_, _) => "r1";
+        follower.AddAbandoned("orders", unsaved);
+        Assert.StartsWith("Start the replica r1 ", StatusOf(_second.LoadLosses()).Next, StringComparison.Ordinal);
+
+        // It returns without its volume.
+        shared[0].Read(shared[1].Wanted());
+        leader.AddShared();
+        shared[1].Read(shared[0].Wanted());
+        follower.AddShared();
+
+        Assert.StartsWith("primacy dismiss", StatusOf(leader.All).Command, StringComparison.Ordinal);
+        Assert.StartsWith("primacy dismiss", StatusOf(follower.All).Command, StringComparison.Ordinal);
+
+        static IncidentStatus StatusOf(IEnumerable<Incident> losses) => IncidentStatus.Of(Assert.Single(losses));
     }
 
     [Theory]
