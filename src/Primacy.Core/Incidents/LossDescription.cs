@@ -172,7 +172,9 @@ internal static class LossDescription
         else if (loss is { Export: null, Copies.SilentReplica: { } replica })
         {
             yield return $"The replica {replica} of Primacy was the leader then, and may have saved its commits.";
-            yield return more;
+            yield return loss.Copies.Holders.Count > 0
+                ? $"If it has not, the last copy is on {holders}, and a rewind or a new clone destroys it."
+                : more;
         }
         else if (loss.Export is null)
             yield return loss.Copies.Holders.Count > 0

@@ -77,6 +77,15 @@ internal static class LossReports
             HasUnsentNews = false,
         };
 
+    /// <summary>Adds a branch with its silent replica, also if a report or a split has opened its entry.</summary>
+    public static LossLedger AddAbandoned(this LossLedger ledger, Loss branch)
+    {
+        ledger = ledger.Add(branch);
+        return branch.Copies.SilentReplica is { } replica && ledger.Find(branch) is { Loss.Export: null } entry
+            ? ledger.Update(entry.Key, loss => loss.WithSilentReplica(replica))
+            : ledger;
+    }
+
     /// <summary>Notes that a replica has an entry for a branch, which names all copies that it has.</summary>
     public static LossLedger WithAnswerOf(this LossLedger ledger, string replica, Loss shared) =>
         ledger.FindShared(shared) is { Loss.Copies.SilentReplica: { } silent } known && silent == replica

@@ -110,9 +110,16 @@ internal static class OrphanedCopies
             && !((loss.Branch.Reached ?? loss.Count.To) < export.From)
         );
 
-    /// <summary>Checks whether a history is on this timeline directly after a position.</summary>
-    static bool Continues(Lineage history, TimelineId timeline, Lsn position) =>
-        ListTimelines(history).Last(one => one.Start <= position).Timeline == timeline;
+    /// <summary>
+    /// Checks whether a history is on this timeline after a fork. If it switches at the fork, a later timeline counts,
+    /// too: the kept side of a split may have had further failovers before the old primary returned.
+    /// </summary>
+    static bool Continues(Lineage history, TimelineId timeline, Lsn fork) =>
+        ListTimelines(history).Last(one => one.Start <= fork).Timeline == timeline
+        || (
+            history.Switches.Any(one => one.At == fork)
+            && ListTimelines(history).Any(one => one.Start > fork && one.Timeline == timeline)
+        );
 
     static IEnumerable<(TimelineId Timeline, Lsn Start)> ListTimelines(Lineage history) =>
         history

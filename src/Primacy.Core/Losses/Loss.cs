@@ -232,7 +232,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
                 Until = Branch.Revert?.At ?? Branch.Until,
             },
             Count = new() { LastCommit = Count.LastCommit > fork ? Count.LastCommit : null },
-            Copies = new() { Holders = Copies.Holders },
+            Copies = new() { Holders = Copies.Holders, SilentReplica = Copies.SilentReplica },
         };
 
     /// <summary>A cluster that is created again under its name has the same timelines and positions.</summary>

@@ -80,9 +80,11 @@ internal static class LeadershipServices
         };
         elector.Grant = (request, status) =>
             provider.GetRequiredService<LeaseReplicaCoordinator>().Grant(request, status);
-        var saving = provider.GetRequiredService<FindSavingPolicy>();
+        // The policies depend on the elector, so they are looked up only when they are needed.
         provider.GetRequiredService<LossRegistry>().FindRecorder = (cluster, at) =>
-            saving(cluster).RecordsUnreplicatedWal ? elector.FindOtherLeader(at) : null;
+            provider.GetRequiredService<FindSavingPolicy>()(cluster).RecordsUnreplicatedWal
+                ? elector.FindOtherLeader(at)
+                : null;
         elector.SharedState = provider.GetRequiredService<SharedMutes>();
         provider.GetRequiredService<ActiveMutes>().Changed += elector.Wake;
         LeadershipMetrics.Observe(provider.GetRequiredService<IMeterFactory>(), elector, () => feed.Newest.Keys);

@@ -119,7 +119,7 @@ internal sealed partial class LossRegistry(
         }
         if (branch.Branch.SeenAt is { } seenAt)
             branch = branch.WithSilentReplica(FindRecorder(cluster, seenAt));
-        Change(cluster, ledger => ledger.Add(CatchUpReceipt.AddTo(branch, ReceiptsOf(cluster))));
+        Change(cluster, ledger => ledger.AddAbandoned(CatchUpReceipt.AddTo(branch, ReceiptsOf(cluster))));
     }
 
     /// <summary>Notes the losses of the other replicas, by cluster. It never waits for the journal.</summary>

@@ -30,10 +30,13 @@ internal sealed partial class RestoreCommand(string command, string directory)
     static readonly TimeSpan OutputTimeout = TimeSpan.FromMilliseconds(300);
 
     readonly string _output = Path.Combine(directory, "RECOVERYXLOG");
-    int? _notFound;
+    ProgramResult? _notFound;
 
     /// <summary>The end of the last run that has fetched nothing, for a message.</summary>
     public string LastRefusal { get; private set; } = "";
+
+    /// <summary>The first refusal with a complaint, from a command that is silent about a missing file.</summary>
+    public string? Doubt { get; private set; }
 
     /// <summary>Checks for the two placeholders without which a command cannot fetch anything.</summary>
     public static bool HasPlaceholders(string command) =>
@@ -49,13 +52,15 @@ internal sealed partial class RestoreCommand(string command, string directory)
         // On a full disk, cp ends as if the file were missing.
         if (SplitStore.MeasureFree(directory) < bytes)
             throw new RecoveryException($"the disk is too full to fetch {name}. {ScratchDirectory.Location}");
-        _notFound ??= (await RunAsync(AbsentFile, cancellation)).ExitCode;
+        var notFound = _notFound ??= await RunAsync(AbsentFile, cancellation);
         var result = await RunAsync(name, cancellation);
         // A redirection, and Barman, create the file before they know whether the archive has it.
         var size = new FileInfo(_output) is { Exists: true } file ? file.Length : 0;
-        if (size == 0 && result.ExitCode == _notFound)
+        if (size == 0 && result.ExitCode == notFound.ExitCode)
         {
             LastRefusal = Describe(name, result);
+            if (string.IsNullOrWhiteSpace(notFound.Errors) && !string.IsNullOrWhiteSpace(result.Errors))
+                Doubt ??= LastRefusal;
             return false;
         }
         if (size == 0 || !result.IsSuccess)

@@ -20,6 +20,12 @@ internal sealed class WalArchive(string command, string directory)
     /// <summary>The newest files may not be archived yet.</summary>
     const int UnarchivedMax = 16;
 
+    /// <summary>Parallel uploads can leave this many files missing before a present one.</summary>
+    const int GapMax = 8;
+
+    /// <summary>The number of earlier promotions at which the archive is asked for abandoned WAL.</summary>
+    const int EarlierSwitchesMax = 20;
+
     readonly RestoreCommand _command = new(command, CreateDirectory(directory, "pg_wal"));
     readonly string _earlier = CreateDirectory(directory, "earlier");
 
@@ -35,8 +41,24 @@ internal sealed class WalArchive(string command, string directory)
     /// <summary>The number of segments so far. Any thread may read it.</summary>
     public int Fetched => Volatile.Read(ref _fetched);
 
+    /// <summary>The value of --side, which may name a timeline that an earlier promotion has left.</summary>
+    public string? Side { get; init; }
+
+    /// <summary>
+    /// The timelines that earlier promotions have left, whose WAL is in the archive but was not fetched.
+    /// </summary>
+    public List<TimelineId> Unfetched { get; } = [];
+
+    /// <inheritdoc cref="RestoreCommand.Doubt"/>
+    public string? Doubt => _command.Doubt;
+
     /// <summary>True if only the limit has ended the search for the newest files.</summary>
     public bool MayHaveOlderFiles { get; private set; }
+
+    /// <summary>
+    /// A failure of the command during the decoding, which must not lead to the merge of a lesser copy.
+    /// </summary>
+    public string? Failure { get; private set; }
 
     /// <summary>Fetches the WAL that the primary's last promotion and its last restore have left.</summary>
     /// <param name="newest">The number of the primary's own newest files, in which a mistake may be.</param>
@@ -53,7 +75,12 @@ internal sealed class WalArchive(string command, string directory)
         var (own, end) = await IdentifyAsync(primary, time, cancellation);
         var restore = own.Switches.LastOrDefault(one => one.IsAtTarget);
         var history = Lineage.Of(own.Timeline, own.Switches);
-        var leftBranches = history.Switches.Where(one => one == history.Switches[^1] || one.At == restore?.At);
+        TimelineSwitch[] leftBranches =
+        [
+            .. history.Switches.Where(one =>
+                one == history.Switches[^1] || one.At == restore?.At || Side == ExportedCopy.NameBranch(one.Parent)
+            ),
+        ];
         var oldest = default(Lsn);
         foreach (var left in leftBranches)
         {
@@ -61,7 +88,16 @@ internal sealed class WalArchive(string command, string directory)
             if (await FetchFromAsync(history.Before(left), left.At, cancellation) && left.At == restore?.At)
                 oldest = left.At;
         }
-        await FetchOtherTimelinesAsync(history, cancellation);
+        await FetchOtherTimelinesAsync(
+            history,
+            leftBranches is [var earliest, ..] ? earliest.Parent : history.Timeline,
+            cancellation
+        );
+        foreach (var earlier in history.Switches.Except(leftBranches).TakeLast(EarlierSwitchesMax))
+        {
+            if (await FindAsync(NameOf(history.Before(earlier), earlier.At), _earlier, cancellation) is not null)
+                Unfetched.Add(earlier.Parent);
+        }
         // The primary may have gone back without a new timeline, as from a snapshot.
         if (await FetchFromAsync(history, end, cancellation) || listsMistakes)
             await FetchNewestAsync(history, end, oldest, newest, cancellation);
@@ -87,8 +123,16 @@ internal sealed class WalArchive(string command, string directory)
         async (reader, end, cancellation) =>
         {
             var start = reader.Position.SegmentStart(_segmentBytes);
-            return await FindAsync(NameOf(history, start), _earlier, cancellation) is { } path
-                && new RecordedWal(new() { [start] = path }, _segmentBytes).TryReadInto(reader, end);
+            try
+            {
+                return await FindAsync(NameOf(history, start), _earlier, cancellation) is { } path
+                    && new RecordedWal(new() { [start] = path }, _segmentBytes).TryReadInto(reader, end);
+            }
+            catch (RecoveryException fault)
+            {
+                Failure = fault.Message;
+                throw;
+            }
         };
 
     static string CreateDirectory(string parent, string name) =>
@@ -113,13 +157,12 @@ internal sealed class WalArchive(string command, string directory)
     /// Fetches the timelines that are not in the primary's history: that of a switchover between the mistake and the
     /// restore, and that of a second primary.
     /// </summary>
-    async Task FetchOtherTimelinesAsync(Lineage own, CancellationToken cancellation)
+    async Task FetchOtherTimelinesAsync(Lineage own, TimelineId after, CancellationToken cancellation)
     {
-        var first = (own.Switches is [.., var last] ? last.Parent : own.Timeline).Value + 1;
-        for (var number = first; ; number++)
+        for (var number = after.Value + 1; ; number++)
         {
             var timeline = new TimelineId(number);
-            if (timeline == own.Timeline)
+            if (timeline == own.Timeline || own.Switches.Any(one => one.Parent == timeline))
                 continue;
             var path = await FindAsync(HistoryFile.NameOf(timeline), Files, cancellation);
             if (path is null && number > own.Timeline.Value)
@@ -133,11 +176,11 @@ internal sealed class WalArchive(string command, string directory)
     }
 
     /// <summary>Fetches a branch to its end, and returns whether the archive has any of it.</summary>
-    /// <remarks>It looks past one missing file, so that a gap is reported instead of being taken for the end.</remarks>
+    /// <remarks>It looks past missing files, so that a gap is reported instead of being taken for the end.</remarks>
     async Task<bool> FetchFromAsync(Lineage branch, Lsn from, CancellationToken cancellation)
     {
         var (hasAny, missing) = (false, 0);
-        for (var position = from; missing < 2; position = new(position.Value + _segmentBytes))
+        for (var position = from; missing <= (hasAny ? GapMax : 1); position = new(position.Value + _segmentBytes))
         {
             var isFound = await FindAsync(NameOf(branch, position), Files, cancellation) is not null;
             (hasAny, missing) = (hasAny || isFound, isFound ? 0 : missing + 1);

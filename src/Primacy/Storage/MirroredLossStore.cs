@@ -46,7 +46,7 @@ internal sealed partial class MirroredLossStore(
         foreach (var incident in stored.Where(one => !File.Exists(PathOf(one))))
             Write(incident);
         foreach (var cluster in stored.GroupBy(one => one.Cluster))
-            WriteToCopies(cluster.Key, cluster, onlyMissing: true);
+            TryWriteToCopies(cluster.Key, cluster);
         var restored = ListFiles(
                 _directory,
                 () => Path.Exists(_directory) ? Directory.GetFiles(_directory, "*.json") : []
@@ -66,9 +66,9 @@ internal sealed partial class MirroredLossStore(
         if (change.Incident is { Loss: { } loss } incident)
         {
             var parts = (loss.Outcome, loss.Merges, loss.LocalExport?.Path, loss.Copies.Recording?.Path);
-            if (!_inCopies.TryGetValue(incident.Key, out var known) || known != parts)
-                WriteToCopies(incident.Cluster, [incident], onlyMissing: false);
-            _inCopies[incident.Key] = parts;
+            var isKnown = _inCopies.TryGetValue(incident.Key, out var known) && known == parts;
+            if (!isKnown && TryWriteToCopies(incident.Cluster, [incident]))
+                _inCopies[incident.Key] = parts;
         }
         journal.Append(change);
     }
@@ -136,7 +136,10 @@ internal sealed partial class MirroredLossStore(
         orderby File.GetLastWriteTimeUtc(file) descending
         select file;
 
-    void WriteToCopies(string cluster, IEnumerable<Incident> incidents, bool onlyMissing)
+    /// <summary>
+    /// A write that has failed, as on a full disk, is repeated with the next change and at each start.
+    /// </summary>
+    bool TryWriteToCopies(string cluster, IEnumerable<Incident> incidents)
     {
         var copies = ListFiles(
             stateDirectory,
@@ -147,8 +150,13 @@ internal sealed partial class MirroredLossStore(
             from copy in copies
             where incident.Loss is { } loss && copy.IsOf(loss) && (copy.Commits > 0 || copy.LastCommit > loss.Fork)
             select (Path.Combine(copy.Path, NameOf(incident.Key, InCopyExtension)), incident);
-        foreach (var (file, incident) in files.Where(one => !onlyMissing || !File.Exists(one.Item1)))
+        var isWritten = true;
+        foreach (var (file, incident) in files)
+        {
             Write(incident, file);
+            isWritten &= !_unwritten.ContainsKey(file);
+        }
+        return isWritten;
     }
 
     void Write(Incident incident) => Write(incident, PathOf(incident));

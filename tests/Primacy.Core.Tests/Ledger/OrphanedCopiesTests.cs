@@ -8,9 +8,8 @@ namespace Primacy.Ledger;
 /// <summary>A service without a ledger first sees the primary b, which has left timeline 1 of a at 0/5000.</summary>
 public sealed class OrphanedCopiesTests
 {
-    const string History = "lineage b tl=2 from=1@0/5000";
-
-    readonly PolledLedger _cluster = new();
+    PolledLedger _cluster = new();
+    string _history = "lineage b tl=2 from=1@0/5000";
 
     public OrphanedCopiesTests() => _cluster.Poll("b primary tl=2 lsn=0/9000", "a standby of=b", "c standby of=b");
 
@@ -88,6 +87,19 @@ public sealed class OrphanedCopiesTests
     }
 
     [Fact]
+    public void ExportOfASplit_AfterTwoFailovers_GetsNoEntryForItsKeptSide()
+    {
+        _cluster = new();
+        _cluster.Poll("b primary tl=3 lsn=0/9000", "a standby of=b", "c standby of=b");
+        _history = "lineage b tl=3 from=1@0/5000,2@0/6000";
+        var lost = Export with { IsShared = true };
+        var kept = lost with { Instance = new("b"), Timeline = new(3), Commits = 99 };
+
+        Assert.Equal("a 0/5000", Adopt(kept, lost));
+        Assert.Equal("", Adopt(kept, lost with { Commits = 0 }));
+    }
+
+    [Fact]
     public void Wal_ThatARevertHasLeft_GetsAnEntryWithItsComparedFork() =>
         Assert.Equal(
             "b 0/6000",
@@ -111,7 +123,7 @@ public sealed class OrphanedCopiesTests
         var (state, clock) = (SavingState.Initial, TimeSpan.Zero);
         Assert.Equal((true, false), (Lists(), Lists()));
 
-        _cluster.Poll(History);
+        _cluster.Poll(_history);
 
         Assert.Equal((true, false), (Lists(), Lists()));
 
@@ -136,7 +148,7 @@ public sealed class OrphanedCopiesTests
     /// <summary>Returns the member and the fork of each open entry that has a copy.</summary>
     string Adopt(params SavedCopy[] copies)
     {
-        _cluster.Poll(History);
+        _cluster.Poll(_history);
         var ledger = _cluster.Ledger;
         for (var listing = 0; listing < 2; listing++)
             ledger = ledger

@@ -64,7 +64,8 @@ internal sealed class CopyFinder(
 
     async Task<WalArchive> FetchWalAsync(string command)
     {
-        var (archive, isDryRun) = (new WalArchive(command, scratch.Create()), call.GetValue(RecoverOptions.DryRun));
+        var archive = new WalArchive(command, scratch.Create()) { Side = call.GetValue(RecoverOptions.Side) };
+        var isDryRun = call.GetValue(RecoverOptions.DryRun);
         var newest = RecoverOptions.ReadWalFiles(call);
         await dialog.WaitAsync(
             () => $"Fetching WAL, {HumanReadable.Count(archive.Fetched, "file")} so far",
@@ -76,6 +77,13 @@ internal sealed class CopyFinder(
         );
         if (isDryRun && archive.MayHaveOlderFiles)
             call.Report($"the newest {newest} WAL files are searched for mistakes. For more, add --wal-files N.");
+        if (archive.Doubt is { } doubt)
+            dialog.Warn($"the WAL may not really end where --restore-command has found no file. {doubt}");
+        foreach (var side in archive.Unfetched.Select(ExportedCopy.NameBranch))
+            dialog.Warn(
+                "the archive also has WAL from the time of an earlier promotion, which may have lost commits. "
+                    + $"To check that, repeat this with --dry-run --side {side}"
+            );
         return archive;
     }
 
@@ -208,6 +216,8 @@ internal sealed class CopyFinder(
             if (call.GetValue(RecoverOptions.DryRun) && RecoverOptions.HasFrom(call))
                 await ListTargetsAsync(recording);
         }
+        if (_archive?.Failure is { } failure)
+            throw new RecoveryException(failure);
         var isBeforeRestore = RestoreTargets is [_, ..] && !_hasUndecodedBranch;
         if (copies is [] && !isBeforeRestore)
         {

@@ -66,8 +66,11 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
         {
             Saved = Saved with { IsUnidentified = true },
             Wal = wal,
-            Branch = $"timeline-{timeline}",
+            Branch = NameBranch(timeline),
         };
+
+    /// <summary>Returns the value of --side for the WAL of a timeline.</summary>
+    public static string NameBranch(TimelineId timeline) => $"timeline-{timeline}";
 
     /// <summary>WAL does not show where its branch ends, but an export beside it may.</summary>
     public ExportedCopy WithEndOf(IEnumerable<ExportedCopy> copies) =>

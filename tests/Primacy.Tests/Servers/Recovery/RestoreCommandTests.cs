@@ -117,6 +117,23 @@ public sealed class RestoreCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Archive_AfterAFurtherPromotion_NamesTheEarlierBranch_AndFetchesItOnRequest()
+    {
+        var lab = _lab.Servers.Lab;
+        await lab.StopAsync(Kept, Cancellation);
+        var signal = Path.Combine(lab.Instances[Kept - 1].DataDirectory, "standby.signal");
+        await File.WriteAllTextAsync(signal, "", Cancellation);
+        await lab.StartAsync(Kept, Cancellation);
+        await RunAsync(Kept, "SELECT pg_promote()::text");
+
+        var first = await RecoverAsync([.. Fetching, "--dry-run"]);
+
+        Assert.Contains("--side timeline-1", first.Error, StringComparison.Ordinal);
+        Expect(await RecoverAsync([.. Fetching, "--side", "timeline-1"]), 3, "3 transactions are back");
+        Assert.Equal("39 2", await ReadShopAsync());
+    }
+
+    [Fact]
     public async Task Archive_InAnUnknownCompressionOrEncryption_IsNeitherEmptyNorDamaged()
     {
         foreach (var suffix in (string[])[".br", ".lz4", ""])

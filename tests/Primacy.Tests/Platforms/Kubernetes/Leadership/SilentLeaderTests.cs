@@ -29,9 +29,10 @@ public sealed class SilentLeaderTests(ControlPlaneFixture kube, ServiceLab fixtu
         {
             ClusterSettings = ", repair: protect",
         };
-        replicas.Add("duration: 15s", ("orders", lab.Conninfo()));
+        await replicas.Add("duration: 15s", ("orders", lab.Conninfo())).ReadyAsync();
         await replicas.GetLeaderAsync();
         var follower = replicas.Add("duration: 15s", ("orders", lab.Conninfo()));
+        await follower.ReadyAsync();
         await ShowsAsync(follower, "/api/v1/clusters/orders", "\"healthy\"");
         await LoseCommitsAsync(replicas);
 
