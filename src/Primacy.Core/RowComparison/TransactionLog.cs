@@ -71,9 +71,23 @@ internal sealed class TransactionLog(int countMax)
         var isOld = transaction.Rows is [var first, ..] && first.RecordEnd <= fork;
         _transactions.Add(
             new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld, hasUnknownStart)
+            {
+                Span = hasUnknownStart ? null : SpanOf(transaction),
+            }
         );
         _groups.Add();
         AddRows(transaction, number);
+    }
+
+    /// <summary>The changes of subtransactions need not be in the order of the WAL.</summary>
+    static (Lsn First, Lsn Last)? SpanOf(OpenTransaction transaction)
+    {
+        if (transaction.Rows is not [var one, ..])
+            return null;
+        var (first, last) = (one.RecordEnd, one.RecordEnd);
+        foreach (ref readonly var change in transaction.Rows)
+            (first, last) = (change.RecordEnd < first ? change.RecordEnd : first, Lsn.Max(last, change.RecordEnd));
+        return (first, last);
     }
 
     void AddRows(OpenTransaction transaction, int number)
@@ -221,7 +235,11 @@ internal readonly record struct CommittedTransaction(
     bool ChangesFiles,
     bool BeganBeforeFork,
     bool HasUnknownStart = false
-);
+)
+{
+    /// <summary>The positions of its first and last change of a row; null if they are unknown.</summary>
+    public (Lsn First, Lsn Last)? Span { get; init; }
+}
 
 /// <summary>The changes of a row since the fork.</summary>
 /// <param name="Transaction">The number of the last transaction that changed it.</param>

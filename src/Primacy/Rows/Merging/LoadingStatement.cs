@@ -18,7 +18,7 @@ internal static partial class LoadingStatement
     /// <summary>Other tables of the merge have its options, and text that it runs.</summary>
     const string InputTable =
         "merge_(?:transactions|originals|origins|undos|increments|subgroups|branch|branch_end|listed_commits|incomplete"
-        + "|ties|log|fork|draws|redefined|layouts|labels|namesakes|creations|waiting|generations"
+        + "|spans|ties|log|fork|draws|redefined|layouts|labels|namesakes|creations|waiting|generations"
         + "|unapplied|held|sequences)";
 
     const string Source = $@"(?:INSERT INTO merge_source VALUES |CALL pg_temp\.check_target)\({Constants}\)";

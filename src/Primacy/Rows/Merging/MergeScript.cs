@@ -158,6 +158,11 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                     )
                 )
         );
+        Copy(
+            "merge_spans",
+            from.Log.Transactions.Where(one => one.Database == database.Oid && one.Span is not null)
+                .Select(one => Line(one.Id, one.Span?.First.Value, one.Span?.Last.Value))
+        );
         CopyLostMerges(merges);
         CopyMigrations();
         Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);

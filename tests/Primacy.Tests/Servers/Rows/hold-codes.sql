@@ -189,7 +189,7 @@ INSERT INTO chapter VALUES ('guide', 4711);
 -- lost applied
 INSERT INTO draft SELECT FROM generate_series(1, 3); DELETE FROM draft WHERE id = 8002
 -- lost possible-reference
-INSERT INTO file VALUES ('uploads/5021/a.pdf'); INSERT INTO trail VALUES (5021)
+INSERT INTO file VALUES ('uploads/5021/a.pdf'), ('pages 1, 5021'); INSERT INTO trail VALUES (5021)
 -- lost parent-deleted
 INSERT INTO draft_log VALUES (8002)
 -- lost applied

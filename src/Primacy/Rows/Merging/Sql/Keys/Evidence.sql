@@ -6,9 +6,11 @@ CREATE TEMP TABLE merge_slots (
     slot text PRIMARY KEY, root regclass, col name, kind name, kind_value text, prefix text, stem text,
     is_named_as_key bool, words text[], rows int8, numbers int8[]);
 -- The numbers in a sample of this server's rows. "is_old" means that the row was written before the fork. "traits" are
--- the values of other columns that repeat, and so may select the parent.
-CREATE TEMP TABLE merge_samples (slot text, number int8, is_old bool, traits text[]);
+-- the values of other columns that repeat, and so may select the parent. A number without a prefix has "places".
+CREATE TEMP TABLE merge_samples (slot text, number int8, is_old bool, traits text[], places text[]);
 CREATE INDEX ON merge_samples (slot);
+-- The places of the loser's numbers without a prefix.
+CREATE TEMP TABLE merge_lost_places (slot text, r int, value text, places text[]);
 -- The traits of the loser's rows that mention a key.
 CREATE TEMP TABLE merge_traits (slot text, parent regclass, parent_col name, trait text);
 -- The highest key that a table can have had at the fork, and until now. "last_old" is that of its old rows.
@@ -30,9 +32,9 @@ CREATE FUNCTION is_old() RETURNS text LANGUAGE sql AS $$
     SELECT format('(%L AND age(xmin) > age(%L::xid)) IS TRUE', is_same_system(), first_transaction) FROM merge_source
 $$;
 
--- Like ask_once, for a query of one column of a table that the merge may not use otherwise. It returns nothing if the
+-- Like ask_once, for a table that the merge may not use otherwise. It returns nothing if the
 -- table cannot be read at once by a role that acts for its owner.
-CREATE FUNCTION consult(rel regclass, col name, query text) RETURNS SETOF text LANGUAGE plpgsql
+CREATE FUNCTION consult(rel regclass, query text) RETURNS SETOF text LANGUAGE plpgsql
 SET lock_timeout = '100ms' AS $$
 DECLARE
     runner merge_runners;
@@ -43,7 +45,7 @@ BEGIN
         IF NOT FOUND THEN
             RETURN;
         ELSIF runner.is_stand_in THEN
-            EXECUTE format('GRANT SELECT (%I) ON %s TO %s', col, rel, runner.role);
+            EXECUTE format('GRANT SELECT ON %s TO %s', rel, runner.role);
         END IF;
         runner.root := rel;
         INSERT INTO merge_runners SELECT runner.*;
@@ -57,7 +59,7 @@ END $$;
 CREATE FUNCTION names_of_kind(s merge_slots) RETURNS SETOF text LANGUAGE sql AS $$
     SELECT s.kind_value
     UNION
-    SELECT consult(parent, attname, format('SELECT %I FROM %s WHERE %I = %L', attname, whole(parent), parent_columns[1],
+    SELECT consult(parent, format('SELECT %I FROM %s WHERE %I = %L', attname, whole(parent), parent_columns[1],
                                            s.kind_value))
       FROM merge_foreign_keys JOIN pg_attribute ON attrelid = parent AND attname IN ('model', 'name', 'table_name')
      WHERE child = s.root AND child_columns = ARRAY[s.kind] AND s.kind_value ~ '^[0-9]{1,4}$'
@@ -104,12 +106,19 @@ $$;
 CREATE FUNCTION sample_rows(c merge_columns)
 RETURNS TABLE (is_old bool, kind_value text, value text, traits text[]) LANGUAGE sql AS $$
     SELECT fields[1]::bool, fields[2], fields[3], fields[4:]
-      FROM unnest('{true,false}'::bool[]) AS wanted, consult(c.root, c.name, format(
+      FROM unnest('{true,false}'::bool[]) AS wanted, consult(c.root, format(
                'SELECT ARRAY["#is_old"::text, %s, left(%s, 2000)] || %s FROM (SELECT %s AS "#is_old", * FROM %s %s '
                'LIMIT 50000) AS b WHERE "#is_old" = %L AND %s LIMIT 300',
                value_of_kind(c), as_words(c), traits_of(c), is_old(), whole(c.root),
                (SELECT format('ORDER BY %I DESC', col) FROM merge_serials WHERE root = c.root AND rest = '{}' LIMIT 1),
                wanted, may_hold_key(c))) AS answer, CAST(answer AS text[]) AS fields
+$$;
+
+-- Returns the characters before each occurrence of a number, such as "Kit/537." for the 36 in a browser's name.
+CREATE FUNCTION places_of(value text, number text) RETURNS text[] STABLE LANGUAGE sql AS $$
+    SELECT ARRAY(SELECT '<' || right(part, 8) FROM unnest(parts[:cardinality(parts) - 1]) AS part)
+      FROM regexp_split_to_array(without_times(value) COLLATE "C",
+                                 '(?<![0-9A-Za-z])' || number || '(?![0-9A-Za-z])') AS parts
 $$;
 
 -- A column repeats if it has at most five values, or on average three rows for each one that is not empty.
@@ -123,8 +132,12 @@ BEGIN
         SELECT * FROM (SELECT DISTINCT value FROM sample) AS v, numbers_in(value) WHERE number NOT LIKE '0%'),
     saved AS (
         INSERT INTO merge_samples
-        SELECT slot, number::int8, is_old, traits FROM numbers JOIN sample USING (value)
-          JOIN merge_slots AS s USING (prefix)
+        SELECT slot, number::int8, is_old, traits,
+               CASE WHEN s.prefix IS NOT NULL THEN '{""}'
+                    WHEN number IN (SELECT m.value FROM merge_mentions AS m WHERE (m.root, m.col) = (c.root, c.name))
+                    THEN places_of(value, number) END
+          FROM numbers JOIN sample USING (value)
+          JOIN merge_slots AS s ON coalesce(s.prefix, chr(1)) = coalesce(numbers.prefix, chr(1))
          WHERE (root, col) = (c.root, c.name) AND s.kind_value IS NOT DISTINCT FROM sample.kind_value)
     SELECT ARRAY(SELECT i FROM sample, unnest(traits) WITH ORDINALITY AS t (trait, i)
                   GROUP BY i HAVING count(DISTINCT trait COLLATE "C")
@@ -134,6 +147,11 @@ BEGIN
                        'FROM merge_matches AS m JOIN %I AS b ON b."#row" = m.r AND b."#change" IN (''i'', ''u''), '
                        'unnest($3) AS t (i) WHERE (m.staged, m.col) = ($1, $2)', traits_of(c), part.staged)
           USING part.staged, part.name, repeating;
+        EXECUTE format($query$
+            INSERT INTO merge_lost_places SELECT DISTINCT m.slot, m.r, m.value, places_of(%s, m.value)
+              FROM merge_mentions AS m JOIN %I AS b ON b."#row" = m.r AND b."#change" IN ('i', 'u')
+             WHERE (m.staged, m.col) = ($1, $2) AND m.prefix IS NULL AND m.value ~ '^[0-9]+$'
+            $query$, as_words(part), part.staged) USING part.staged, part.name;
     END LOOP;
 END $$;
 
@@ -148,14 +166,14 @@ CREATE PROCEDURE find_bounds() LANGUAGE sql AS $$
                AND (root, col) IN (SELECT parent, parent_col FROM merge_candidates WHERE matches > 0)) AS s, LATERAL (
            SELECT max(value::numeric) - count(*) FROM merge_new_keys AS k
             WHERE (k.root, k.col, state) = (s.root, s.col, 'new')) AS lost (before_lost),
-           consult(root, col, format(
+           consult(root, format(
                'SELECT ARRAY[(SELECT %1$I FROM %2$s WHERE %3$s AND %1$I IS NOT NULL ORDER BY 1 DESC LIMIT 1), '
                '(SELECT max(%1$I) FROM %2$s)]', col, whole(root), is_old())) AS answer,
            CAST(answer AS numeric[]) AS bounds
 $$;
 
 CREATE TEMP VIEW merge_impossible AS
-SELECT slot, parent, parent_col, number, traits FROM merge_samples, merge_bounds
+SELECT slot, parent, parent_col, number, traits, places FROM merge_samples, merge_bounds
  WHERE number > CASE WHEN is_old THEN at_fork ELSE now END;
 
 -- The loser may have skipped keys, which raises "at_fork". So a number also counts if no old row reaches it, neither in
@@ -167,7 +185,7 @@ CREATE FUNCTION recent_numbers(s merge_slots, b merge_bounds) RETURNS SETOF int8
 $$;
 
 CREATE FUNCTION count_keys(parent regclass, col name, numbers int8[]) RETURNS int8 LANGUAGE sql AS $$
-    SELECT consult(parent, col, format('SELECT count(DISTINCT %1$I) FROM %2$s WHERE %1$I = ANY (%3$L::int8[])',
+    SELECT consult(parent, format('SELECT count(DISTINCT %1$I) FROM %2$s WHERE %1$I = ANY (%3$L::int8[])',
                                        col, whole(parent), numbers))::int8
       FROM pg_attribute WHERE (attrelid, attname) = (parent, col) AND is_number(atttypid)
 $$;
@@ -177,7 +195,8 @@ CREATE PROCEDURE collect_evidence() LANGUAGE sql AS $$
     CALL find_bounds();
     SELECT take_sample(c) FROM (
         SELECT DISTINCT ON (root, name) c FROM merge_columns AS c
-         WHERE (root, name) IN (SELECT root, col FROM merge_slots WHERE prefix IS NOT NULL)) AS mentioning;
+         WHERE (root, name) IN (SELECT root, col FROM merge_mentions
+                                 WHERE value ~ '^[0-9]+$' OR prefix IS NOT NULL)) AS mentioning;
     ANALYZE merge_samples, merge_traits, merge_bounds, merge_slots, merge_candidates;
     UPDATE merge_slots AS s
        SET (rows, numbers) = (SELECT count(*), array_agg(DISTINCT number) FROM merge_samples WHERE slot = s.slot);

@@ -78,23 +78,6 @@ CREATE FUNCTION is_secret(s merge_slots) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (SELECT FROM merge_columns WHERE (root, name, hint) = (s.root, s.col, 'secret'))
 $$;
 
--- A match is chance if the slot has had such numbers before they were keys: many, or exactly the mentioned ones. A name
--- that suggests a reference, or a key from the same transaction, leaves the question to a person.
-CREATE PROCEDURE rule_out_parents() LANGUAGE sql AS $$
-    INSERT INTO merge_unrelated
-    SELECT slot, parent, parent_col FROM merge_slots JOIN merge_candidates USING (slot)
-     WHERE rows >= 10 AND slot IN (SELECT slot FROM merge_mentions)
-       AND (cardinality(impossible) >= greatest(3, 0.05 * cardinality(numbers)) OR mentioned <@ impossible)
-       AND NOT is_mixed AND NOT is_named_as_key AND NOT is_generic(stem) AND prefix !~ '^"?\w\W+$'
-       AND score = 0 AND 10 * close < matches;
-    INSERT INTO merge_inferences
-    SELECT as_comment(format('%s does not refer to %s', name_of(root, col) || clauses_of(s), parents)),
-           'existing rows had such numbers before they were keys'
-      FROM merge_slots AS s JOIN (SELECT slot, string_agg(parent::text, ', ' ORDER BY parent::text) AS parents
-                                    FROM merge_unrelated GROUP BY 1) AS u USING (slot)
-     WHERE prefix = '' OR NOT is_secret(s);
-$$;
-
 -- The prefix of a slot is a part of its values. So for a secret, nothing prints it, and answers are about the column.
 CREATE PROCEDURE mask_prefixes() LANGUAGE sql AS $$
     UPDATE merge_slots AS s SET prefix = NULL WHERE prefix <> '' AND is_secret(s)
@@ -108,11 +91,13 @@ BEGIN
     END IF;
     CALL find_table_names();
     CALL find_mentions();
+    CALL find_group_spans();
     CREATE INDEX merge_mentions_slot ON merge_mentions (slot);
     IF EXISTS (SELECT FROM merge_matches) THEN
         CALL collect_evidence();
         CALL infer_references();
-        CALL rule_out_parents();
+        CALL rule_out_later_keys();
+        CALL rule_out_known_numbers();
     END IF;
 END $$;
 

@@ -9,13 +9,15 @@ CREATE TEMP TABLE merge_mentions (
     prefix text, slot text);
 CREATE TEMP TABLE merge_compound_matches (
     LIKE merge_mentions, parent regclass, parent_col name, parent_group int, parent_transaction int8);
--- The parents that the existing rows rule out.
-CREATE TEMP TABLE merge_unrelated (slot text, parent regclass, parent_col name);
+-- The matches that are only chance (Coincidences.sql).
+CREATE TEMP TABLE merge_unrelated (slot text, r int, value text, parent regclass, parent_col name);
 
 CREATE TEMP VIEW merge_matches AS
 SELECT m.*, k.root AS parent, k.col AS parent_col, k.g AS parent_group, k.transaction AS parent_transaction, state
   FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value)
- WHERE (m.root, m.col) <> (k.root, k.col) AND (slot, k.root, k.col) NOT IN (TABLE merge_unrelated)
+ WHERE (m.root, m.col) <> (k.root, k.col) AND NOT EXISTS (
+           SELECT FROM merge_unrelated AS u
+            WHERE (u.slot, u.r, u.value, u.parent, u.parent_col) = (m.slot, m.r, m.value, k.root, k.col))
 UNION ALL
 SELECT *, CASE WHEN (parent_group, parent, parent_col) IN (SELECT g, root, col FROM merge_other_keys)
                THEN 'renumbered' ELSE 'new' END FROM merge_compound_matches;
@@ -127,19 +129,13 @@ CREATE FUNCTION mentions_in(u merge_undecided, wanted text) RETURNS text LANGUAG
         u.needs_prefix)
 $$;
 
--- Inserts are the same under the locks, so their columns without a mention are searched only before them.
 CREATE PROCEDURE find_mentions() LANGUAGE plpgsql AS $$
 DECLARE
-    searched merge_undecided[] := ARRAY(
-        SELECT one FROM merge_undecided AS one
-         WHERE format('mentions %s %s', (c).staged, (c).name) NOT IN (SELECT query FROM merge_remembered));
-    began timestamptz;
-    count int8;
     key record;
     u merge_undecided;
     longest int;
 BEGIN
-    FOR key IN SELECT (c).*, as_text(c) AS value, sets(c) FROM merge_key_columns WHERE cardinality(searched) > 0 LOOP
+    FOR key IN SELECT (c).*, as_text(c) AS value, sets(c) FROM merge_key_columns LOOP
         EXECUTE format('INSERT INTO merge_new_keys SELECT $1, $2, %1$s, ''new'', "#group", "#transaction" '
                        'FROM %2$I AS b WHERE %3$s AND '
                        || CASE key.form WHEN 'integer' THEN 'b.%4$I IS NOT NULL'
@@ -148,16 +144,10 @@ BEGIN
     END LOOP;
     ANALYZE merge_new_keys;
     longest := max(octet_length(value)) FROM merge_new_keys;
-    FOR u IN SELECT * FROM unnest(searched) WHERE longest > 0 LOOP
-        began := clock_timestamp();
+    FOR u IN SELECT * FROM merge_undecided WHERE longest > 0 LOOP
         EXECUTE 'INSERT INTO merge_mentions ' || mentions_in(u, format(
             'octet_length(value) <= %s AND value IN (SELECT value FROM merge_new_keys '
             'WHERE (root::oid, col) <> (%L, %L))', longest, (u.c).root::oid, (u.c).name));
-        GET DIAGNOSTICS count = ROW_COUNT;
-        INSERT INTO merge_remembered
-        SELECT format('mentions %s %s', staged, (u.c).name), '{}', clock_timestamp() - began
-          FROM merge_tables, merge_log
-         WHERE staged = (u.c).staged AND modifications = '{}' AND is_complete AND count = 0;
     END LOOP;
     ANALYZE merge_mentions;
 END $$;
@@ -172,6 +162,11 @@ SELECT m.g, parent_group, state, coalesce(removal.g, CASE WHEN last.step[1] > m.
 
 -- The matches with a replacer. They are not written as long as that is applied.
 CREATE TEMP TABLE merge_passing_mentions (LIKE merge_dated_matches);
+
+CREATE PROCEDURE list_passing_mentions() LANGUAGE sql AS $$
+    INSERT INTO merge_passing_mentions
+    SELECT * FROM merge_dated_matches WHERE replacer IS NOT NULL EXCEPT TABLE merge_passing_mentions
+$$;
 
 -- doubt_references replaces this reason and the next by an exact one.
 CREATE PROCEDURE hold_mentions_of_changed_keys() LANGUAGE sql AS $$
@@ -262,7 +257,9 @@ BEGIN
      -- Most rows have a 0 somewhere. It tells nothing beside another part, such as the title beside a namespace.
      WHERE (value <> '0' OR (k.root, k.keys, k.parts) NOT IN (
                 SELECT root, keys, parts FROM merge_new_compounds WHERE value <> '0'))
-       AND slot IS NOT NULL AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys));
+       AND slot IS NOT NULL AND m.g <> k.g AND (m.root <> k.root OR m.col <> ALL (k.keys))
+       AND NOT EXISTS (SELECT FROM merge_group_spans AS own, merge_group_spans AS parent
+                        WHERE own.g = m.g AND parent.g = k.g AND own.last < parent.first AND value ~ '^[0-9]+$');
     INSERT INTO merge_mentions
     SELECT staged, root, col, r, g, transaction, value, kind, kind_value, prefix, slot FROM merge_compound_matches
     EXCEPT TABLE merge_mentions;

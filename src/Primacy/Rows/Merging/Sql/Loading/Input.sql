@@ -17,6 +17,8 @@ CREATE TEMP TABLE merge_fork (last_transaction int8);
 CREATE TEMP TABLE merge_draws (file oid, earliest int8, low int8, high int8, records int8, name text);
 CREATE TEMP TABLE merge_transactions (
     g int, id int8, committed timestamptz, changes_definitions bool, began_before_fork bool);
+-- The positions in the WAL of each transaction's first and last change of a row. Empty up to release 0.7.
+CREATE TEMP TABLE merge_spans (id int8, first numeric, last numeric);
 -- The transactions that are merges themselves, with those that each has carried (LostMerges.sql).
 CREATE TEMP TABLE merge_originals (transaction int8, id int8, committed timestamptz);
 -- The server from which each of these merges has taken them, as origin_of describes it.
@@ -116,7 +118,7 @@ $$;
 -- the columns of both sides, as text until Values.sql converts them, and:
 --   #change   i inserted, d deleted, m moved to another partition; u and o are the new values of an update and those
 --             at the fork; k is this server's version of a row that the loser has updated or removed; b is the base
---             of a row with steps (Bases.sql)
+--             of a row with steps (Bases.sql); n is a newer version than k (ChangedRows.sql)
 --   #net      in a step, the number of the net change of its row (Steps.sql)
 --   #columns  the numbers of the columns that an update changes; of the others, o has the matched and short values
 --   #unknown  the numbers of the columns whose value at the fork is unknown
