@@ -149,9 +149,17 @@ internal sealed class DecisionKeeper(
         }
     }
 
-    /// <summary>A run that applies nothing has no undo log for the choices from a report.</summary>
+    /// <summary>
+    /// Keeps a report's answers about the schema. Its other choices are in the undo log, unless nothing is applied.
+    /// </summary>
     public Task KeepReviewsAsync(MergeResult result) =>
-        KeepLinesAsync(result.Database, result.Applied == 0 ? result.ReviewLines : []);
+        KeepLinesAsync(
+            result.Database,
+            [
+                .. result.ReviewLines.Select(DecisionLine.ToSchemaAnswer).OfType<string>(),
+                .. result.Applied == 0 ? result.ReviewLines : [],
+            ]
+        );
 
     /// <summary>An answer about the rows that a proposal has left open must not cover those of tomorrow.</summary>
     public async Task RemoveUsedAsync(MergeResult merge)

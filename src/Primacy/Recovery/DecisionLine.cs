@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Primacy.Rows.Exporting;
 
@@ -50,6 +51,15 @@ internal sealed partial record DecisionLine(string Text, string? Database, bool 
         new DecisionLine(text, null, IsHeading: false).IsCaution ? text
         : PairChoice().IsMatch(text) ? PairChoice().Replace(text, "wait")
         : null;
+
+    /// <summary>Returns the answer in a choice from a report if it says what a column is; otherwise null.</summary>
+    public static string? ToSchemaAnswer(string text) =>
+        text.StartsWith("review answer ", StringComparison.Ordinal)
+        && text.Split('\'') is [_, var facts, ..]
+        && (string?)JsonNode.Parse(facts)?["line"] is { } line
+        && line.Split(' ')[0] is "reference" or "plain" or "add" or "sequence"
+            ? line
+            : null;
 
     public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
 

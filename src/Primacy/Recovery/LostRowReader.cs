@@ -23,9 +23,9 @@ internal sealed class LostRowReader(MergeSession session)
         """;
 
     const string ParentsSql = """
-        SELECT t.name, f.child_columns[1], p.key, f.parent, p.texts
-          FROM merge_tables AS t JOIN merge_foreign_keys AS f ON f.child = ANY (t.ancestors), list_parents(t, f) AS p
-         WHERE cardinality(f.child_columns) = 1
+        SELECT t.name, f.col, p.key, f.parent, p.texts, f.is_guess, f.kind, f.kind_value
+          FROM merge_tables AS t, list_references(t) AS f, list_parent_rows(t, f.col, f.parent, f.parent_col) AS p
+         WHERE t.rel IS NOT NULL
         """;
 
     public async Task<IReadOnlyList<LostRow>> ReadAsync(bool withParents)
@@ -37,7 +37,11 @@ internal sealed class LostRowReader(MergeSession session)
         );
         var parents = (withParents ? await session.ListAsync(ParentsSql, row => row) : []).ToLookup(
             CellOf,
-            row => new ParentRow(row[3], row[4])
+            row =>
+                (
+                    Row: new ParentRow(row[3], row[4], row[1], row[2], row[5] is "t"),
+                    Kind: new Cell(row[0], row[6], row[7])
+                )
         );
         return await session.ListAsync(RowsSql, ToRow);
 
@@ -49,7 +53,14 @@ internal sealed class LostRowReader(MergeSession session)
                 Context = row[5],
                 Secrets = [.. secrets[row[1]]],
                 Keys = [.. cells.SelectMany(cell => keys[cell]).Distinct()],
-                Parents = [.. cells.SelectMany(cell => parents[cell]).Distinct()],
+                Parents =
+                [
+                    .. cells
+                        .SelectMany(cell => parents[cell])
+                        .Where(one => one.Kind.Column is "" || cells.Contains(one.Kind))
+                        .Select(one => one.Row)
+                        .Distinct(),
+                ],
             };
         }
     }

@@ -43,7 +43,7 @@ internal sealed record LostRow(long Transaction, string Table, string Change, st
     /// <summary>The other short values of an updated row, as a JSON object; empty if none are known.</summary>
     public string Context { get; init; } = "";
 
-    /// <summary>The rows that it refers to by foreign keys, such as the customer of an order.</summary>
+    /// <summary>The rows that it refers to, such as the customer of an order.</summary>
     public IReadOnlyList<ParentRow> Parents { get; init; } = [];
 
     public MaskedRow Mask() => new(Transaction, Table, Change, Mask(Before), Mask(After), Keys);
@@ -74,7 +74,9 @@ internal sealed record MaskedRow(
 );
 
 /// <param name="Values">Its short texts that are not secret, as a JSON object.</param>
-internal sealed record ParentRow(string Table, string Values);
+/// <param name="Column">The column that refers to it, with the value <paramref name="Key"/>.</param>
+/// <param name="IsGuess">True if only the name of that column points to this table.</param>
+internal sealed record ParentRow(string Table, string Values, string Column, string Key, bool IsGuess);
 
 /// <summary>What has become of a lost transaction.</summary>
 internal static class Fates

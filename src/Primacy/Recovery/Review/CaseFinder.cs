@@ -8,12 +8,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
     /// <summary>The rows that a conflict or a question shows of its transactions.</summary>
     const int FurtherRowsMax = 10;
 
-    static readonly ChoiceDraft LeaveOut = new(
-        "skip",
-        "Skip this work",
-        "None of these lost transactions is applied. Work that depends on them keeps waiting."
-    );
-
+    readonly SkipChoices _skips = new(work);
     readonly List<CaseDraft> _cases = [];
     readonly HashSet<long> _asked = [];
     readonly HashSet<long> _covered = [];
@@ -22,12 +17,19 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
     public List<CaseDraft> Find()
     {
         var groups = work.Transactions.Values.GroupBy(one => one.Group, (_, members) => members.ToArray()).ToArray();
-        var questions = result.Questions.Where(one => work.Asked.Contains(one.Subject)).ToArray();
+        var asked = result.Questions.Where(one => work.Asked.Contains(one.Subject)).ToArray();
+        var questions = Array.FindAll(asked, one => one.Schema is null);
         var disputes = work.ListRows(work.Transactions.Keys).Where(row => work.Conflicts.Contains(row.Number));
+        Add(MergeQuestion.ListSchema(asked).Select(OfSchema));
         Add(new PairCases(work, result).List());
+        HashSet<long> pairs =
+        [
+            .. _cases.Where(one => one.Case.Kind is ReviewCase.Pair).SelectMany(one => one.Case.Transactions),
+        ];
         if (!result.NeedsChoice)
             Add(disputes.GroupBy(row => row.Net).Select(steps => OfConflict([.. steps])));
         Add(questions.Where(one => one.IsCause).Select(OfQuestion));
+        Add(groups.Where(all => !pairs.Contains(all[0].Id) && !result.NeedsChoice && Clashes(all)).Select(OfClash));
         Add(groups.Where(all => !all.Any(one => one.IsFollower || _asked.Contains(one.Id))).Select(OfReason));
         Add(questions.Where(one => !_covered.IsSupersetOf(work.Asked[one.Subject])).Select(OfQuestion));
         Add(groups.Where(all => !_covered.Contains(all[0].Id)).Select(OfReason));
@@ -63,6 +65,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             new(ReviewCase.Conflict, first.Table, question, ids)
             {
                 Notes = rest is [] ? [] : ["The lost work also wrote other rows. If it was done again, skip it."],
+                Disputed = [.. disputed.Select(column => NameColumn($"{first.Table}.{column}"))],
             },
             first.Step,
             [first with { Before = before, Lost = lost }, .. rest],
@@ -75,7 +78,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
 
     /// <summary>A busy row or a question can hold the work of many customers, which no reader has seen.</summary>
     ChoiceDraft[] OfferLeavingOut(long[] ids) =>
-        ids is [_] || work.ListRows(ids).Count() <= FurtherRowsMax ? [LeaveOut] : [];
+        ids is [_] || work.ListRows(ids).Count() <= FurtherRowsMax ? _skips.Offer(ids) : [];
 
     static IEnumerable<ChoiceDraft> ListRules(string step, string names, DisputedValue[] values)
     {
@@ -88,6 +91,77 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var totals = string.Join(", ", values.Select(one => $"{one.Column} becomes {one.Total}"));
         if (values.All(one => one.Total is not ""))
             yield return new("add", "Add both changes", $"With the changes of this work, {totals}, {Rest}", facts);
+    }
+
+    /// <summary>Of a conflict, only the answer that it is a sum is about the schema.</summary>
+    CaseDraft OfSchema(MergeQuestion question)
+    {
+        var (schema, draft) = (question.Schema!, OfQuestion(question));
+        var isSum = question.Subject.StartsWith("conflict ", StringComparison.Ordinal);
+        var choices = draft.Choices.Select(choice =>
+            choice.Verb is "answer"
+                ? choice with
+                {
+                    Result = $"This is kept for later losses, too: {choice.Facts!["line"]}",
+                }
+                : choice
+        );
+        return draft with
+        {
+            Case = draft.Case with
+            {
+                Kind = ReviewCase.Schema,
+                Column = schema,
+                Question = isSum
+                    ? $"Is {schema.Column} a count or sum, to which each server has added its own changes? "
+                        + "If it is not, leave this open, and decide the conflict of each row."
+                    : question.Question,
+            },
+            Choices = isSum
+                ?
+                [
+                    choices.First() with
+                    {
+                        Code = "sum",
+                        Label = "Yes, add both changes",
+                        Settles = [NameColumn(schema.Column)],
+                    },
+                ]
+                : [.. choices],
+        };
+    }
+
+    /// <summary>A decision and the catalog quote a name differently.</summary>
+    static string NameColumn(string name) => string.Concat(name.Where(letter => letter is not ('"' or '\'')));
+
+    /// <summary>The work that is held back for its key has the case of its reason.</summary>
+    bool Clashes(WaitingTransaction[] group) =>
+        group[0].Code is "key-taken"
+            ? _asked.Contains(group[0].Id)
+            : work.ListRows(group.Select(one => one.Id)).Any(row => row.Clashes);
+
+    CaseDraft OfClash(WaitingTransaction[] group)
+    {
+        var ids = Array.ConvertAll(group, one => one.Id);
+        WaitingRow[] rows =
+        [
+            .. work.ListRows(ids)
+                .Select(row => row with { IsCause = row.Clashes })
+                .OrderBy(row => !row.IsCause)
+                .Take(FurtherRowsMax),
+        ];
+        return new(
+            new(ReviewCase.Other, rows.FirstOrDefault()?.Table ?? "", Explain("key-taken"), ids)
+            {
+                Notes =
+                [
+                    "No other choice removes that obstacle. If you need this work, enter it again in the application.",
+                ],
+            },
+            "reason",
+            rows,
+            _skips.Offer(ids)
+        );
     }
 
     CaseDraft OfQuestion(MergeQuestion question)
@@ -126,7 +200,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             },
             "reason",
             [.. rows.OrderBy(row => (!row.IsCause, row.Key is null)).Take(FurtherRowsMax)],
-            result.NeedsChoice ? [] : [LeaveOut]
+            result.NeedsChoice ? [] : _skips.Offer(ids)
         );
     }
 

@@ -35,7 +35,7 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt
         var lists = facts.Select(fact => fact.Value).OfType<JsonArray>();
         foreach (var row in lists.SelectMany(list => list.OfType<JsonArray>()))
             HideSecrets(row);
-        var ids = string.Join(' ', draft.Case.Transactions);
+        var ids = string.Join(' ', draft.Case.Transactions.Concat(choice.Further));
         return $"review {choice.Verb} {ids} at {(anchor is "" ? "unknown" : anchor)} '{facts.ToJsonString()}'";
     }
 

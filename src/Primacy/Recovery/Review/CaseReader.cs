@@ -41,7 +41,10 @@ internal sealed class CaseReader(MergeSession session)
         {
             var fingerprint = fingerprints[lines.ListSeen(draft, choice).ToJsonString()].Single();
             var anchor = work.Transactions[draft.Case.Transactions[0]].Anchor;
-            return new(choice.Code, choice.Label, choice.Result, [lines.Format(draft, choice, anchor, fingerprint)]);
+            return new(choice.Code, choice.Label, choice.Result, [lines.Format(draft, choice, anchor, fingerprint)])
+            {
+                Settles = choice.Settles,
+            };
         }
     }
 
@@ -59,6 +62,7 @@ internal sealed class CaseReader(MergeSession session)
                 Before = Parse(row[6])?.AsObject(),
                 Lost = Parse(row[7])?.AsObject(),
                 Key = Parse(row[8])?.AsObject(),
+                Clashes = row[9] is "t",
             }
         );
         return new(
@@ -68,7 +72,7 @@ internal sealed class CaseReader(MergeSession session)
                 "TABLE merge_case_conflicts ORDER BY col",
                 row => new DisputedValue(row[1], (string?)Parse(row[2]), (string?)Parse(row[3]), row[4] is "t", row[5])
             ),
-            await GroupAsync("TABLE merge_case_links", row => row[1]),
+            await GroupAsync("TABLE merge_case_links", row => (row[1], row[2] is "t")),
             await GroupAsync("SELECT DISTINCT * FROM merge_case_questions ORDER BY id", row => Number(row[1]))
         );
     }

@@ -7,6 +7,10 @@ namespace Primacy.Recovery.Review;
 /// <summary>Makes a case of each pair, and of each transaction with a step that both servers took.</summary>
 internal sealed class PairCases(WaitingWork work, MergeResult result)
 {
+    const string ClashNote =
+        "Another row has a value of this work that must be unique. So even as different work it would keep waiting, "
+        + "until that is corrected or it is skipped.";
+
     readonly ILookup<long, WorkPair> _found = (result.Evidence?.Pairs ?? []).ToLookup(pair => pair.Work[0].Id);
 
     public IEnumerable<CaseDraft> List() =>
@@ -30,15 +34,18 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
         var text = pair is null
             ? "At an earlier recovery, the database had newer rows with the content of this lost work."
             : "The database has newer rows with the content of this lost work.";
+        var clashes = rows.Any(row => row.Clashes);
         var table = question.Table ?? rows.FirstOrDefault()?.Table ?? "";
         return new(
             new(ReviewCase.Pair, table, $"{text} Was it entered again?", item.Transactions)
             {
-                Notes = [.. ListNotes(question, item, pair)],
+                Notes = [.. ListNotes(question, item, pair), .. clashes ? [ClashNote] : (string[])[]],
             },
             "pair",
             rows,
-            ListChoices("same", "distinct", facts)
+            clashes
+                ? [.. ListChoices("same", "distinct", facts), .. new SkipChoices(work).Offer(item.Transactions)]
+                : ListChoices("same", "distinct", facts)
         )
         {
             // The search of the merge may not find the pair again, because the newer rows can change until then.

@@ -13,6 +13,9 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
     /// <summary>Both servers have changed a row.</summary>
     public const string Conflict = "conflict";
 
+    /// <summary>It is not known what a column is.</summary>
+    public const string Schema = "schema";
+
     /// <summary>The transactions wait for another reason.</summary>
     public const string Other = "other";
 
@@ -20,6 +23,12 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
     public IReadOnlyList<long> Dependents { get; init; } = [];
 
     public IReadOnlyList<ReviewRow> Rows { get; init; } = [];
+
+    /// <summary>Set for the kind <see cref="Schema"/>.</summary>
+    public SchemaGuess? Column { get; init; }
+
+    /// <summary>The columns of a conflict. It needs no choice if others settle all of them.</summary>
+    public IReadOnlyList<string> Disputed { get; init; } = [];
 
     /// <summary>Further evidence, such as the time of the repetition; one sentence each.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
@@ -58,4 +67,8 @@ internal sealed record ReviewCell(
 /// <param name="Label">A few words, the same for each code.</param>
 /// <param name="Result">What the choice does in this case, as a sentence.</param>
 /// <param name="Lines">The choice in a file of decisions, below the heading of its database.</param>
-internal sealed record ReviewChoice(string Code, string Label, string Result, IReadOnlyList<string> Lines);
+internal sealed record ReviewChoice(string Code, string Label, string Result, IReadOnlyList<string> Lines)
+{
+    /// <summary>The transactions that it skips, or the column that it decides, also for other cases.</summary>
+    public IReadOnlyList<string> Settles { get; init; } = [];
+}

@@ -11,7 +11,7 @@ internal sealed record WaitingWork(
     Dictionary<long, WaitingTransaction> Transactions,
     ILookup<long, WaitingRow> Rows,
     ILookup<string, DisputedValue> Conflicts,
-    ILookup<string, string> Links,
+    ILookup<string, (string Group, bool IsCertain)> Links,
     ILookup<string, long> Asked
 )
 {
@@ -19,14 +19,18 @@ internal sealed record WaitingWork(
 
     public IEnumerable<WaitingRow> ListRows(IEnumerable<long> ids) => ids.SelectMany(id => Rows[id]);
 
-    public long[] ListDependents(IReadOnlyList<long> ids)
+    /// <param name="onlyCertain">True to leave out those that only may refer to their rows.</param>
+    public long[] ListDependents(IReadOnlyList<long> ids, bool onlyCertain = false)
     {
         HashSet<string> reached = [.. ids.Select(id => Transactions[id].Group)];
         Queue<string> next = new(reached);
         while (next.TryDequeue(out var group))
         {
-            foreach (var dependent in Links[group].Where(reached.Add))
-                next.Enqueue(dependent);
+            foreach (var (dependent, isCertain) in Links[group])
+            {
+                if ((isCertain || !onlyCertain) && reached.Add(dependent))
+                    next.Enqueue(dependent);
+            }
         }
         return [.. reached.SelectMany(group => _members[group]).Except(ids).Order()];
     }
@@ -61,6 +65,9 @@ internal sealed record WaitingRow(string Table, long Transaction, string Number,
     /// <summary>The key of the primary's row that is shown beside it.</summary>
     public JsonObject? Key { get; init; }
 
+    /// <summary>True if another row of the primary has one of its unique keys.</summary>
+    public bool Clashes { get; init; }
+
     /// <summary>The values of a twin that has no key.</summary>
     public JsonObject? Twin { get; init; }
 }
@@ -87,4 +94,10 @@ internal sealed record CaseDraft(ReviewCase Case, string Subject, WaitingRow[] R
 internal sealed record ChoiceDraft(string Verb, string Label, string Result, JsonObject? Facts = null)
 {
     public string Code { get; init; } = Verb;
+
+    /// <summary>The transactions that it is about besides those of its case.</summary>
+    public long[] Further { get; init; } = [];
+
+    /// <inheritdoc cref="ReviewChoice.Settles"/>
+    public string[] Settles { get; init; } = [];
 }

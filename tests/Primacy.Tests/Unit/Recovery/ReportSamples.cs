@@ -45,7 +45,10 @@ static class ReportSamples
         new(id, "public.orders", "insert", "", new JsonObject { ["id"] = id, ["note"] = note }.ToJsonString())
         {
             Keys = [new("public.orders", "id", id, long.MaxValue - id)],
-            Parents = [new("public.users", $$"""{"email": "{{id}}@example.org"}""")],
+            Parents =
+            [
+                new("public.users", $$"""{"email": "{{id}}@example.org"}""", "user_id", $"{id}", IsGuess: false),
+            ],
         };
 
     static ReviewCase Pair(int id, string note) =>

@@ -16,7 +16,19 @@ internal static partial class RecoveryHtml
     static readonly string[] Styles = ["assets/page.css", "report/report.css"];
 
     /// <summary>The parts of one module, since a file without requests can import nothing.</summary>
-    static readonly string[] Scripts = ["data", "elements", "search", "chart", "decisions", "details", "main"];
+    static readonly string[] Scripts =
+    [
+        "data",
+        "elements",
+        "titles",
+        "search",
+        "chart",
+        "decisions",
+        "comparison",
+        "details",
+        "schema",
+        "main",
+    ];
 
     /// <param name="cluster">Its name; null if the command has named only a directory.</param>
     public static void Write(

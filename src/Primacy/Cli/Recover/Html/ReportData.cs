@@ -55,7 +55,13 @@ internal sealed record ReportRow(
 
 internal sealed record ReportKey(string Column, string Old, string New);
 
-internal sealed record ReportParent(string Table, Dictionary<string, string?>? Values);
+internal sealed record ReportParent(
+    string Table,
+    Dictionary<string, string?>? Values,
+    string Column,
+    string Key,
+    bool IsGuess
+);
 
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

@@ -41,7 +41,16 @@ internal static class ReportRows
             ReadValues(row.After, row.Secrets),
             ReadValues(row.Context, row.Secrets),
             [.. row.Keys.Select(key => new ReportKey(key.Column, $"{key.Old}", $"{key.New}"))],
-            [.. row.Parents.Select(parent => new ReportParent(parent.Table, ReadValues(parent.Values, [])))]
+            [
+                .. from one in row.Parents
+                select new ReportParent(
+                    one.Table,
+                    ReadValues(one.Values, []),
+                    one.Column,
+                    row.Secrets.Contains(one.Column) ? "***" : one.Key,
+                    one.IsGuess
+                ),
+            ]
         );
 
     static Dictionary<string, string?>? ReadValues(string json, IReadOnlyList<string> secrets)

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {Record<string, string | null>} Values
- * @typedef {{ table: string, values?: Values }} Parent
+ * @typedef {{ table: string, values?: Values, column: string, key: string, isGuess: boolean }} Parent
  * @typedef {{ table: string, change: string, before?: Values, after?: Values, context?: Values,
  *     keys: { column: string, old: string, new: string }[], parents: Parent[] }} Row
  * @typedef {{ id: number, committed?: string, fate: string, reason?: string, decidedBy?: string, notes: string[],
@@ -10,9 +10,11 @@
  * @typedef {{ column: string, before?: string, lost?: string, now?: string, differs: boolean,
  *     isIncidental: boolean }} Cell
  * @typedef {{ table: string, hasBefore: boolean, hasLost: boolean, hasNow: boolean, cells: Cell[] }} ComparedRow
- * @typedef {{ code: string, label: string, result: string, lines: string[] }} Choice
+ * @typedef {{ code: string, label: string, result: string, lines: string[], settles: string[] }} Choice
+ * @typedef {{ column: string, guess: string, evidence: string, holds: number }} Guess
  * @typedef {{ kind: string, table: string, question: string, transactions: number[], dependents: number[],
- *     rows: ComparedRow[], notes: string[], choices: Choice[], openLines: string[] }} StoredCase
+ *     rows: ComparedRow[], notes: string[], choices: Choice[], openLines: string[], column?: Guess,
+ *     disputed: string[] }} StoredCase
  * @typedef {{ name: string, heading: string, lines: string[], transactions: StoredTransaction[],
  *     cases: StoredCase[] }} Database
  * @typedef {{ first?: string, last?: string, totals: Record<string, number>, bars: Record<string, number>[] }} Chart
@@ -34,7 +36,7 @@ const fates = {
 
 const linked = report.databases.map(link);
 const transactions = linked.flatMap(one => one.transactions).sort(byTime);
-const cases = linked.flatMap(one => one.cases).sort(byTime);
+const cases = linked.flatMap(one => one.cases).sort((a, b) => holdsOf(b) - holdsOf(a) || byTime(a, b));
 
 /**
  * @param {Database} database
@@ -56,6 +58,11 @@ function link(database) {
 /** @param {Item} a @param {Item} b */
 function byTime(a, b) {
     return (Date.parse(a.committed) || 0) - (Date.parse(b.committed) || 0);
+}
+
+/** The questions about the schema come first. @param {Case} one */
+function holdsOf(one) {
+    return one.column?.holds ?? -1;
 }
 
 /** @param {Item} item @returns {item is Case} */

@@ -6,18 +6,23 @@ const chosen = new Map();
 /** @type {[Case, Choice | undefined][][]} The former choices of each step, for the undo. */
 const steps = [];
 
+/** @type {[Case, Choice][]} The choices that may settle other cases. */
+let settling = [];
+
 let savedText = decisionText();
 
 /** @param {Case[]} group @param {string | null} code Null opens the cases again. */
 function choose(group, code) {
     steps.push(group.map(one => [one, chosen.get(one)]));
     for (const one of group) setChoice(one, one.choices.find(choice => choice.code === code));
+    findSettling();
 }
 
 /** Takes the last step back, and returns its first case. */
 function undoStep() {
     const step = steps.pop();
     for (const [one, choice] of step) setChoice(one, choice);
+    findSettling();
     return step[0][0];
 }
 
@@ -25,6 +30,31 @@ function undoStep() {
 function setChoice(one, choice) {
     if (choice) chosen.set(one, choice);
     else chosen.delete(one);
+}
+
+function findSettling() {
+    settling = [...chosen].filter(([, choice]) => choice.settles.length > 0);
+}
+
+/**
+ * Checks whether choices skip all work of a case, or decide all columns of its conflict.
+ * @param {Case} one
+ * @param {[Case, Choice][]} choices
+ */
+function isSettledBy(one, choices) {
+    const settled = choices.filter(([other]) => other.database === one.database).map(([, choice]) => choice.settles);
+    const has = name => settled.some(names => names.includes(`${name}`));
+    return !one.column && (one.transactions.every(has) || (one.disputed.length > 0 && one.disputed.every(has)));
+}
+
+/** @param {Case} one */
+function isSettled(one) {
+    return isSettledBy(one, settling);
+}
+
+/** @param {Case} one */
+function isDecided(one) {
+    return chosen.has(one) || isSettled(one);
 }
 
 function hasUnsavedChoices() {
@@ -49,6 +79,7 @@ function decisionText() {
 
 /** @param {Case} one */
 function linesOf(one) {
+    if (!chosen.has(one) && isSettled(one)) return [];
     const { label, lines } = chosen.get(one) ?? { label: "Left open", lines: one.openLines };
     return commented(`${one.table}: ${label}`, lines);
 }
@@ -63,7 +94,7 @@ function saveDecisions() {
     const download = `decisions-${report.name.replace(/[^\w.-]+/g, "-")}.txt`;
     const href = URL.createObjectURL(new Blob([savedText], { type: "text/plain" }));
     Object.assign(element("a"), { href, download }).click();
-    const open = cases.length - chosen.size;
+    const open = cases.filter(one => !isDecided(one)).length;
     showDialog(
         "Hand the file to your database administrator",
         element("p", `Your browser saves ${count(chosen.size, "decision")} as `, element("b", download), "."),

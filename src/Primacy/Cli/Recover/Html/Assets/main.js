@@ -27,7 +27,7 @@ function matches(item) {
 /** @param {Item} item */
 function stateOf(item) {
     if (!isCase(item)) return item.fate;
-    return chosen.has(item) ? "decided" : "open";
+    return isDecided(item) ? "decided" : "open";
 }
 
 function isFiltered() {
@@ -64,6 +64,7 @@ function select(item) {
     const focused = document.activeElement;
     drawList();
     fill(byId("detail"), item ? drawDetail(item) : drawNoMatch());
+    fill(byId("schema"), view.showsCases && !isFiltered() && drawSchema(openItem, redraw));
     drawProgress();
     if (!focused.isConnected) (byId(focused.id) ?? byId("detail")).focus({ preventScroll: true });
 }
@@ -102,7 +103,7 @@ function drawDetail(item) {
     const drawStep = (id, label, target) =>
         Object.assign(button("plain", () => moveTo(target), label), { id, disabled: !(target in view.items) });
     const header = element("header",
-        element("h2", titleOf(item)),
+        element("h2", marked(titleOf(item))),
         element("span.more", `${number(index + 1)} of ${number(view.items.length)}`),
         drawStep("previous", "Previous", index - 1),
         drawStep("next", "Next", index + 1));
@@ -127,7 +128,7 @@ function drawNoMatch() {
 function drawProgress() {
     const isUnsaved = hasUnsavedChoices();
     fill(byId("progress"),
-        element("b", `${number(chosen.size)} of ${number(cases.length)} decided`),
+        element("b", `${number(cases.filter(isDecided).length)} of ${number(cases.length)} decided`),
         isUnsaved && ", not saved yet");
     byId("undo").hidden = steps.length === 0;
     byId("save").disabled = chosen.size === 0 && !isUnsaved;
@@ -137,7 +138,7 @@ function drawProgress() {
 }
 
 function openCases() {
-    return view.items.filter(isCase).filter(one => !chosen.has(one) && one.choices.length > 0);
+    return view.items.filter(isCase).filter(one => !isDecided(one) && !one.column && one.choices.length > 0);
 }
 
 /** One answer for all tables is rarely right, and a wrong one discards real work. */

@@ -55,36 +55,57 @@ CREATE TEMP VIEW merge_listed_keys AS
 SELECT DISTINCT root, col, old, new FROM merge_keys AS k
  WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g AND state = 'held');
 
--- Returns the rows that the lost rows of a table refer to by a foreign key, with their first short texts. A lost
--- parent takes precedence, because this server may have given its key to another row.
-CREATE FUNCTION list_parents(t merge_tables, f merge_foreign_keys) RETURNS TABLE (key text, texts json)
-LANGUAGE plpgsql AS $$
+-- The columns by which the rows of a table refer to others: by a foreign key, by a decision, or only by their name.
+-- A decision may hold only for the rows in which the column "kind" has one value.
+CREATE FUNCTION list_references(t merge_tables)
+RETURNS TABLE (col name, parent regclass, parent_col name, kind name, kind_value text, is_guess bool)
+LANGUAGE sql AS $$
+    CALL list_parents();
+    SELECT child_columns[1], parent, parent_columns[1], NULL::name, NULL, false FROM merge_foreign_keys
+     WHERE child = ANY (t.ancestors) AND cardinality(child_columns) = 1
+    UNION
+    SELECT (c).name, (d).parent, (d).parent_col, (d).kind, (d).kind_value, false FROM merge_references
+     WHERE (c).staged = t.staged AND (d).prefix IS NULL
+    UNION
+    SELECT name, p.parent, p.parent_col, NULL, NULL, true FROM columns_of(t) AS c, LATERAL (
+           SELECT * FROM named_parents(c.root, name, ARRAY[short_stem(name)])
+            ORDER BY score DESC, length(parent::text), parent LIMIT 1) AS p
+     WHERE form IN ('integer', 'whole') AND number > 0 AND role = 'content' AND may_be_key(name)
+       AND kind_of(c) IS NULL AND NOT is_decided(c, 'reference') AND NOT is_decided(c, 'plain');
+$$;
+
+-- Returns the rows that the lost rows of a table refer to by a column, with their first short texts. A lost parent
+-- takes precedence, because this server may have given its key to another row.
+CREATE FUNCTION list_parent_rows(t merge_tables, col name, parent regclass, parent_col name)
+RETURNS TABLE (key text, texts json) LANGUAGE plpgsql AS $$
 DECLARE
     key_type text := (SELECT atttypid::regtype FROM pg_attribute
-                       WHERE (attrelid, attname) = (f.parent, f.parent_columns[1])
+                       WHERE (attrelid, attname) = (parent, parent_col)
                          AND atttypid = ANY ('{int2,int4,int8,uuid,text,varchar}'::regtype[]));
     shown text := list('%1$L, nullif(left(concat(%1$I), 100), '''')', ARRAY(
         SELECT attname FROM pg_attribute JOIN pg_type ON oid = atttypid
-         WHERE attrelid = f.parent AND typcategory = 'S' AND hint_of(attname, atttypid) <> 'secret'
+         WHERE attrelid = parent AND typcategory = 'S' AND hint_of(attname, atttypid) <> 'secret'
          ORDER BY attnum LIMIT 6));
-    pair text := format('json_build_array(%I::text, json_strip_nulls(json_build_object(%s)))',
-                        f.parent_columns[1], shown);
+    pair text := format('json_build_array(%I::text, json_strip_nulls(json_build_object(%s)))', parent_col, shown);
     wanted text[];
     lost text;
 BEGIN
     IF key_type IS NULL OR shown IS NULL THEN
         RETURN;
     END IF;
-    EXECUTE format('SELECT array_agg(DISTINCT %I) FROM %I', f.child_columns[1], original_of(t)) INTO wanted;
+    -- Without a foreign key, a value need not fit the type of the key.
+    EXECUTE format('SELECT array_agg(DISTINCT %1$I) FROM %2$I WHERE %1$I ~ $1', col, original_of(t)) INTO wanted
+      USING CASE WHEN is_number(key_type::regtype) THEN '^-?[0-9]{1,18}$'
+                 WHEN key_type = 'uuid' THEN '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' ELSE '' END;
     SELECT string_agg(format(' UNION ALL SELECT %s, 1 FROM %I WHERE "#change" IN (''i'', ''d'')',
                              pair, original_of(p)), '')
-      INTO lost FROM merge_tables AS p WHERE f.parent = ANY (ancestors);
+      INTO lost FROM merge_tables AS p WHERE parent = ANY (ancestors);
     RETURN QUERY EXECUTE format($query$
         SELECT DISTINCT ON (1) pair ->> 0, pair -> 1
-          FROM (SELECT ask_owner($1, $2)::json, 2 %s) AS p (pair, rank) ORDER BY 1, rank
+          FROM (SELECT consult($1, $2)::json, 2 %s) AS p (pair, rank) ORDER BY 1, rank
         $query$, lost)
-      USING f.parent, format('SELECT %s FROM %s WHERE %I = ANY (%L::%s[])',
-                             pair, whole(f.parent), f.parent_columns[1], wanted, key_type);
-EXCEPTION WHEN data_exception OR syntax_error_or_access_rule_violation OR lock_not_available THEN
-    RAISE WARNING 'the report lacks the rows of % that % refers to: %', f.parent, t.name, SQLERRM;
+      USING root_of(parent), format('SELECT %s FROM %s WHERE %I = ANY (%L::%s[])', pair, whole(parent), parent_col,
+                                    wanted, CASE WHEN is_number(key_type::regtype) THEN 'int8' ELSE key_type END);
+EXCEPTION WHEN data_exception OR syntax_error_or_access_rule_violation THEN
+    RAISE WARNING 'the report lacks the rows of % that % refers to: %', parent, t.name, SQLERRM;
 END $$;
