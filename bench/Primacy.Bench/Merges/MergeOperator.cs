@@ -26,6 +26,7 @@ internal sealed partial class MergeOperator(
 {
     const int NothingLeft = 2;
     const int SomeHeldBack = 3;
+    const int QuestionsPerScreen = 6;
 
     readonly List<string> _decisions = [.. prepared];
     readonly HashSet<string> _asked = [];
@@ -49,6 +50,34 @@ internal sealed partial class MergeOperator(
         // Only a dry run lists the transactions that stay out for good.
         var leftOut = ListOf(dryRun, "transactions").Where(one => one.GetProperty("state").ValueEquals("skipped"));
         return ([.. held.Select(id => id.GetInt64())], [.. leftOut.Select(one => one.GetProperty("id").GetInt64())]);
+    }
+
+    /// <summary>
+    /// Answers only questions about the schema, in the order of their screen, and merges with --auto.
+    /// </summary>
+    public async Task<(long[] Held, long[] LeftOut)> MergeWithSchemaAsync(int questionsMax)
+    {
+        for (var hasAnswered = true; hasAnswered && Questions < questionsMax; )
+        {
+            var open = ListOf(await RecoverAsync(["--dry-run", "--auto"]), "questions")
+                .Where(one =>
+                    IsNew(one)
+                    && one.TryGetProperty("schema", out var schema)
+                    && schema.ValueKind is JsonValueKind.Object
+                )
+                .OrderByDescending(one => one.GetProperty("schema").GetProperty("holds").GetInt64());
+            hasAnswered = false;
+            foreach (
+                var question in open.Where(IsAboutSchema).Take(Math.Min(QuestionsPerScreen, questionsMax - Questions))
+            )
+                hasAnswered |= await AnswerAsync(question);
+        }
+        return await MergeAsync(0, "--auto");
+
+        // A column that is no sum has an ordinary conflict.
+        bool IsAboutSchema(JsonElement question) =>
+            !SubjectOf(question).StartsWith("conflict ", StringComparison.Ordinal)
+            || IsRight($"{question.GetProperty("choices")[0].GetProperty("line")}");
     }
 
     /// <summary>Returns true if there is a new answer, which can lead to further questions.</summary>

@@ -15,10 +15,16 @@ internal sealed record MergeOutcome(
         "| application | back | held | discarded | twice | wrong | warnings | questions: median, most | unanswered "
         + "| false pairs |\n| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |";
 
-    /// <summary>True for the result of --yes --auto, before any answer.</summary>
+    /// <summary>True for the result of --yes --auto, before any answer about the rows.</summary>
     public bool IsAuto { get; init; }
 
-    public string Stage => IsAuto ? "--yes --auto" : "in the end";
+    /// <summary>True if the questions about the schema were answered before.</summary>
+    public bool HasSchema { get; init; }
+
+    public string Stage =>
+        HasSchema ? "with the schema"
+        : IsAuto ? "--yes --auto"
+        : "in the end";
 
     public int Pairs { get; init; }
 

@@ -14,6 +14,7 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
 {
     const int Loser = 1;
     const int Kept = 2;
+    const int SchemaAnswersMax = 10;
 
     readonly ApplicationDriver _driver = new(round.Application, lab, $"{round.Application.Name} {round.Seed}");
 
@@ -56,7 +57,9 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
     /// <summary>Starts the server that an earlier run has saved.</summary>
     public Task RestoreAsync() => Saved.RestoreAsync(lab, Kept);
 
-    /// <summary>Merges. After a failover, --auto comes first, and the answers follow in a second merge.</summary>
+    /// <summary>
+    /// Merges. After a failover, --auto comes first, then the answers about the schema, and then all others.
+    /// </summary>
     public async IAsyncEnumerable<MergeOutcome> RecoverAsync()
     {
         var person = new MergeOperator(
@@ -71,6 +74,16 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
             yield return await JudgeAsync(person, await person.MergeAsync(0, "--auto"), "verdict-auto") with
             {
                 IsAuto = true,
+            };
+        if (isFailover && options.Questions > 0)
+            yield return await JudgeAsync(
+                person,
+                await person.MergeWithSchemaAsync(SchemaAnswersMax),
+                "verdict-schema"
+            ) with
+            {
+                IsAuto = true,
+                HasSchema = true,
             };
         if (!isFailover || options.Questions > 0)
             yield return await JudgeAsync(

@@ -208,7 +208,19 @@ internal sealed record MergeQuestion(
     /// <summary>True for the pairs, which only a dry run searches for.</summary>
     [JsonIgnore]
     public bool IsAboutPairs { get; init; }
+
+    /// <summary>Set if it asks what a column is. Such an answer also holds for later losses.</summary>
+    public SchemaGuess? Schema { get; init; }
+
+    /// <summary>Returns the questions about the schema, beginning with the one that holds back the most.</summary>
+    public static MergeQuestion[] ListSchema(IEnumerable<MergeQuestion> all) =>
+        [.. all.Where(one => one.Schema is not null).OrderByDescending(one => one.Schema!.Holds)];
 }
+
+/// <param name="Column">Its name, with the words that limit the question to some of its values.</param>
+/// <param name="Guess">What it may be, such as "a count or sum". The choice 1 confirms that.</param>
+/// <param name="Holds">The transactions of the question, with all that depend on them.</param>
+internal sealed record SchemaGuess(string Column, string Guess, string Evidence, long Holds);
 
 /// <param name="Number">The number to type. A rule for a conflict has the same one in every question.</param>
 /// <param name="Line">The answer as a line in a file of decisions; several lines for pairs.</param>

@@ -195,13 +195,14 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         );
         return await session.ListAsync(
             "SELECT number, subject, question, example, transactions, is_cause, array_to_string(work, chr(10)), "
-                + "array_to_string(overview, chr(10)) FROM merge_questions ORDER BY number",
+                + "array_to_string(overview, chr(10)), guess, evidence, holds FROM merge_questions ORDER BY number",
             row => new MergeQuestion(row[1], row[2], row[3], Number(row[4]), [.. byQuestion[row[0]]])
             {
                 Dependent = row[5] is not "t",
                 IsCause = row[5] is "t",
                 Work = row[6].Split('\n', StringSplitOptions.RemoveEmptyEntries),
                 Overview = row[7].Split('\n', StringSplitOptions.RemoveEmptyEntries),
+                Schema = row[8] is "" ? null : new(row[1].Split(' ', 2)[1], row[8], row[9], Number(row[10])),
                 Items = [.. items.Where(one => one.Subject == row[1]).Select(one => one.Item)],
             }
         );

@@ -21,11 +21,44 @@ internal sealed class QuestionDialog(CommandCall call)
     readonly Dictionary<string, string?> _asked = [];
 
     readonly HashSet<string> _askedItems = [];
+
+    /// <summary>The subjects that the list of questions about the schema has shown.</summary>
+    readonly HashSet<string> _listed = [];
     bool _isDone;
 
     /// <summary>Returns the questions that can be answered without another dry run.</summary>
     public MergeQuestion[] ListNext(IEnumerable<MergeQuestion> questions) =>
         questions.Where(IsOpen).GroupBy(one => (one.IsAboutPairs, one.IsCause)).FirstOrDefault()?.ToArray() ?? [];
+
+    /// <summary>
+    /// Lists the questions about the schema on one screen, and returns the answers. What gets none is asked in full
+    /// later, and so is a single such question.
+    /// </summary>
+    public async Task<string[]> AskSchemaAsync(IEnumerable<MergeQuestion> all)
+    {
+        while (
+            MergeQuestion.ListSchema(all.Where(one => IsOpen(one) && !_listed.Contains(one.Subject))) is var open
+            && open.Length > (_listed.Count == 0 ? 1 : 0)
+        )
+        {
+            var screen = new SchemaScreen(open);
+            screen.Write(_screen);
+            _listed.UnionWith(screen.Shown.Select(one => one.Subject));
+            while (true)
+            {
+                var answer = await ReadAsync("Answer as in 1y 2n 3-5y, or press Enter to see each in full [later]:");
+                if (answer is Later)
+                    Array.ForEach(screen.Shown, one => _asked[one.Subject] = null);
+                var lines = answer is Later ? [] : screen.Read(answer);
+                if (lines is [_, ..])
+                    return lines;
+                if (lines is [])
+                    break;
+                _screen.Line("Type numbers of the list, each followed by y or n, or q to quit.");
+            }
+        }
+        return [];
+    }
 
     public void Reopen(string answer)
     {
@@ -161,7 +194,7 @@ internal sealed class QuestionDialog(CommandCall call)
     static bool IsReference(string text) => text.StartsWith("reference ", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Returns the entries of a list that an answer names by their numbers; null if it is invalid.</summary>
-    static T[]? Select<T>(IReadOnlyList<T> list, string answer)
+    public static T[]? Select<T>(IReadOnlyList<T> list, string answer)
     {
         HashSet<long> numbers = [.. list.Select((_, index) => index + 1L)];
         var choice = TransactionChoice.Parse(answer is "all" ? $"1-{list.Count}" : answer);

@@ -111,7 +111,7 @@ internal sealed partial class SummaryOutput(CommandCall call)
             + (all.Length > TablesShown ? $" and {all.Length - TablesShown} more" : "");
     }
 
-    static string Shorten(string names) => DefaultSchema().Replace(names, "");
+    public static string Shorten(string names) => DefaultSchema().Replace(names, "");
 
     [GeneratedRegex(@"(?<=^| )public\.")]
     private static partial Regex DefaultSchema();

@@ -1,10 +1,11 @@
 -- Lists what only a person can decide. Each question has an example, and its answers as lines of decisions.
 
 -- The first question holds back most. "subject" is the same in each run. "work" describes the transactions that a
--- choice would leave out. "overview" is the question as a heading and a small table.
+-- choice would leave out. "overview" is the question as a heading and a small table. A question about the schema has
+-- a "guess", which its first choice confirms, and "holds" counts its transactions with all that depend on them.
 CREATE TEMP TABLE merge_questions (
     number int, subject text, question text, example text, transactions int8, is_cause bool, work text[],
-    overview text[]);
+    overview text[], guess text, evidence text, holds int8);
 -- The choices have a fixed order, so that habit gives no wrong answer. One that does not apply leaves its number out.
 -- "is_proposed" means that the name of a key points to exactly one table.
 CREATE TEMP TABLE merge_choices (question int, number int, label text, line text, is_proposed bool);
@@ -14,7 +15,7 @@ CREATE TEMP TABLE merge_items (
 -- Questions before they are ordered. One that is not a cause may go away with the answers to the others.
 CREATE TEMP TABLE merge_doubts (
     subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
-    is_first_proposed bool DEFAULT false, shown int8[], overview text[]);
+    is_first_proposed bool DEFAULT false, shown int8[], overview text[], guess text, evidence text);
 
 -- The transactions that an answer could bring back. One that waits as a pair has its own question.
 CREATE TEMP VIEW merge_open AS
@@ -70,24 +71,27 @@ BEGIN
                   excerpt(replace_keys(before, key_pattern(nullif(s.prefix, '')), m.root, m.col), place));
 END $$;
 
--- The slots with a key that is not carried as it is. The key of a held row matters only to a group that has no other
+-- The matches with a key that is not carried as it is. The key of a held row matters only to a group that has no other
 -- reason to be held back.
-CREATE TEMP VIEW merge_suspects AS
-SELECT slot, array_agg(DISTINCT m.g) AS groups, bool_or(m.state <> 'new') AS is_cause,
-       min(ARRAY[m.staged, m.r::text, m.value]) AS example
-  FROM merge_matches AS m JOIN merge_held AS own ON own.g = m.g LEFT JOIN merge_held AS h ON h.g = m.parent_group
+CREATE TEMP VIEW merge_suspect_matches AS
+SELECT m.* FROM merge_matches AS m JOIN merge_held AS own ON own.g = m.g
+  LEFT JOIN merge_held AS h ON h.g = m.parent_group
  WHERE m.g IN (SELECT g FROM merge_open)
    AND m.g NOT IN (SELECT child_group FROM merge_links JOIN merge_held AS p ON p.g = parent_group
                     WHERE p.g <> child_group AND p.code = 'skipped')
    AND (m.state <> 'new'
         OR h.state = 'held' AND h.g <> m.g AND own.code IN ('dependent', 'possible-reference')
            AND m.g NOT IN (SELECT child_group FROM merge_links JOIN merge_held AS p ON p.g = parent_group
-                            WHERE p.g <> child_group AND p.state = 'held'))
- GROUP BY slot;
+                            WHERE p.g <> child_group AND p.state = 'held'));
+
+CREATE TEMP VIEW merge_suspects AS
+SELECT slot, array_agg(DISTINCT g) AS groups, bool_or(state <> 'new') AS is_cause,
+       min(ARRAY[staged, r::text, value, parent::text]) AS example FROM merge_suspect_matches GROUP BY slot;
 
 CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAGE sql AS $$
     SELECT ARRAY(SELECT c FROM merge_candidates AS c
-                  WHERE slot = s.slot AND (slot, parent, parent_col) NOT IN (TABLE merge_unrelated)
+                  WHERE slot = s.slot AND (score > 0 OR (parent, parent_col) IN (
+                            SELECT parent, parent_col FROM merge_matches WHERE slot = s.slot))
                   ORDER BY impossible <> '{}', score > 1 DESC, fits DESC, matches = 0, score DESC, close DESC,
                            matches DESC, parent = s.root, parent LIMIT 5)
 $$;
@@ -120,7 +124,15 @@ LANGUAGE sql AS $$
     ) AS choices (place, label, line) USING (place)
 $$;
 
--- Also names the column and its likely parent in the reasons of the groups that it holds back.
+CREATE FUNCTION evidence_of(s merge_slots, c merge_candidates) RETURNS text LANGUAGE sql AS $$
+    SELECT coalesce(nullif(concat_ws('; ',
+               CASE WHEN c.impossible <> '{}' THEN 'it has had other numbers, too'
+                    WHEN c.fits THEN format('%s existing values are such keys', s.rows) END,
+               CASE WHEN c.score > 0 THEN 'the name fits' END,
+               CASE WHEN c.close > 0 THEN 'written with that row' END), ''), 'only an equal value')
+$$;
+
+-- Also names the column and the key that it has matched in the reasons of the groups that it holds back.
 CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
     CALL find_candidates();
     CALL mask_prefixes();
@@ -134,8 +146,8 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
         -- Free text has a slot for each word before a number, so a run asks about ten of them.
         INSERT INTO merge_doubts
         SELECT 'reference ' || subject,
-               format('%s has the value %s, which is also the key of a lost row. %s', subject,
-                      show_value(example[3], hint_in(example[1], col)),
+               format('%s has the value %s, which is also the key of a lost row of %s. %s', subject,
+                      show_value(example[3], hint_in(example[1], col)), example[4],
                       CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
                       ELSE 'Should it follow the key of a table? Files and other systems keep the old number.' END),
                example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups,
@@ -144,13 +156,15 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
                    SELECT (c).root, (c).name FROM merge_contested WHERE rule_of(c) IS NULL), labels, lines,
                (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
                    AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
-                   AND is_separable(s)
+                   AND is_separable(s), NULL, NULL,
+               format('a reference to %s', parents[1].parent), evidence_of(s, parents[1])
           FROM suspects, choices_for(s, parents) WHERE place <= 10)
     UPDATE merge_held AS h
-       SET reason = format('%s.%I may refer to %s.%I', s.root, col, (c).parent, (c).parent_col),
+       SET reason = format('%s.%I may refer to %s.%I', s.root, col, parent, parent_col),
            code = 'possible-reference', root = s.root
-      FROM (SELECT DISTINCT ON (g) g, root, col, parents[1] AS c FROM suspects, unnest(groups) AS g
-             ORDER BY g, is_cause DESC, parents[1].score DESC, root, col) AS s
+      FROM (SELECT DISTINCT ON (g) g, root, col, parent, parent_col
+              FROM merge_suspect_matches LEFT JOIN merge_candidates USING (slot, parent, parent_col)
+             ORDER BY g, state = 'new', score DESC NULLS LAST, root, col, parent, parent_col) AS s
      WHERE s.g = h.g AND code = 'dependent'
        AND NOT EXISTS (SELECT FROM merge_links JOIN merge_held AS p ON p.g = parent_group
                         WHERE child_group = h.g AND p.g <> h.g AND p.state = 'held');
@@ -215,7 +229,10 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
            labels || format('Skip transaction %s', array_to_string(shown, ', ')),
            lines || for_transactions('skip', shown), false, shown,
            ARRAY[concat(heading, ' in ' || nullif(rows, 1) || ' rows', '. Which value is right?'),
-                 'before  ' || before, 'lost    ' || lost, 'now     ' || present]
+                 'before  ' || before, 'lost    ' || lost, 'now     ' || present],
+           CASE WHEN labels[1] IS NOT NULL THEN 'a count or sum' END,
+           format('both servers changed %s: %s before, %s lost, %s now',
+                  concat(rows, ' row', CASE WHEN rows > 1 THEN 's' END), before, lost, present)
       FROM (SELECT DISTINCT ON (root, col) root, col, x, c FROM open
              ORDER BY root, col, num_nulls((x).fork, (x).loser, (x).kept), id, (x).r) AS first
       JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups, (array_agg(DISTINCT id))[:3] AS shown,
@@ -264,7 +281,8 @@ CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
            example_of(min(staged), NULL, col), max(groups), true,
            array_agg(format('Yes, from %s: give the lost rows new keys', seq) ORDER BY reach, seq) || 'No'::text,
            array_agg(format('sequence %s %s', name, quote_word(seq::text)) ORDER BY reach, seq)
-               || format('sequence %s none', name)
+               || format('sequence %s none', name), false, NULL, NULL,
+           'drawn from ' || (array_agg(seq::text ORDER BY reach, seq))[1], 'both servers gave out the same keys'
       FROM (SELECT DISTINCT ON (root, col, seq) * FROM merge_supposed_serials
              WHERE EXISTS (SELECT FROM unnest(groups) AS u (g) JOIN merge_held USING (g) WHERE state = 'held')) AS s,
            name_of(root, col) AS name GROUP BY name, col
@@ -282,19 +300,23 @@ BEGIN
     PERFORM doubt_consumer(slot) FROM merge_consumers GROUP BY slot;
     CALL doubt_overwrites();
     CALL doubt_sequences();
-    WITH counted AS (
+    WITH RECURSIVE reached (subject, g) AS (
+        SELECT subject, unnest(groups) FROM merge_doubts WHERE guess IS NOT NULL
+        UNION SELECT subject, d.g FROM reached JOIN merge_dependents USING (g), unnest(dependents) AS d (g)),
+    held AS (SELECT subject, count(*) AS holds FROM reached JOIN merge_open USING (g) GROUP BY 1),
+    counted AS (
         SELECT subject, count(DISTINCT id) AS transactions
           FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_open USING (g) GROUP BY 1),
     described AS MATERIALIZED (SELECT * FROM describe_work(ARRAY(SELECT unnest(shown) FROM merge_doubts))),
     ordered AS (
         SELECT row_number() OVER (ORDER BY is_cause DESC, transactions DESC, subject) AS number, *
           FROM (SELECT DISTINCT ON (subject) * FROM merge_doubts ORDER BY subject, is_cause DESC) AS d
-          JOIN counted USING (subject)),
+          JOIN counted USING (subject) LEFT JOIN held USING (subject)),
     questions AS (
         INSERT INTO merge_questions
         SELECT number, subject, printable(question), printable(coalesce(example, '')), transactions, is_cause,
                ARRAY(SELECT format('Transaction %s %s', id, content) FROM described WHERE id = ANY (shown) ORDER BY id),
-               ARRAY(SELECT printable(unnest(overview)))
+               ARRAY(SELECT printable(unnest(overview))), printable(guess), printable(evidence), holds
           FROM ordered)
     INSERT INTO merge_choices
     SELECT number, i, printable(label), line, i = 1 AND is_first_proposed IS TRUE
