@@ -21,8 +21,8 @@ internal sealed class MergeRunner(
 
     const int AttemptsMax = 3;
 
-    /// <summary>The usual ratio of their times.</summary>
-    const double WritingPerDryRun = 0.5;
+    const int OpenSecondsMin = 30;
+    const int OpenSecondsMax = 300;
 
     static readonly TimeSpan SlowCommit = TimeSpan.FromSeconds(3);
 
@@ -36,9 +36,9 @@ internal sealed class MergeRunner(
 
     /// <param name="evidence">That of an earlier dry run, which spares another search.</param>
     /// <param name="hasChosen">See <see cref="MergeResultReader.HasChosen"/>.</param>
-    /// <param name="staysOpen">
-    /// True if the merge follows without a question. After a restore, the transaction then stays open for
-    /// <see cref="ApplyAfterRestoreAsync"/>, until the next run or <see cref="CloseAsync"/>.
+    /// <param name="staysOpenFrom">
+    /// A dry run that takes at least this time stays open, so that <see cref="ApplyAsync"/> need not decide again. The
+    /// next run or <see cref="CloseAsync"/> ends it. Null if no merge follows, or if it needs a single snapshot.
     /// </param>
     public Task<MergeResult> DryRunAsync(
         SavedScript script,
@@ -47,51 +47,23 @@ internal sealed class MergeRunner(
         MergeListing listing = MergeListing.None,
         RowEvidence? evidence = null,
         bool hasChosen = false,
-        bool staysOpen = false
+        TimeSpan? staysOpenFrom = null
     ) =>
         CatchAsync(
             script.Database,
             async () =>
             {
-                var session = await BeginDryRunAsync(script, options);
+                var dryRun = options with { IsDryRun = true, MayBecomeMerge = staysOpenFrom is not null };
+                var session = await BeginAsync(script.Database, script, MergeStatements.ForMerge(script.Path, dryRun));
                 await session.RunAsync(new MergeStatement("SAVEPOINT decided"));
                 var reader = new MergeResultReader(session, script.Database) { HasChosen = hasChosen };
                 var result = await reader.ReadDryRunAsync(rowsPerTable, listing, evidence);
-                if (staysOpen && result is { Restore: not null, Applied: > 0 })
-                    await session.RunAsync(new MergeStatement("ROLLBACK TO decided; RELEASE decided"));
+                var took = time.GetElapsedTime(_open!.Started);
+                if (took >= staysOpenFrom && result.Applied > 0)
+                    await KeepOpenAsync(session, took);
                 else
                     await CloseAsync();
                 return result;
-            }
-        );
-
-    /// <summary>Decides only once, unless a client writes meanwhile. ApplyDryRun.sql has the rule.</summary>
-    /// <param name="options">They must lead to the same result as those of a dry run that is still open.</param>
-    public Task<MergeResult> ApplyAfterRestoreAsync(
-        SavedScript script,
-        MergeOptions options,
-        Func<MergeResult, bool> mayCommit
-    ) =>
-        CatchAsync(
-            script.Database,
-            async () =>
-            {
-                await checkPrimary();
-                var session =
-                    _open is { } open && open.Script == script ? open.Session : await BeginDryRunAsync(script, options);
-                Progress?.Start(time.GetElapsedTime(_open!.Started) * WritingPerDryRun);
-                try
-                {
-                    await session.RunAsync(new MergeStatement(MergeSql.Read("ApplyDryRun")));
-                }
-                // A run that was cancelled, or has given way to writers, must not block them again.
-                catch (ServerErrorException fault)
-                    when (fault.SqlState is not (SqlStates.QueryCanceled or SqlStates.AdminShutdown))
-                {
-                    return await ApplyAsync(script, options, mayCommit);
-                }
-                var result = await new MergeResultReader(session, script.Database).ReadMergeAsync(rowsPerTable: 0);
-                return await EndAsync(session, options, result, mayCommit(result));
             }
         );
 
@@ -104,6 +76,7 @@ internal sealed class MergeRunner(
         await DisconnectAsync();
     }
 
+    /// <param name="options">They must lead to the same result as those of a dry run that is still open.</param>
     /// <param name="mayCommit">Checks the result, which can differ from a dry run while clients write.</param>
     public async Task<MergeResult> ApplyAsync(
         SavedScript script,
@@ -113,12 +86,17 @@ internal sealed class MergeRunner(
     {
         for (var attempt = 1; ; attempt++)
         {
-            var result = await RunAsync(
+            var result = await CatchAsync(
                 script.Database,
-                options,
-                given => MergeStatements.ForMerge(script.Path, given),
-                reader => reader.ReadMergeAsync(rowsPerTable: 0),
-                mayCommit
+                async () =>
+                {
+                    await checkPrimary();
+                    var session =
+                        await TryFinishAsync(script)
+                        ?? await BeginAsync(script.Database, null, MergeStatements.ForMerge(script.Path, options));
+                    var merge = await new MergeResultReader(session, script.Database).ReadMergeAsync(rowsPerTable: 0);
+                    return await EndAsync(session, options, merge, mayCommit(merge));
+                }
             );
             if (!result.IsOvertaken || attempt == AttemptsMax)
                 return result;
@@ -253,8 +231,35 @@ internal sealed class MergeRunner(
             }
         );
 
-    Task<MergeSession> BeginDryRunAsync(SavedScript script, MergeOptions options) =>
-        BeginAsync(script.Database, script, MergeStatements.ForMerge(script.Path, options with { IsDryRun = true }));
+    /// <summary>Its transaction blocks changes of definitions, so it waits at most as long as it has worked.</summary>
+    static async Task KeepOpenAsync(MergeSession session, TimeSpan took)
+    {
+        var seconds = (int)Math.Clamp(took.TotalSeconds, OpenSecondsMin, OpenSecondsMax);
+        var limit = FormattableString.Invariant($"SET LOCAL idle_in_transaction_session_timeout = '{seconds}s'");
+        await session.RunAsync(new MergeStatement($"ROLLBACK TO decided; RELEASE decided; {limit}"));
+    }
+
+    /// <summary>Turns the open dry run of a script into its merge. Returns null if there is none that can be.</summary>
+    async Task<MergeSession?> TryFinishAsync(SavedScript script)
+    {
+        const string Resume = "UPDATE merge_options SET dry_run = false WHERE NOT has_undrawn_numbers RETURNING true";
+        if (_open is not { } open || open.Script != script)
+            return null;
+        try
+        {
+            if (await open.Session.ListAsync(Resume, row => row) is [])
+                return null;
+        }
+        // The server has ended a session that waited too long for the confirmation.
+        catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
+        {
+            await DisconnectAsync();
+            return null;
+        }
+        Progress?.Start();
+        await open.Session.RunAsync(MergeStatements.Finish());
+        return open.Session;
+    }
 
     async Task<MergeSession> BeginAsync(string database, SavedScript? script, IEnumerable<MergeStatement> statements)
     {

@@ -151,7 +151,7 @@ internal sealed class WalDirectory(WalFiles files)
         var names = missing is [var only]
             ? $"the file {only}"
             : $"{missing.Count} files from {missing[0]} to {missing[^1]}";
-        var text = $"The directory lacks {names}. Add the archive, or another copy, with a further --from.";
+        var text = $"The given WAL lacks {names}. Add the archive, or another copy, with a further --from.";
         return [new(GapKind.MissingWal, missing[0], text)];
     }
 

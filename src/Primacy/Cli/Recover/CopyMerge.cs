@@ -8,7 +8,6 @@ using Primacy.Rows.Merging;
 namespace Primacy.Cli.Recover;
 
 /// <summary>Merges a saved copy, after a dry run in each database and one confirmation.</summary>
-/// <remarks>No transaction is open while the operator is asked.</remarks>
 internal sealed class CopyMerge(
     CommandCall call,
     RecoveryDialog dialog,

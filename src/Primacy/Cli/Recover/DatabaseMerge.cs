@@ -20,6 +20,9 @@ internal sealed class DatabaseMerge(
     /// <summary>The rows of each table that the answer "show" prints.</summary>
     public const int RowsShown = 20;
 
+    /// <summary>A shorter dry run is repeated, rather than kept open during a question.</summary>
+    static readonly TimeSpan LongRun = TimeSpan.FromSeconds(5);
+
     readonly DatabaseDecisions _decisions = new(keeper, script.Database, skips);
     RowEvidence? _evidence;
 
@@ -52,6 +55,17 @@ internal sealed class DatabaseMerge(
     public async Task DecideAsync()
     {
         var questions = new QuestionDialog(call);
+        while (await questions.AskSchemaAsync(Result.Questions) is [_, ..] answers)
+        {
+            if (answers.Count(_decisions.Add) > 0)
+                _evidence = null;
+            await DryRunAsync();
+            if (!Result.HasInvalidDecision)
+                continue;
+            // They contradict each other, so each is asked in full.
+            Array.ForEach(answers, _decisions.Remove);
+            await DryRunAsync();
+        }
         if (await questions.AskDeclinedAsync(_decisions.Declinable) is [_, ..] declined)
         {
             _decisions.Decline(declined, _evidence);
@@ -99,10 +113,7 @@ internal sealed class DatabaseMerge(
             var shown = Result;
             var real = await dialog.RunAsync(
                 $"Applying in {script.Database}",
-                () =>
-                    shown is { Restore: not null, Applied: > 0 }
-                        ? runner.ApplyAfterRestoreAsync(script, Options, MayCommit)
-                        : runner.ApplyAsync(script, Options, MayCommit)
+                () => runner.ApplyAsync(script, Options, MayCommit)
             );
             // A real run does not search for pairs, because writers would wait for that.
             Result = real with
@@ -133,6 +144,9 @@ internal sealed class DatabaseMerge(
         var onRequest = dialog.MayAsk ? RowsShown : 0;
         var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
         var isConfirmed = call.GetValue(RecoverOptions.Yes) && !RecoverOptions.IsDryRun(call);
+        // The search for proposals compares rows with each other, so on a busy server it needs a single snapshot. A
+        // stated choice is nearly always that after a restore, when the application is stopped.
+        var mayBecomeMerge = !RecoverOptions.IsDryRun(call) && (_evidence is not null || skips is not null);
         var result = await dialog.RunAsync(
             $"Dry run in {script.Database}",
             () =>
@@ -143,7 +157,10 @@ internal sealed class DatabaseMerge(
                     RecoverOptions.ReadListing(call),
                     _evidence,
                     hasChosen: skips is not null && (isConfirmed || dialog.MayAsk),
-                    staysOpen: isConfirmed
+                    staysOpenFrom: !mayBecomeMerge ? null
+                        : isConfirmed ? TimeSpan.Zero
+                        : dialog.MayAsk ? LongRun
+                        : null
                 )
         );
         _evidence = result.Evidence ?? _evidence;

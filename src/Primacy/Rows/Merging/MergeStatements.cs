@@ -44,6 +44,15 @@ internal static class MergeStatements
     public static IEnumerable<MergeStatement> ForCheck(MergeOptions options) =>
         Begin(options).Append(new("CALL read_decisions()"));
 
+    /// <summary>
+    /// Takes the locks and writes what a dry run with <see cref="MergeOptions.MayBecomeMerge"/> has decided.
+    /// </summary>
+    public static MergeStatement Finish()
+    {
+        var sql = MergeSql.Read("Run");
+        return new(sql[sql.IndexOf("CALL run_steps('lock_all')", StringComparison.Ordinal)..]);
+    }
+
     public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
 
     /// <exception cref="InvalidDataException">The file is not a script.</exception>
@@ -64,12 +73,16 @@ internal static class MergeStatements
     {
         var sql = MergeSql.Read("Run");
         var rest = sql.IndexOf("CALL run_steps('decide_without_locks')", StringComparison.Ordinal);
-        return [new(sql[..rest]) { Share = options.IsDryRun ? 0.35 : 0.2 }, new(sql[rest..])];
+        return [new(sql[..rest]) { Share = options.IsDryRun ? 0.35 : 0.3 }, new(sql[rest..])];
     }
 
     static IEnumerable<MergeStatement> Begin(MergeOptions options)
     {
-        foreach (var sql in MergeSql.Begin(options.IsDryRun ? "REPEATABLE READ" : "READ COMMITTED"))
+        foreach (
+            var sql in MergeSql.Begin(
+                options is { IsDryRun: true, MayBecomeMerge: false } ? "REPEATABLE READ" : "READ COMMITTED"
+            )
+        )
             yield return new(sql);
         if (options.Skips is { } skips)
         {
@@ -106,6 +119,11 @@ internal sealed record MergeStatement(string Sql, IEnumerable<string>? Data = nu
 internal sealed record MergeOptions
 {
     public bool IsDryRun { get; init; }
+
+    /// <summary>
+    /// True for a dry run without a single snapshot, because it has to see later changes under its locks.
+    /// </summary>
+    public bool MayBecomeMerge { get; init; }
 
     /// <summary>The person who runs the command; empty to name the login instead.</summary>
     public string User { get; init; } = "";

@@ -199,7 +199,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task DryRun_AfterARestore_IsAppliedOnlyIfNothingHasChangedSince()
+    public async Task DryRun_ThatBecomesTheMerge_OverwritesNothingThatAClientHasChangedSince()
     {
         const string Order = """INSERT INTO public."Orders" DEFAULT VALUES""";
         const string Change = "UPDATE public.products SET stock = 30";
@@ -233,15 +233,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
 
         foreach (var (database, before, between, content) in cases)
         {
-            // Each attempt begins with this check.
-            var attempts = 0;
-            var runner = new MergeRunner(
-                login,
-                () => Task.FromResult(++attempts),
-                _ => { },
-                TimeProvider.System,
-                Cancellation
-            );
+            var runner = new MergeRunner(login, () => Task.CompletedTask, _ => { }, TimeProvider.System, Cancellation);
             var script = new SavedScript(_lab.FindFile(database, "merge.node-1.sql"), database);
             await using var client = await MergeSession.OpenAsync(
                 login with
@@ -254,13 +246,12 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
             await client.RunAsync(new MergeStatement(before));
             // A later commit puts the client's open transaction into the list of the snapshot.
             await Servers.RunAsync(Kept, "SELECT txid_current()");
-            Assert.Equal(2, (await runner.DryRunAsync(script, options, staysOpen: true)).Applied);
+            Assert.Equal(2, (await runner.DryRunAsync(script, options, staysOpenFrom: TimeSpan.Zero)).Applied);
             await client.RunAsync(new MergeStatement(between));
 
-            var result = await runner.ApplyAfterRestoreAsync(script, options, _ => true);
+            var result = await runner.ApplyAsync(script, options, _ => true);
 
             Assert.True(result.Committed, result.Error);
-            Assert.Equal((database, database is "quiet" ? 1 : 2), (database, attempts));
             Assert.Equal(content, await _lab.RunAsync(Kept, database, Content));
         }
     }

@@ -64,6 +64,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await HoldEachKindAsync();
         await LeaveOutRetryAsync();
         await AcceptProposalsAsync();
+        await FollowClientAsync();
         await ContinueAsync();
         await MergeLostMergesAsync();
         await MergeReleasedScriptAsync();
@@ -87,7 +88,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await servers.Lab.KeepWalAsync();
         await DivergenceReaderTests.ConfigureAsync(servers, ["wal_level = logical"], First, Kept, Lost);
         string[] twice = ["undone", "remerged"];
-        foreach (var database in twice.Concat(["continued", "retried"]))
+        foreach (var database in twice.Concat(["continued", "retried", "busy"]))
         {
             await servers.RunAsync(Lost, $"CREATE DATABASE {database}");
             await _lab.RunAsync(Lost, database, Schema);
@@ -112,6 +113,8 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await _lab.RunAsync(Lost, "proposed", "ALTER TABLE t_words ADD token text");
         await servers.SplitAsync(Kept);
 
+        foreach (var server in (int[])[Lost, Kept])
+            await _lab.RunAsync(server, "busy", Order($"{server}"));
         await _lab.RunAsync(Lost, "proposed", proposed.Lost.Split(" | "));
         await _lab.RunAsync(Kept, "proposed", proposed.Kept.Split(" | "));
         await _lab.RunAsync(
@@ -242,6 +245,21 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         await _lab.RunAsync(Kept, Database, "DROP MATERIALIZED VIEW primacy_merge.pruned_000001");
         await ExpectAsync("carried not-continued", Kept, Database, Script(Database, export: "third"));
         Assert.Equal("(37) (kept) (paid) (shipped)", await ListOrdersAsync(Kept, Database));
+    }
+
+    /// <summary>The session itself stands for a client that writes just before the locks.</summary>
+    async Task FollowClientAsync()
+    {
+        const string Lock = "CALL run_steps('lock_all');";
+        const string Late = "UPDATE public.stock SET n = n - 5; INSERT INTO public.orders (mark) VALUES ('late');";
+        await ExpectAsync(
+            "applied",
+            Kept,
+            "busy",
+            options =>
+                Script("busy")(options)
+                    .Select(one => one with { Sql = one.Sql.Replace(Lock, Late + Lock, StringComparison.Ordinal) })
+        );
     }
 
     async Task MergeLostMergesAsync()

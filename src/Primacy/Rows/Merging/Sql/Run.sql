@@ -67,7 +67,7 @@ BEGIN
     CALL find_doubled_seeds();
 END $$;
 
--- The phases that run once.
+-- The phases that precede the comparison of rows.
 CREATE PROCEDURE prepare_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_input();
@@ -80,7 +80,6 @@ BEGIN
     INSERT INTO merge_recent SELECT staged, is_written_since_fork(t), is_rewritten_and_new(t) FROM merge_tables AS t;
     -- The phases above rewrite and delete steps, so they precede their folding.
     CALL open_nets();
-    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f WHERE links_only_inserts(f);
 END $$;
 
 -- Finds this server's version of each changed row, and the values that both sides have changed.
@@ -90,9 +89,7 @@ BEGIN
     CALL locate_rows();
     PERFORM hold_missing_rows(t), find_overlaps(t) FROM merge_modified;
     CALL hold_unpaired_rows();
-    IF NOT has_locks() THEN
-        CALL check_branch();
-    END IF;
+    CALL check_branch();
     CALL compare_rows();
 END $$;
 
@@ -101,7 +98,7 @@ CREATE PROCEDURE link_rows() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM find_deleted_keys(root, col, seq) FROM (SELECT DISTINCT root, col, seq FROM merge_serials) AS s
       WHERE (TABLE merge_log) IS NOT TRUE;
-    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f WHERE NOT links_only_inserts(f);
+    PERFORM link_foreign_key(f) FROM merge_foreign_keys AS f;
     PERFORM link_reference(c, d) FROM merge_references;
     ANALYZE merge_links;
     CALL hold_references_to_deleted();
@@ -115,10 +112,7 @@ BEGIN
     PERFORM renumber(s) FROM merge_serials AS s;
     CALL hold_reserved_keys();
     CALL judge_mentions_of_changed_keys();
-    PERFORM follow_reference(c, d) FROM merge_references;
-    CALL set_new_keys();
-    CALL follow_foreign_keys();
-    CALL add_renumbered_cells();
+    CALL follow_keys();
 END $$;
 
 -- Only with the new keys do two equal references mean the same row.
@@ -139,15 +133,14 @@ CREATE PROCEDURE describe_result() LANGUAGE plpgsql AS $$
 BEGIN
     CALL skip_repeats();
     CALL list_questions();
-    IF NOT has_locks() THEN
-        CALL warn_of_unused_prefixes();
-    END IF;
+    CALL warn_of_unused_prefixes();
+    CALL warn_of_unused_sequences();
     CALL draft_decisions();
     CALL settle_repeated_merges();
     PERFORM count_changes(t) FROM merge_tables AS t;
 END $$;
 
--- The phases that read this server's rows. A real run repeats them under its locks (Locks.sql).
+-- The phases that read this server's rows, while its clients go on writing.
 CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL compare_with_primary();
@@ -157,6 +150,15 @@ BEGIN
     -- Each hold changes the rows that are written, so their constraints are checked last.
     CALL check_constraints();
     CALL describe_result();
+END $$;
+
+-- Runs under the locks, so it decides nothing again (Locks.sql).
+CREATE PROCEDURE validate_steps() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL require_unchanged_reviews();
+    CALL follow_clients();
+    CALL follow_sequences();
+    CALL check_keys();
 END $$;
 
 CREATE PROCEDURE record_steps() LANGUAGE plpgsql AS $$

@@ -193,10 +193,10 @@ DECLARE
     held int8;
 BEGIN
     LOOP
-        CALL check_constraints();
         held := count(*) FROM merge_held;
         PERFORM hold_referred_rows(d) FROM merge_decisions AS d WHERE verb = 'reference';
         EXIT WHEN held = (SELECT count(*) FROM merge_held);
+        CALL check_keys();
     END LOOP;
 END $$;
 
@@ -286,19 +286,32 @@ BEGIN
     CALL open_nets();
 END $$;
 
+CREATE PROCEDURE hold_changed_values() LANGUAGE sql AS $$
+    INSERT INTO merge_held
+    SELECT g, format('%s.%I was changed after the merge', root, col), 'changed-later'
+      FROM merge_conflicts JOIN merge_tables USING (staged)
+     WHERE rule IS NULL OR (r, col) IN (SELECT r, col FROM merge_journal WHERE entry = 'value') ON CONFLICT DO NOTHING
+$$;
+
 CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL hold_troubles();
     CALL locate_rows();
     PERFORM hold_changed_rows(t) FROM merge_modified;
     CALL compare_rows();
-    INSERT INTO merge_held
-    SELECT g, format('%s.%I was changed after the merge', root, col), 'changed-later'
-      FROM merge_conflicts JOIN merge_tables USING (staged)
-     WHERE rule IS NULL OR (r, col) IN (SELECT r, col FROM merge_journal WHERE entry = 'value') ON CONFLICT DO NOTHING;
+    CALL hold_changed_values();
+    CALL check_constraints();
     CALL check_removals();
-
     PERFORM count_changes(t) FROM merge_tables AS t;
+END $$;
+
+CREATE PROCEDURE validate_steps() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL follow_clients();
+    PERFORM hold_changed_rows(t) FROM merge_modified WHERE (t).staged IN (SELECT staged FROM merge_late_cells);
+    CALL hold_changed_values();
+    CALL check_keys();
+    CALL check_removals();
 END $$;
 
 CALL load_run();

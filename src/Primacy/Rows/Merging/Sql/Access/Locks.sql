@@ -1,43 +1,34 @@
--- Keeps the time short in which writers wait. A real run first decides everything without locks, and takes that back.
--- That reads what no index can find (ask_once), brings the other pages into memory, and measures the time. Under the
--- locks it decides again, writes, and gives way if that takes much longer than expected.
+-- Keeps the time short in which writers wait. A run decides everything once, without locks. Under the locks, it only
+-- follows what clients have changed meanwhile (ChangedRows.sql, MovedKeys.sql), checks the keys again, and writes. It
+-- gives way if that takes much longer than expected.
 --
 -- It takes all locks at once. Writers queue behind a request for a lock, so an attempt ends after half a second,
 -- before a client detects a deadlock. The next one follows a pause, and begins with what it had to wait for.
 
--- One row, with the time that writers are expected to wait. A run that has its locks gives way at the "deadline".
-CREATE TEMP TABLE merge_wait (expected interval, deadline timestamptz);
+-- One row, with the time that writers are expected to wait, and the time that deciding has taken. A run that has its
+-- locks gives way at the "deadline".
+CREATE TEMP TABLE merge_wait (expected interval, decided interval, deadline timestamptz);
 
 CREATE FUNCTION has_locks() RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (SELECT FROM merge_wait WHERE deadline IS NOT NULL)
 $$;
 
--- Writing is not tried, so it is estimated: for the journal and the commit, for each row, and for each of its indexes.
-CREATE FUNCTION estimate_writes() RETURNS interval LANGUAGE sql AS $$
-    SELECT '100ms' + coalesce(sum((inserted + updated + deleted)
-                                  * (3 + (SELECT count(*) FROM pg_index WHERE indrelid = rel))), 0) * interval '10us'
+-- The work under the locks is estimated: for the journal and the commit, for the check of each key, for each row, and
+-- for each of its indexes.
+CREATE FUNCTION estimate_wait() RETURNS interval LANGUAGE sql AS $$
+    SELECT '100ms' + ((SELECT count(*) FROM merge_indexes) + (SELECT count(*) FROM merge_foreign_keys)) * interval '3ms'
+           + coalesce(sum((inserted + updated + deleted)
+                          * (3 + (SELECT count(*) FROM pg_index WHERE indrelid = rel))), 0) * interval '15us'
       FROM merge_tables
 $$;
 
--- Run.sql and Undo.sql define decide_steps and record_steps. A dry run keeps the result.
+-- Run.sql and Undo.sql define decide_steps, validate_steps and record_steps.
 CREATE PROCEDURE decide_without_locks() LANGUAGE plpgsql AS $$
 DECLARE
     began timestamptz := clock_timestamp();
-    remembered merge_remembered[];
-    expected interval;
 BEGIN
-    BEGIN
-        CALL decide_steps();
-        remembered := ARRAY(SELECT m FROM merge_remembered AS m);
-        expected := clock_timestamp() - began + estimate_writes()
-                    - coalesce((SELECT sum(duration) FROM merge_remembered), '0');
-        IF NOT (SELECT dry_run FROM merge_options) THEN
-            RAISE SQLSTATE 'PM001';
-        END IF;
-    EXCEPTION WHEN SQLSTATE 'PM001' THEN
-        INSERT INTO merge_remembered SELECT * FROM unnest(remembered);
-    END;
-    INSERT INTO merge_wait VALUES (expected);
+    CALL decide_steps();
+    INSERT INTO merge_wait VALUES (estimate_wait(), clock_timestamp() - began);
 END $$;
 
 -- Each lock, with the table that is held back without it. ALTER SEQUENCE changes no setting, but blocks other users of
@@ -64,12 +55,14 @@ CREATE PROCEDURE cancel_waiting_autovacuum() LANGUAGE sql AS $$
        AND EXISTS (SELECT FROM pg_locks AS l JOIN merge_writable ON (t).root = root_of(relation) WHERE l.pid = a.pid);
 $$;
 
-CREATE PROCEDURE lock_all(attempts int = 15) LANGUAGE plpgsql AS $$
+CREATE PROCEDURE lock_all() LANGUAGE plpgsql AS $$
 DECLARE
+    attempts CONSTANT int := 15;
     locks text[] := ARRAY(SELECT DISTINCT statement FROM merge_locks ORDER BY 1 DESC);
     lock text;
     deadline timestamptz;
-    allowed interval := (SELECT '5s' + 3 * expected FROM merge_wait);
+    -- If a client's change is the first thing that holds work back, its dependents have to be searched for.
+    allowed interval := (SELECT '5s' + 3 * expected + least(decided, '30s') FROM merge_wait);
 BEGIN
     IF (SELECT dry_run FROM merge_options) THEN
         RETURN;
@@ -103,14 +96,14 @@ BEGIN
           USING ERRCODE = 'lock_not_available', HINT = 'End the transactions that write to it, and repeat.';
 END $$;
 
-CREATE PROCEDURE write_under_locks(decides_again bool = true) LANGUAGE plpgsql AS $$
+CREATE PROCEDURE write_under_locks() LANGUAGE plpgsql AS $$
 DECLARE
     wait merge_wait := (SELECT w FROM merge_wait AS w);
 BEGIN
     IF has_locks() THEN
-        IF decides_again THEN
-            CALL decide_steps();
-        END IF;
+        CALL hold_late_troubles();
+        CALL validate_steps();
+        PERFORM count_changes(t) FROM merge_tables AS t;
         CALL write_rows();
         CALL drop_stand_ins();
         CALL record_steps();

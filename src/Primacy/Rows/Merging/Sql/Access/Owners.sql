@@ -57,20 +57,15 @@ BEGIN
     RETURN QUERY SELECT value FROM merge_answers WHERE call = id;
 END $$;
 
--- The answers of queries that may read a whole table, with the time that each took.
-CREATE TEMP TABLE merge_remembered (query text, answers text[], duration interval);
+-- The answers of queries that may read a whole table.
+CREATE TEMP TABLE merge_remembered (query text, answers text[]);
 
--- Like ask_owner, but the query runs only before the locks are taken. Under them, it has the same answer (Locks.sql).
+-- Like ask_owner, for a check that is repeated, also under the locks. Its query runs only the first time.
 CREATE FUNCTION ask_once(rel regclass, query text) RETURNS SETOF text STRICT LANGUAGE plpgsql AS $$
-DECLARE
-    began timestamptz := clock_timestamp();
-    known text[] := (SELECT answers FROM merge_remembered AS m WHERE m.query = $2);
 BEGIN
-    IF known IS NULL THEN
-        known := ARRAY(SELECT ask_owner(rel, query));
-        INSERT INTO merge_remembered VALUES (query, known, clock_timestamp() - began);
-    END IF;
-    RETURN QUERY SELECT unnest(known);
+    INSERT INTO merge_remembered SELECT $2, ARRAY(SELECT ask_owner(rel, $2))
+     WHERE NOT EXISTS (SELECT FROM merge_remembered AS m WHERE m.query = $2);
+    RETURN QUERY SELECT unnest(answers) FROM merge_remembered AS m WHERE m.query = $2;
 END $$;
 
 -- Further tables that are searched: for references by an undo, and for records of migrations by a merge.

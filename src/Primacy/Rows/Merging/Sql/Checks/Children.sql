@@ -23,12 +23,13 @@ CREATE FUNCTION read_marks(t merge_tables, places tid[]) RETURNS SETOF text STRI
 $$;
 
 -- A row that a client has locked gets no mark. The rollback releases the locks, but leaves the marks.
+-- A dry run with one snapshot never becomes a merge, and needs none.
 CREATE FUNCTION mark_parents(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     places tid[] := removed_parents(t);
     marks text[];
 BEGIN
-    IF places IS NULL OR has_locks() OR (SELECT dry_run FROM merge_options)
+    IF places IS NULL OR has_locks() OR current_setting('transaction_isolation') <> 'read committed'
        OR EXISTS (SELECT FROM merge_remembered WHERE query = t.staged) THEN
         RETURN;
     END IF;
@@ -37,7 +38,7 @@ BEGIN
             'SELECT ctid FROM ONLY %s WHERE ctid = ANY (%L::tid[]) FOR UPDATE SKIP LOCKED', t.rel, places))::tid)));
         RAISE SQLSTATE 'PM002';
     EXCEPTION WHEN SQLSTATE 'PM002' THEN
-        INSERT INTO merge_remembered VALUES (t.staged, marks, '0');
+        INSERT INTO merge_remembered VALUES (t.staged, marks);
     END;
 END $$;
 

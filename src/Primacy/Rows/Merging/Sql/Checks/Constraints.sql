@@ -80,6 +80,10 @@ DECLARE
         'WHERE EXISTS (SELECT FROM %s AS a WHERE %s)', selected, net_rows(t, '{i,u}'), touches(t, i.columns),
         i.condition, present, matches(i.operators, i.collations, i.has_equal_nulls)))::int);
 BEGIN
+    -- A row that a client has updated since it was read seems to clash with itself. It is checked under the locks.
+    IF rows <> '{}' AND t.modifications <> '{}' THEN
+        rows := ARRAY(SELECT unnest(rows) EXCEPT SELECT find_changed_rows(t));
+    END IF;
     IF rows <> '{}' THEN
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),
                      format('a key of %s belongs to another row', i.name), 'key-taken', t.root);
@@ -151,17 +155,11 @@ BEGIN
 END $$;
 
 -- A group that is held back can make others violate a key, so the checks repeat until they find nothing.
-CREATE PROCEDURE check_constraints() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE check_keys() LANGUAGE plpgsql AS $$
 DECLARE
     held int8;
     is_first bool := true;
 BEGIN
-    PERFORM drop_overruled_cells(t) FROM merge_replayed
-      WHERE (t).staged IN (SELECT staged FROM merge_conflicts WHERE net IS NOT NULL);
-    CALL hold_unknown_constraints();
-    CALL spread_holds();
-    CALL fold_nets(folds_all => true);
-    PERFORM check_rows(t) FROM merge_writable;
     LOOP
         CALL spread_holds();
         CALL fold_nets(folds_all => false);
@@ -178,4 +176,20 @@ BEGIN
         PERFORM hold_used_parents(t), blame_steps('{}') FROM merge_modified;
         EXIT WHEN held = (SELECT count(*) FROM merge_held);
     END LOOP;
+END $$;
+
+CREATE PROCEDURE check_all_rows() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL spread_holds();
+    CALL fold_nets(folds_all => true);
+    PERFORM check_rows(t) FROM merge_writable;
+END $$;
+
+CREATE PROCEDURE check_constraints() LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM drop_overruled_cells(t) FROM merge_replayed
+      WHERE (t).staged IN (SELECT staged FROM merge_conflicts WHERE net IS NOT NULL);
+    CALL hold_unknown_constraints();
+    CALL check_all_rows();
+    CALL check_keys();
 END $$;

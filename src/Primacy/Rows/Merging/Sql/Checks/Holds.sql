@@ -57,8 +57,7 @@ BEGIN
     CALL find_needed_steps();
     IF EXISTS (TABLE merge_nets) THEN
         CALL find_overwrites();
-        INSERT INTO merge_passing_mentions
-        SELECT DISTINCT g, parent_group, state, replacer FROM merge_dated_matches WHERE replacer IS NOT NULL;
+        CALL list_passing_mentions();
     END IF;
     INSERT INTO merge_dependents
     SELECT parent_group, array_agg(g)

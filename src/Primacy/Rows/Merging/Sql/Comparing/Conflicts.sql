@@ -158,7 +158,7 @@ BEGIN
         ANALYZE merge_conflicts;
         UPDATE merge_conflicts AS x SET verdict = verb FROM merge_row_answers AS a
          WHERE (a.r, a.col) = (x.r, x.col) AND (verb <> 'add' OR num_nulls(fork, loser, kept) = 0);
-        PERFORM explain_conflicts(c, key) FROM merge_checked_sums;
+        PERFORM explain_conflicts(t, c, key) FROM merge_checked_sums;
         PERFORM judge_renewals(c, seconds) FROM merge_renewed_columns;
         CALL split_net_conflicts();
         ANALYZE merge_conflicts;

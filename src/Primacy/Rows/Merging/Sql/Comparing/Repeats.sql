@@ -61,7 +61,7 @@ BEGIN
       USING t.staged, t.root, (identity_of(t)).rel IS NOT NULL;
 END $$;
 
--- The condition for this server's own rows changes with each commit, but ask_once needs the same query again.
+-- The conditions for the rows that this server has written since the fork.
 CREATE TEMP TABLE merge_recent (staged text, condition text, rewritten text);
 
 -- Returns the inserts of some transactions that equal a row which this server has written since the fork.
@@ -79,7 +79,7 @@ DECLARE
           FROM columns_of(t) WHERE name IN (SELECT name FROM content_of(t) UNION ALL SELECT unnest(keys)));
 BEGIN
     IF has_rows('SELECT ' || inserts) THEN
-        RETURN QUERY SELECT ask_once(t.root, query)::int;
+        RETURN QUERY SELECT ask_owner(t.root, query)::int;
     END IF;
 END $$;
 

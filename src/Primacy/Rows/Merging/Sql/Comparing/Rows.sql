@@ -61,11 +61,11 @@ BEGIN
                   c.name, wanted, format_type(c.type, -1), array_position(wanted, NULL) IS NOT NULL);
 END $$;
 
--- Returns a join of this server's rows (as "a") with the loser's rows of the fork (as "b").
-CREATE FUNCTION pair_rows(t merge_tables) RETURNS text LANGUAGE plpgsql AS $$
+-- Returns a join of this server's rows (as "a") with a query of staged ones (as "b").
+CREATE FUNCTION pair_rows(t merge_tables, rows text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     key merge_indexes := identity_of(t);
-    olds text := net_rows(t, '{o,d,m}') || ' AS o';
+    olds text := rows || ' AS o';
     whole_row text;
 BEGIN
     IF key.rel IS NOT NULL THEN
@@ -76,17 +76,15 @@ BEGIN
                              THEN format(' AND a."#%1$s" = b."#%1$s"', cardinality(key.keys)) END));
     END IF;
     -- Without a key, only a row with all values of the fork is the same. Of several, each change gets another one,
-    -- the oldest first. They are searched before the locks, and only read again under them.
+    -- the oldest first.
     SELECT format('ROW(%s)::text COLLATE "C"', string_agg(quote_ident(name), ', ')) INTO whole_row
       FROM columns_of(t) WHERE name = ANY (t.matched);
     RETURN format('(SELECT ctid, xmin, *, %1$s AS "#text", '
                   'row_number() OVER (PARTITION BY %1$s ORDER BY age(xmin) DESC, ctid) AS "#n" '
-                  'FROM ONLY %2$s WHERE ctid = ANY (%4$L::tid[])) AS a JOIN (SELECT *, %1$s AS "#text", '
+                  'FROM ONLY %2$s WHERE %4$s AND %1$s IN (SELECT %1$s FROM %3$s)) AS a '
+                  'JOIN (SELECT *, %1$s AS "#text", '
                   'row_number() OVER (PARTITION BY %1$s ORDER BY "#group" IN (SELECT g FROM merge_held)) AS "#n" '
-                  'FROM %3$s) AS b USING ("#text", "#n")', whole_row, t.rel, olds, ARRAY(
-                      SELECT ask_once(t.rel, format('SELECT ctid FROM ONLY %2$s WHERE %3$s AND %1$s IN '
-                                                    '(SELECT %1$s FROM %4$s)',
-                                                    whole_row, t.rel, narrow_by_index(t), olds))));
+                  'FROM %3$s) AS b USING ("#text", "#n")', whole_row, t.rel, olds, narrow_by_index(t));
 END $$;
 
 -- A row that both sides have deleted is left to Repeats.sql, unless this side may only have changed or moved it.
@@ -116,28 +114,31 @@ BEGIN
     END IF;
 END $$;
 
+-- Stages this server's versions of the rows that a query of staged ones returns.
+CREATE FUNCTION stage_versions(t merge_tables, change "char", rows text) RETURNS void LANGUAGE sql AS $$
+    SELECT run_as_owner(t.rel, format(
+               'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place", "#transaction", "#differs" %s) '
+               'SELECT b."#row", b."#group", %L, b."#columns", a.ctid, a.xmin::text::int8, false %s %s FROM %s',
+               t.staged, string_agg(format(', %I', name), ''), change,
+               string_agg(format(' OR %s::text COLLATE "C" IS DISTINCT FROM %s::text COLLATE "C"',
+                                 untyped(c, format('a.%I', name)), untyped(c, format('b.%I', name))), '')
+                   FILTER (WHERE number > 0),
+               string_agg(', ' || untyped(c, format('a.%I', name)), ''), pair_rows(t, rows)))
+      FROM columns_of(t) AS c
+$$;
+
 -- Stages this server's versions, and completes the new values of updates with them.
 CREATE FUNCTION locate(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    names text;
-    versions text;
     canonical text;
     completed text;
-    differs text := (
-        SELECT string_agg(format(' OR %s::text COLLATE "C" IS DISTINCT FROM %s::text COLLATE "C"',
-                                 untyped(c, format('a.%I', name)), untyped(c, format('b.%I', name))), '')
-          FROM columns_of(t) AS c WHERE number > 0);
 BEGIN
-    SELECT string_agg(format(', %I', name), ''), string_agg(', ' || untyped(c, format('a.%I', name)), ''),
-           string_agg(format('%I = %s', name, untyped(c, typed)), ', ') FILTER (WHERE is_opaque),
+    SELECT string_agg(format('%I = %s', name, untyped(c, typed)), ', ') FILTER (WHERE is_opaque),
            string_agg(format('%1$I = CASE WHEN %2$s THEN b.%1$I ELSE k.%1$I END', name, sets(c, true)), ', ')
-      INTO names, versions, canonical, completed FROM columns_of(t) AS c;
+      INTO canonical, completed FROM columns_of(t) AS c;
     -- Values from the WAL may be written differently than the type writes them.
     PERFORM run_as_owner(t.rel, format('UPDATE %I SET ', t.staged) || canonical || ' WHERE "#change" <> ''i''');
-    PERFORM run_as_owner(t.rel, format(
-        'INSERT INTO %I ("#row", "#group", "#change", "#columns", "#place", "#transaction", "#differs" %s) '
-        'SELECT b."#row", b."#group", ''k'', b."#columns", a.ctid, a.xmin::text::int8, false %s %s FROM %s',
-        t.staged, names, differs, versions, pair_rows(t)));
+    PERFORM stage_versions(t, 'k', net_rows(t, '{o,d,m}'));
     EXECUTE format('INSERT INTO merge_places SELECT "#row", "#group", $1, "#place" FROM %I WHERE "#change" = ''k''',
                    t.staged) USING t.rel::oid;
     EXECUTE format('INSERT INTO merge_disputed SELECT "#row", count("#differs") = 0, %2$s FROM %1$I '

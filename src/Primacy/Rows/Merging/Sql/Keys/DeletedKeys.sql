@@ -6,21 +6,14 @@ DECLARE
     inserted text := changes(root, ARRAY[col], '{i}');
     last int8 := (SELECT value FROM merge_sequences AS s WHERE s.seq = $3);
     span record;
-    query text;
 BEGIN
     EXECUTE format('SELECT least(min("#1"), $1) AS low, greatest(max("#1"), $1) AS high, count(*) FROM %s AS n',
                    inserted) INTO span USING last;
     IF span.count > 0 AND span.high::numeric - span.low >= span.count THEN
-        query := format(
+        INSERT INTO merge_new_keys SELECT root, col, ask_owner(root, format(
             'SELECT %1$I FROM %2$s WHERE %1$I BETWEEN %3$s AND %4$s AND age(xmin) <= age(%5$L::xid) '
             'EXCEPT SELECT "#1" FROM %6$s AS n', col, whole(root), span.low, span.high,
             (SELECT first_transaction FROM merge_source),
-            changes(root, ARRAY[col], '{i,o,d,m}', false));
-        IF EXISTS (SELECT FROM pg_index JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
-                    WHERE indrelid = root AND attname = col AND indisvalid AND indpred IS NULL) THEN
-            INSERT INTO merge_new_keys SELECT root, col, ask_owner(root, query), 'deleted';
-        ELSE
-            INSERT INTO merge_new_keys SELECT root, col, ask_once(root, query), 'deleted';
-        END IF;
+            changes(root, ARRAY[col], '{i,o,d,m}', false))), 'deleted';
     END IF;
 END $$;

@@ -77,7 +77,8 @@ BEGIN
            SELECT old, min(g) AS g, row_number() OVER (ORDER BY old)::numeric AS n
              FROM unnest(taken[1:count], taken[count + 1:]) AS u (old, g)
             WHERE NOT EXISTS (SELECT FROM merge_keys AS k WHERE (k.root, k.col, k.old) = (s.root, s.col, u.old))
-              AND old NOT IN (SELECT unnest(old_ids))
+              AND old NOT IN (SELECT unnest(old_ids) UNION ALL
+                              SELECT k.new FROM merge_given_keys AS k WHERE (k.root, k.col) = (s.root, s.col))
             GROUP BY old) AS q
      WHERE seq = s.seq AND after + n * step BETWEEN low AND high;
     GET DIAGNOSTICS count = ROW_COUNT;
@@ -109,3 +110,11 @@ CREATE PROCEDURE set_new_keys() LANGUAGE sql AS $$
                               'AND (k.root::oid, k.col, k.old) = (%3$L, %2$L, b.%2$I)', staged, col, root::oid))
       FROM merge_tables JOIN (SELECT DISTINCT root, col FROM merge_keys) AS k USING (root)
 $$;
+
+CREATE PROCEDURE follow_keys() LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM follow_reference(c, d) FROM merge_references;
+    CALL set_new_keys();
+    CALL follow_foreign_keys();
+    CALL add_renumbered_cells();
+END $$;

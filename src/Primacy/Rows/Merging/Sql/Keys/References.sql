@@ -8,11 +8,6 @@ SELECT c, d FROM merge_decisions AS d JOIN merge_columns AS c ON (c.root, c.name
  WHERE verb = 'reference' AND form IS NOT NULL AND NOT has_foreign_key(c)
    AND (staged, name) NOT IN (SELECT staged, col FROM merge_serials WHERE is_drawn);
 
--- Such links need no value of this server, so they are found once, before the locks.
-CREATE FUNCTION links_only_inserts(f merge_foreign_keys) RETURNS bool LANGUAGE sql AS $$
-    SELECT NOT EXISTS (SELECT FROM merge_tables WHERE ancestors && ARRAY[f.child, f.parent] AND modifications <> '{}')
-$$;
-
 CREATE FUNCTION link_foreign_key(f merge_foreign_keys) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     pairs text := changes(f.parent, f.parent_columns, '{i,u}') || ' AS a JOIN '

@@ -28,7 +28,7 @@ CREATE SCHEMA primacy_merge_run;
 SET LOCAL search_path = primacy_merge_run, pg_temp;
 
 -- One row. "decided" is the text of the file of decisions, and "decisions" has those of other options, by their verb.
--- "has_undrawn_numbers" marks a dry run whose rows must not be written (draw_numbers).
+-- "has_undrawn_numbers" marks a dry run that cannot become the merge (draw_numbers).
 CREATE TEMP TABLE merge_options (
     dry_run bool, definitions_applied bool, trust_functions bool, other_branch bool, other_cluster bool,
     skipped int8[], file text, decided text, decisions jsonb, kept_merges int, is_psql bool DEFAULT true,

@@ -117,7 +117,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns what this server's children add to each of some parents: those since the fork, or all. Writers wait for
+-- Returns what this server's children add to each of some parents: those since the fork, or all. Writers may wait for
 -- this, so it reads a limited number of rows, and returns nothing if that is not enough.
 CREATE FUNCTION read_shares(s merge_terms, keys text[], is_newer bool) RETURNS TABLE (parent text, share numeric)
 LANGUAGE plpgsql AS $$
@@ -146,29 +146,48 @@ BEGIN
                   WHERE shares IS NOT NULL AND (k IN (SELECT find_contested_parents(s))) IS NOT TRUE;
 END $$;
 
--- This server's value is explained if it has moved by its newer children, or else if it equals all of them.
-CREATE FUNCTION explain_conflicts(c merge_columns, key name) RETURNS void
+-- Returns those of some rows whose value on this server is explained: it has moved by its newer children, or else it
+-- equals all of them.
+CREATE FUNCTION find_explained_rows(c merge_columns, key name, rows int[]) RETURNS int[]
 LANGUAGE plpgsql SET enable_nestloop = off AS $$
 DECLARE
     is_newer bool;
+    explained int[] := '{}';
 BEGIN
     FOREACH is_newer IN ARRAY '{true,false}'::bool[] LOOP
         EXECUTE format($query$
             WITH open AS MATERIALIZED (
-                SELECT r, parent, as_number(x.kept) - CASE WHEN $4 THEN e.base ELSE 0 END AS moved
-                  FROM merge_conflicts AS x JOIN merge_summed_rows AS e USING (staged, col, r)
-                  JOIN (SELECT "#row" AS r, %2$I::text AS parent FROM %1$I WHERE "#change" = 'k') AS k USING (r)
-                 WHERE (staged, col) = ($1, $3) AND is_explained AND verdict IS NULL
-                   AND num_nulls(fork, loser, kept) = 0),
+                SELECT e.r, k.%2$I::text AS parent,
+                       as_number(k.%3$I::text) - CASE WHEN $4 THEN e.base ELSE 0 END AS moved
+                  FROM merge_summed_rows AS e JOIN %1$I AS k ON k."#row" = e.r AND k."#change" = 'k'
+                 WHERE (e.staged, e.col) = ($1, $3) AND e.is_explained
+                   AND e.r IN (SELECT unnest($5) EXCEPT SELECT unnest($6))),
             terms AS (SELECT s FROM merge_terms AS s WHERE (root, col) = ($2, $3)),
             shares AS MATERIALIZED (
                 SELECT parent, sum(share) AS moved
                   FROM terms, read_shares(s, ARRAY(SELECT DISTINCT parent FROM open), $4)
                  WHERE EXISTS (TABLE open) GROUP BY parent HAVING count(share) = (SELECT count(*) FROM terms))
-            UPDATE merge_conflicts SET verdict = 'add'
-             WHERE col = $3 AND r IN (SELECT r FROM open JOIN shares USING (parent, moved))
-            $query$, c.staged, key) USING c.staged, c.root, c.name, is_newer;
+            SELECT $6 || ARRAY(SELECT r FROM open JOIN shares USING (parent, moved))
+            $query$, c.staged, key, c.name) INTO explained USING c.staged, c.root, c.name, is_newer, rows, explained;
     END LOOP;
+    RETURN explained;
+END $$;
+
+-- A busy row and its children are read at different times, so they may not agree. Such a row has changed since it was
+-- read, and is therefore judged again under the locks (ChangedRows.sql).
+CREATE FUNCTION explain_conflicts(t merge_tables, c merge_columns, key name) RETURNS void
+LANGUAGE plpgsql SET enable_nestloop = off AS $$
+DECLARE
+    open int[] := ARRAY(
+        SELECT r FROM merge_conflicts JOIN merge_summed_rows USING (staged, col, r)
+         WHERE (staged, col) = (c.staged, c.name) AND is_explained AND verdict IS NULL
+           AND num_nulls(fork, loser, kept) = 0);
+    explained int[] := find_explained_rows(c, key, open);
+BEGIN
+    IF cardinality(explained) < cardinality(open) THEN
+        explained := explained || ARRAY(SELECT unnest(open) INTERSECT SELECT find_changed_rows(t));
+    END IF;
+    UPDATE merge_conflicts SET verdict = 'add' WHERE col = c.name AND r IN (SELECT unnest(explained));
     WITH refused AS (SELECT r FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND verdict IS NULL),
     summed AS (UPDATE merge_summed_rows SET is_explained = false WHERE col = c.name AND r IN (TABLE refused)),
     folds AS (UPDATE merge_folds SET sums = sums - c.name::text WHERE net IN (TABLE refused))

@@ -127,7 +127,7 @@ BEGIN
                     ELSE bool_and((fate <> 'applied') IS TRUE) END AS differs
           FROM merge_reviews, unnest(ids) AS u (id) LEFT JOIN fates USING (id) GROUP BY place, leaves_out)
     UPDATE merge_reviews AS v SET is_settled = j.is_settled, problem = CASE
-               WHEN differs THEN 'an earlier run has decided otherwise'
+               WHEN differs AND choice <> 'answer' THEN 'an earlier run has decided otherwise'
                WHEN leaves_out AND NOT (is_given OR j.is_settled) THEN 'it was opened again' END
       FROM judged AS j WHERE j.place = v.place AND problem IS NULL;
     -- Such a pair waits like one whose choice is refused, whatever has become of its rows.
@@ -152,6 +152,13 @@ BEGIN
               refused.problem, refused.ids USING HINT = CASE refused.problem
                   WHEN 'the report is about another loss' THEN 'If that loss is open, too, its own merge uses them.'
                   ELSE 'A new report shows what still waits.' END;
+    END LOOP;
+    FOR refused IN SELECT count(*), excerpt(string_agg(array_to_string(ids, ', '), ', '), 1) AS ids FROM merge_reviews
+                    WHERE is_given AND is_settled AND problem IS NULL AND choice <> 'answer' HAVING count(*) > 0 LOOP
+        RAISE WARNING '%: % no effect, because an earlier run has already applied or skipped the work (transaction %)',
+              (SELECT file FROM merge_options),
+              concat(refused.count, CASE refused.count WHEN 1 THEN ' decision has' ELSE ' decisions have' END),
+              refused.ids USING HINT = 'To decide otherwise, undo that merge first.';
     END LOOP;
 END $$;
 
@@ -199,19 +206,19 @@ BEGIN
      WHERE verb = 'add' AND name = col AND is_number(type);
 END $$;
 
--- The change of a row may have removed the reason for which its work waited. The choices were read before the locks,
--- so a later change needs another run.
-CREATE PROCEDURE hold_refused_reviews() LANGUAGE plpgsql AS $$
-BEGIN
-    IF NOT EXISTS (TABLE merge_reviews) THEN
-        RETURN;
-    END IF;
-    IF has_locks() AND EXISTS (SELECT FROM find_stale_reviews()) THEN
-        RAISE 'a client has just changed a row of the report; nothing was changed'
-              USING ERRCODE = 'serialization_failure', HINT = 'Repeat this.';
-    END IF;
+-- The change of a row may have removed the reason for which its work waited.
+CREATE PROCEDURE hold_refused_reviews() LANGUAGE sql AS $$
     INSERT INTO merge_held
     SELECT g, 'its decision is not applied, because ' || problem, 'unconfirmed'
       FROM merge_refused_reviews, unnest(ids) AS u (id) JOIN merge_transactions USING (id)
-     WHERE NOT is_settled ON CONFLICT DO NOTHING;
+     WHERE NOT is_settled ON CONFLICT DO NOTHING
+$$;
+
+-- A choice may have skipped work, which no hold takes back. So a change since it was read needs another run.
+CREATE PROCEDURE require_unchanged_reviews() LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (TABLE merge_reviews) AND EXISTS (SELECT FROM find_stale_reviews()) THEN
+        RAISE 'a client has just changed a row of the report; nothing was changed'
+              USING ERRCODE = 'serialization_failure', HINT = 'Repeat this.';
+    END IF;
 END $$;

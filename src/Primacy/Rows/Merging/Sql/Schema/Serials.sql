@@ -106,3 +106,19 @@ CREATE PROCEDURE hold_reserved_keys() LANGUAGE sql AS $$
            'key-reserved', root
       FROM merge_supposed_serials WHERE step > 1 ON CONFLICT DO NOTHING;
 $$;
+
+-- A number that the application counts itself, such as that of an issue within its project, is never renumbered.
+CREATE PROCEDURE warn_of_unused_sequences() LANGUAGE plpgsql AS $$
+DECLARE
+    unused record;
+BEGIN
+    FOR unused IN SELECT DISTINCT place, root, col FROM merge_decisions JOIN merge_tables USING (root)
+                   WHERE verb = 'sequence' AND parent IS NOT NULL AND NOT is_pattern
+                     AND root NOT IN (SELECT root FROM merge_troubles)
+                     AND (root, col) NOT IN (SELECT root, col FROM merge_serials) LOOP
+        RAISE WARNING '%: this line has no effect, because % cannot get new keys from that sequence',
+              unused.place, name_of(unused.root, unused.col)
+              USING HINT = 'The column must be unique, by itself or with foreign keys, and the owner of its table '
+                           'must be allowed to use the sequence.';
+    END LOOP;
+END $$;

@@ -61,6 +61,18 @@ CREATE PROCEDURE hold_troubles() LANGUAGE sql AS $$
       JOIN merge_tables AS t ON own = ANY (ancestors) JOIN merge_unreadable AS u ON u.root = root_of(far);
 $$;
 
+-- A table can fail after its rows were folded, as when its lock is not granted. Its net changes are not folded again.
+CREATE PROCEDURE hold_late_troubles() LANGUAGE plpgsql AS $$
+DECLARE
+    failed text;
+BEGIN
+    FOR failed IN SELECT staged FROM merge_tables JOIN merge_troubles USING (root) LOOP
+        EXECUTE format('UPDATE %I SET "#is_held" = true WHERE NOT "#is_held"', failed);
+    END LOOP;
+    CALL hold_troubles();
+    PERFORM blame_steps(NULL);
+END $$;
+
 CREATE FUNCTION advise(state text) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN state = '42501' THEN '; review the functions of its constraints and indexes, which run with '
                                           'limited privileges, and repeat with ' || spell_option('trust_functions', '1')

@@ -1,0 +1,75 @@
+-- Follows the keys that clients have drawn between the decisions and the locks.
+--
+-- A sequence was at 100, so a lost row was to get 101. Clients have since drawn up to 103, so it gets 104. They may
+-- also have taken the own key of another lost row, which then needs a new one, too.
+
+-- The keys that this run gives out, unlike those of twins and earlier runs.
+CREATE TEMP VIEW merge_given_keys AS
+SELECT * FROM merge_keys WHERE g IS NOT NULL AND g NOT IN (SELECT g FROM merge_held WHERE state <> 'held');
+
+-- Lets the staged rows follow only these changes of keys, because they have followed all others already.
+CREATE PROCEDURE follow_only(moves merge_keys[]) LANGUAGE plpgsql AS $$
+DECLARE
+    all_keys merge_keys[] := ARRAY(SELECT k FROM merge_keys AS k);
+BEGIN
+    DELETE FROM merge_keys;
+    INSERT INTO merge_keys SELECT * FROM unnest(moves);
+    CALL follow_keys();
+    DELETE FROM merge_keys;
+    INSERT INTO merge_keys SELECT * FROM unnest(all_keys);
+END $$;
+
+-- Moves the new keys past the present values of their sequences. Returns whether any has moved.
+CREATE FUNCTION shift_keys() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+    moves merge_keys[];
+BEGIN
+    WITH given AS MATERIALIZED (
+        SELECT k.*, seq FROM merge_given_keys AS k
+          JOIN (SELECT DISTINCT root, col, seq FROM merge_serials) AS s USING (root, col)),
+    shifts AS MATERIALIZED (
+        SELECT seq, present, CASE WHEN (present - base) * step > 0 THEN present - base ELSE 0 END AS shift
+          FROM merge_counters AS c, read_last_value(seq, step) AS present, LATERAL (
+               SELECT coalesce(CASE WHEN step > 0 THEN min(new) ELSE max(new) END - step::numeric, after)
+                 FROM given WHERE given.seq = c.seq) AS b (base)),
+    counters AS (
+        UPDATE merge_counters AS c SET before = present, after = after + shift FROM shifts WHERE shifts.seq = c.seq),
+    keys AS (
+        UPDATE merge_keys AS k SET new = k.new + shift FROM given JOIN shifts USING (seq)
+         WHERE (k.root, k.col, k.old, k.g) = (given.root, given.col, given.old, given.g) AND shift <> 0)
+    SELECT array_agg((root, col, new, new + shift, g)::merge_keys) INTO moves
+      FROM given JOIN shifts USING (seq) WHERE shift <> 0;
+    IF moves IS NOT NULL THEN
+        CALL follow_only(moves);
+    END IF;
+    RETURN moves IS NOT NULL;
+END $$;
+
+-- Returns whether a client has taken the key of a row that was to keep it.
+CREATE FUNCTION renumber_again() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+    former merge_keys[] := ARRAY(SELECT k FROM merge_keys AS k);
+    fresh merge_keys[];
+BEGIN
+    PERFORM renumber(s) FROM merge_serials AS s WHERE root NOT IN (SELECT root FROM merge_troubles);
+    CALL hold_reserved_keys();
+    fresh := ARRAY(SELECT k FROM merge_keys AS k EXCEPT SELECT one FROM unnest(former) AS one);
+    IF fresh = '{}' THEN
+        RETURN false;
+    END IF;
+    INSERT INTO merge_new_keys SELECT root, col, old::text, 'renumbered' FROM unnest(fresh);
+    CALL judge_mentions();
+    CALL follow_only(fresh);
+    CALL hold_mentions_of_changed_keys();
+    CALL list_passing_mentions();
+    RETURN true;
+END $$;
+
+CREATE PROCEDURE follow_sequences() LANGUAGE plpgsql AS $$
+DECLARE
+    is_shifted bool := shift_keys();
+BEGIN
+    IF renumber_again() OR is_shifted THEN
+        CALL check_all_rows();
+    END IF;
+END $$;
