@@ -52,12 +52,14 @@ internal sealed partial record DecisionLine(string Text, string? Database, bool 
         : PairChoice().IsMatch(text) ? PairChoice().Replace(text, "wait")
         : null;
 
-    /// <summary>Returns the answer in a choice from a report if it says what a column is; otherwise null.</summary>
+    /// <summary>Returns the answer in a choice from a report if it says what a column is; otherwise null.
+    /// One about the rows that a proposal has left open must not cover those of tomorrow.</summary>
     public static string? ToSchemaAnswer(string text) =>
         text.StartsWith("review answer ", StringComparison.Ordinal)
         && text.Split('\'') is [_, var facts, ..]
         && (string?)JsonNode.Parse(facts)?["line"] is { } line
         && line.Split(' ')[0] is "reference" or "plain" or "add" or "sequence"
+        && !line.EndsWith(" otherwise", StringComparison.Ordinal)
             ? line
             : null;
 

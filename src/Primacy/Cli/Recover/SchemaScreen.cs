@@ -50,7 +50,11 @@ internal sealed partial class SchemaScreen(MergeQuestion[] open)
         return [.. chosen.Values.OfType<MergeChoice>().Select(one => one.Line).Distinct()];
     }
 
-    static MergeChoice? Confirm(MergeQuestion question) => question.Choices.FirstOrDefault(one => one.Number == 1);
+    /// <summary>An answer that would change every number in a text needs the full question, with its preview.</summary>
+    static MergeChoice? Confirm(MergeQuestion question) =>
+        question.Choices.FirstOrDefault(one =>
+            one.Number == 1 && !one.Label.StartsWith("Yes, every", StringComparison.Ordinal)
+        );
 
     static MergeChoice? Deny(MergeQuestion question) =>
         question.Choices.FirstOrDefault(one => one.Label.StartsWith("No", StringComparison.Ordinal));

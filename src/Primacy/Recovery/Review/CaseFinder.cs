@@ -99,7 +99,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var (schema, draft) = (question.Schema!, OfQuestion(question));
         var isSum = question.Subject.StartsWith("conflict ", StringComparison.Ordinal);
         var choices = draft.Choices.Select(choice =>
-            choice.Verb is "answer"
+            choice.Verb is "answer" && !choice.Result.EndsWith(" otherwise", StringComparison.Ordinal)
                 ? choice with
                 {
                     Result = $"This is kept for later losses, too: {choice.Facts!["line"]}",
@@ -167,7 +167,12 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
     CaseDraft OfQuestion(MergeQuestion question)
     {
         long[] ids = [.. work.Asked[question.Subject]];
-        var table = TableOf(ids[0]);
+        var column = NameColumn(question.Schema?.Column ?? "");
+        var table =
+            work.ListRows(ids)
+                .Select(row => row.Table)
+                .FirstOrDefault(name => column.StartsWith($"{NameColumn(name)}.", StringComparison.Ordinal))
+            ?? TableOf(ids[0]);
         var answers = question.Choices.Select(choice => new ChoiceDraft(
             "answer",
             choice.Label,

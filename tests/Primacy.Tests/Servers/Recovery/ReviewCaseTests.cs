@@ -46,6 +46,21 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
         ["busy"] = Counters,
         ["undone"] = Counters,
         ["locked"] = Counters,
+        ["numbered"] = (
+            """
+            CREATE TABLE project (id int PRIMARY KEY, issues int); INSERT INTO project VALUES (70, 0), (80, 0);
+            CREATE TABLE issue (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), home int, number int, title text,
+                                UNIQUE (home, number));
+            CREATE TABLE reply (issue uuid REFERENCES issue, body text)
+            """,
+            $"{Issue(70, "crash")} | INSERT INTO reply SELECT id, 'me too' FROM issue | {Count(80)}",
+            $"{Issue(70, "typo")} | {Count(70)} | {Count(80)} | {Count(80)}"
+        ),
+        ["asked"] = (
+            $"{Shop.Item1}; {Stock}; CREATE TABLE mail (about int, pages int)",
+            $"{Order("lost")} | INSERT INTO mail VALUES (1, 1) | {Take(3)}",
+            $"{Order("kept")} | {Take(10)}"
+        ),
         ["mixed"] = ($"{Stock}; {Shop.Item1}", $"{Sale} | {Take(4)}", $"{Sale} | {Take(10)}"),
         ["rest"] = (
             $"{Stock}; {Shop.Item1}",
@@ -87,6 +102,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     readonly TemporaryDirectory _home = new();
     string _database = "";
     IReadOnlyList<ReviewCase> _cases = [];
+    IReadOnlyList<ReviewCase> _columns = [];
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -316,7 +332,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     {
         await ReportAsync("others");
         Assert.Contains(new("who", null, "ann", "bob", true, false), Find("ann").Rows[0].Cells);
-        var reference = Find("1").Choices[0].Lines[0];
+        var reference = Assert.Single(_columns).Choices[0].Lines[0];
         await RunAsync("UPDATE seat SET place = 71");
         Expect(await DecideAsync(Choose("ann", "skip")), 3, Changed, "No rows were changed");
         await RunAsync("UPDATE seat SET place = 70");
@@ -332,8 +348,40 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
         );
     }
 
+    [Fact]
+    public async Task OneReport_ShowsTheSumAndTheClashBehindIt_AndItsAnswerIsKept()
+    {
+        await ReportAsync("numbered");
+        string[] lines = [.. Assert.Single(_columns).Choices[0].Lines, Choose("crash", "skip-all")];
+
+        Expect(await DecideAsync(lines), 0, "1 transaction is back");
+
+        Assert.Equal("(70,2) (80,3)", await ListAsync("TABLE project"));
+        Assert.Equal("(typo)", await ListAsync("SELECT title FROM issue UNION ALL SELECT body FROM reply"));
+        var answers = await Operator.RecoverAsync([.. Lab.ListRecoverOptions(_database), "--answers"]);
+        Expect(answers, 0, "add public.project.issues");
+        Assert.Contains("1 decision has no effect", (await DecideAsync(lines)).Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Terminal_AsksAboutAllColumnsOnOneScreen()
+    {
+        _database = "asked";
+
+        var run = await Operator.RecoverAsync(Lab.ListRecoverOptions(_database), "decide", "4y", "1-2y 3n", "y");
+
+        Expect(run, 0, "1) Is stock.n a count or sum? Holds back 4", "2) Is mail.about a reference to orders?");
+        Assert.Equal("(lost,1)", await ListAsync("SELECT title, pages FROM mail JOIN orders ON id = about"));
+        Assert.Equal("(71,87) (72,87) (73,87) (74,87)", await ListAsync(Stocks));
+    }
+
     static string Order(params string[] titles) =>
         string.Join(" | ", titles.Select(title => $"INSERT INTO orders (title) VALUES ('{title}')"));
+
+    static string Count(int project) => $"UPDATE project SET issues = issues + 1 WHERE id = {project}";
+
+    static string Issue(int project, string title) =>
+        $"{Count(project)}; INSERT INTO issue (home, number, title) VALUES ({project}, 1, '{title}')";
 
     static string Take(int n) =>
         string.Join(
@@ -350,7 +398,10 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
             result = await DryRunAsync([.. result.Proposals.SelectMany(one => one.Lines)]);
         Assert.True(result.Error is null, result.Error);
         MergeRecorder.AssertCasesCoverAll(result);
-        _cases = result.Cases;
+        (_cases, _columns) = (
+            [.. result.Cases.Where(one => one.Column is null)],
+            [.. result.Cases.Where(one => one.Column is not null)]
+        );
 
         Task<MergeResult> DryRunAsync(string[] proposals) =>
             runner.DryRunAsync(

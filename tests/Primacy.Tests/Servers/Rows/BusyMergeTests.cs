@@ -79,6 +79,32 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         {
             Decisions = "kept stock.note",
         },
+        ["same_step"] = new(
+            $"{Stock}; CREATE TABLE payments (cents int)",
+            "UPDATE stock SET note = 'paid'; INSERT INTO payments VALUES (5)",
+            "UPDATE stock SET note = 'paid'; INSERT INTO payments VALUES (5)",
+            "stock(1,10,paid,a) payments(5)"
+        )
+        {
+            Decisions = "kept stock.note",
+            Held = 1,
+        },
+        ["greater"] = new(
+            Stock,
+            "UPDATE stock SET n = 15 | UPDATE stock SET n = 19, note = 'lost'",
+            "UPDATE stock SET n = 17, note = 'new'",
+            "stock(1,17,new,a)"
+        )
+        {
+            Decisions = "greatest stock.n",
+            Held = 1,
+        },
+        ["busy_child"] = new(
+            $"{Credit}, (2, 0); ALTER TABLE topups ADD id int PRIMARY KEY; INSERT INTO topups VALUES (1, 5, 7)",
+            "UPDATE topups SET owner = 2; DELETE FROM users WHERE id = 1",
+            "UPDATE topups SET cents = 6",
+            "users(2,0) topups(2,6,7)"
+        ),
         ["lost_wins"] = new(Stock, Take, "UPDATE stock SET n = 9", "stock(1,7,old,a)") { Decisions = "loser stock.n" },
         ["taken_value"] = new(
             Stock,

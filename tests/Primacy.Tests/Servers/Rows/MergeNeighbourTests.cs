@@ -317,7 +317,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     [Fact]
     public async Task Questions_NumberInAPath_ShowItBeforeAndAfter_AndHowManyFollow()
     {
-        var run = await RecoverAsync("paths", ["--dry-run"], "y", "s", "s");
+        var run = await RecoverAsync("paths", ["--dry-run"], "y", "", "s", "s");
 
         Expect(run, 3, "(1 more question)", "orders/1/a.pdf becomes", "orders/2/a.pdf");
     }

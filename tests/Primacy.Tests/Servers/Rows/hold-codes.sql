@@ -203,6 +203,7 @@ INSERT INTO bean VALUES (nextval('hibernate_sequence') + 1)
 -- fork
 CREATE TYPE mood AS ENUM ('good', 'bad');
 CREATE TABLE schema_migrations (name text);
+CREATE TABLE kysely_migration (name text);
 CREATE TABLE dropped (line text);
 CREATE TABLE narrowed (line text);
 CREATE TABLE required (line text);
@@ -222,6 +223,8 @@ ALTER TABLE failing ADD CHECK (1 / divisor > 0);
 CREATE VIEW roles AS SELECT role FROM person; INSERT INTO log VALUES ('migrated')
 -- lost migration
 INSERT INTO schema_migrations VALUES ('roles')
+-- lost migration
+INSERT INTO kysely_migration VALUES ('roles')
 -- lost no-table
 INSERT INTO dropped VALUES ('lost')
 -- lost no-column

@@ -156,8 +156,9 @@ END $$;
 CREATE PROCEDURE validate_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL require_unchanged_reviews();
-    CALL follow_clients();
+    -- A value of a client must not follow a key, so the keys come first.
     CALL follow_sequences();
+    CALL follow_clients();
     CALL check_keys();
 END $$;
 

@@ -49,7 +49,7 @@ function isSettledBy(one, choices) {
 
 /** @param {Case} one */
 function isSettled(one) {
-    return isSettledBy(one, settling);
+    return isSettledBy(one, settling.filter(([other]) => other !== one));
 }
 
 /** @param {Case} one */
@@ -118,9 +118,13 @@ function askAboutGroup(group, done) {
             done();
         };
         const results = new Set(offering.map(one => one.choices.find(choice => choice.code === code).result));
+        const skipped = new Set(offering.flatMap(one => one.choices.find(choice => choice.code === code).settles));
+        const result = code === "skip-all"
+            ? `This skips ${count(skipped.size, "transaction")} in all.`
+            : results.size === 1 && [...results];
         return button("option", decide,
             element("b", label),
-            element("small", `${count(offering.length, "case")}. `, results.size === 1 && [...results]));
+            element("small", `${count(offering.length, "case")}. `, result));
     });
     const sharedNotes = group[0].notes.filter(note => group.every(one => one.notes.includes(note)));
     showDialog(

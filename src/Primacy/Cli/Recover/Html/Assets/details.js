@@ -19,7 +19,7 @@ function titleOfRow(row) {
 function drawBadge(item) {
     if (!isCase(item)) return element(`span.badge.${item.fate}`, fates[item.fate].label);
     const choice = chosen.get(item);
-    if (choice) return element("span.badge.decided", choice.label);
+    if (choice && !isSettled(item)) return element("span.badge.decided", choice.label);
     return isSettled(item) ? element("span.badge.decided", "Settled") : element("span.badge.open", "Open");
 }
 
@@ -124,7 +124,7 @@ function drawCase(one, open, decide) {
     return [
         element("p", element("b", kindOf(one)), gistOf(one) && " \u00b7 ", marked(gistOf(one))),
         element("p", one.question),
-        !chosen.has(one) && isSettled(one) && element("p.notice", "Your choice in another case settles this one."),
+        isSettled(one) && element("p.notice", "Your choice in another case skips this work, or decides its column."),
         one.notes.length > 0 && element("ul.more", one.notes.map(note => element("li", note))),
         options.length > 0
             ? element("div.options", options)
@@ -135,14 +135,21 @@ function drawCase(one, open, decide) {
     ];
 }
 
-/** Says what a choice does to the other cases, and to the work that waits for it. @param {Case} one @param {Choice} choice */
+/**
+ * Says what a choice does to the other cases, and to the work that waits for it.
+ * @param {Case} one
+ * @param {Choice} choice
+ */
 function describeConsequence(one, choice) {
     const settled = cases.filter(other => other !== one && isSettledBy(other, [[one, choice]])).length;
     const others = settled > 0 ? ` That settles ${count(settled, "other case")}.` : "";
     if (choice.code.startsWith("skip")) return others;
     const own = new Set(one.own.flatMap(transaction => transaction.cases));
-    const open = [...own].filter(other => other !== one && !isDecided(other) && !isSettledBy(other, [[one, choice]]));
-    const later = one.dependents.length > 0 ? ` That frees up to ${count(one.dependents.length, "later transaction")}.` : "";
+    const open = [...own]
+        .filter(other => other !== one && !other.column)
+        .filter(other => !isDecided(other) && !isSettledBy(other, [[one, choice]]));
+    const freed = one.dependents.length;
+    const later = freed > 0 ? ` That frees up to ${count(freed, "later transaction")}.` : "";
     const waits = open.length > 0 && choice.code !== "same" && one.kind !== "schema";
     return others + (waits ? ` It still waits for ${count(open.length, "other case")}.` : later);
 }

@@ -7,7 +7,8 @@ const blankRank = 4;
 const technical = /^([tf]|true|false|null)$|^[\da-f-]{16,}$|^\\x|^[[{]|^[a-z]:\d+:|^---\n|^\$\w+\$/i;
 
 /** The names of columns with telling texts, the best first. A name only orders what is shown. */
-const tellingNames = [/title|subject|summary|headline/i, /e?mail|login|name/i, /content|body|text|note|comment|descr/i];
+const tellingNames = [/title|subject|summary|^name$/i, /mail|login|name/i, /content|body|text|note|comment|descr/i];
+const person = /user|author|poster|owner|customer|creator/i;
 
 /** @type {Map<string, Map<string, number>>} How often each value occurs in each column of the report. */
 const frequencies = new Map();
@@ -47,7 +48,7 @@ function textsOf(table, values = {}) {
             const counts = frequencies.get(`${table}.${column}`);
             const isCommon = counts?.get(text) > 3 && counts.size < 4;
             const named = tellingNames.findIndex(name => name.test(column) && !/type|class|^lower/i.test(column));
-            const rank = (named < 0 ? tellingNames.length : named) + (isCommon ? 4 : 0) - (text.includes("@") ? 0.5 : 0);
+            const rank = (named < 0 ? tellingNames.length : named) + (isCommon ? 4 : 0) - Number(text.includes("@"));
             return { text: text.replace(/\s+/g, " ").replace(/^(.{80}).+/su, "$1\u2026"), rank };
         })
         .sort((a, b) => a.rank - b.rank);
@@ -84,7 +85,9 @@ function gistOf(item) {
     const [rows, title] = [lostRowsOf(item).slice(0, 20), titleOf(item)];
     const parents = new Map(rows.flatMap(row => row.parents).reverse().map(parent => [nameOfParent(parent), parent]));
     const references = rows.flatMap(row => row.parents)
-        .filter(parent => parents.get(nameOfParent(parent)) === parent && ![undefined, title].includes(nameOfParent(parent)))
+        .filter(parent => parents.get(nameOfParent(parent)) === parent)
+        .filter(parent => ![undefined, title].includes(nameOfParent(parent)))
+        .sort((a, b) => Number(person.test(b.column)) - Number(person.test(a.column)))
         .map(parent => `${parent.column.replace(/(?<=.)_?id$/i, "")}: ${nameOfParent(parent)}`);
     const own = rows.slice(0, 1).flatMap(row => textsOf(row.table, { ...row.context, ...(row.after ?? row.before) }));
     const texts = own.map(one => one.text).filter(text => text !== title);

@@ -75,6 +75,11 @@ END $$;
 -- Of a row with steps, only those wait that set a disputed column. A row that was written for the first time since
 -- the fork is disputed as a whole, unless a real change explains that write (Conflicts.sql).
 CREATE PROCEDURE hold_late_rows(t merge_tables, changed int[], present int[]) LANGUAGE sql AS $$
+    -- Despite a rule, the same step may be a sign of repeated work, which only the next run can judge (Repeats.sql).
+    UPDATE merge_late_cells AS x SET rule = NULL FROM columns_of(t) AS c
+     WHERE (x.staged, x.col) = (c.staged, c.name) AND rule IN ('kept', 'loser') AND NOT is_removed
+       AND (result IS NOT DISTINCT FROM x.present OR hint IN ('status', 'event'))
+       AND (r, col) NOT IN (SELECT coalesce(net, r), col FROM merge_conflicts);
     INSERT INTO merge_held
     SELECT DISTINCT g, format('a client changed its row of %s during this run; repeat it', t.name),
            'row-changed', t.root
@@ -131,6 +136,7 @@ BEGIN
     EXECUTE format('SELECT ARRAY(SELECT "#row" FROM %I WHERE "#change" = ''n'')', t.staged) INTO present;
     PERFORM set_current_table(t.rel);
     PERFORM list_late_cells(c) FROM columns_of(t) AS c;
+    INSERT INTO merge_former_places SELECT r, rel, place FROM merge_places WHERE r = ANY (present);
     EXECUTE format('DELETE FROM %I WHERE "#change" = ''k'' AND "#row" = ANY ($1)', t.staged) USING present;
     EXECUTE format($query$
         WITH moved AS (UPDATE %1$I SET "#change" = 'k', "#differs" = true WHERE "#change" = 'n' RETURNING *)

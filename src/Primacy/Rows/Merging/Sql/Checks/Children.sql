@@ -4,6 +4,9 @@
 -- search, the merge locks the parents for a moment, and notes the xmax that this leaves. If a parent still has it under
 -- the locks, the result of the search still holds.
 
+-- The places at which the search has seen rows that clients have updated since (ChangedRows.sql).
+CREATE TEMP TABLE merge_former_places (r int, rel oid, place tid);
+
 -- Returns the places of the rows of a table whose key is removed, if a foreign key may refer to that.
 CREATE FUNCTION removed_parents(t merge_tables) RETURNS tid[] LANGUAGE plpgsql AS $$
 DECLARE
@@ -57,7 +60,9 @@ BEGIN
                || format(' AS a JOIN (SELECT t.tableoid AS rel, t.ctid AS place, %s FROM %s AS t) AS b ON %s',
                          list('%I AS "#%s"', f.child_columns), whole(f.child), matches(f.conpfeqop, f.collations))
            ) AS answer, CAST(answer AS text[]) AS field
-     WHERE NOT EXISTS (SELECT FROM merge_places WHERE (rel, place) = (field[2]::oid, field[3]::tid));
+     WHERE NOT EXISTS (SELECT FROM merge_places WHERE (rel, place) = (field[2]::oid, field[3]::tid))
+       AND NOT EXISTS (SELECT FROM merge_former_places AS p JOIN merge_places AS now ON now.r = p.r
+                        WHERE (p.rel, p.place) = (field[2]::oid, field[3]::tid));
 END $$;
 
 CREATE FUNCTION hold_used_parents(t merge_tables) RETURNS void LANGUAGE sql AS $$

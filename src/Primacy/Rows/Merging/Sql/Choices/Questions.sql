@@ -92,8 +92,10 @@ CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAG
     SELECT ARRAY(SELECT c FROM merge_candidates AS c
                   WHERE slot = s.slot AND (score > 0 OR (parent, parent_col) IN (
                             SELECT parent, parent_col FROM merge_matches WHERE slot = s.slot))
-                  ORDER BY impossible <> '{}', score > 1 DESC, fits DESC, matches = 0, score DESC, close DESC,
-                           matches DESC, parent = s.root, parent LIMIT 5)
+                  ORDER BY impossible <> '{}', score > 1 DESC, fits DESC,
+                           -- Of user and issue_user, poster_id rather means the first.
+                           CASE WHEN score = 1 AND fits THEN length(parent::text) END,
+                           matches = 0, score DESC, close DESC, matches DESC, parent = s.root, parent LIMIT 5)
 $$;
 
 -- An answer about a whole column would also overrule the references that the data shows in its other slots.

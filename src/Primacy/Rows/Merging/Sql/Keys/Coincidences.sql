@@ -15,10 +15,10 @@ CREATE PROCEDURE find_group_spans() LANGUAGE sql AS $$
     ANALYZE merge_group_spans;
 $$;
 
--- The tables to which no name points. "is_open" means that the name is that of a key, but does not say of which
--- table, as object_id does. "is_shared" adds the names that could stand for anything, such as value or the i in i:41.
+-- The tables to which no name points. "is_shared" means that the name could stand for the key of any table, as do
+-- object_id, value, and the i in i:41.
 CREATE TEMP VIEW merge_unnamed AS
-SELECT c.*, rows, numbers, prefix, is_named_as_key AND NOT has_name AS is_open,
+SELECT c.*, rows, numbers, prefix,
        (is_named_as_key OR is_generic(stem) OR prefix ~ '^"?\w\W+$') IS TRUE AND NOT has_name AS is_shared
   FROM merge_slots AS s JOIN merge_candidates AS c USING (slot),
        LATERAL (SELECT EXISTS (SELECT FROM merge_possible WHERE slot = s.slot AND score > 0)) AS n (has_name)
@@ -29,7 +29,7 @@ CREATE PROCEDURE rule_out_later_keys() LANGUAGE sql AS $$
     SELECT slot, r, value, parent, parent_col FROM merge_matches AS m
       JOIN merge_unnamed USING (slot, parent, parent_col)
       JOIN merge_group_spans AS own ON own.g = m.g LEFT JOIN merge_group_spans AS key ON key.g = parent_group
-     WHERE state = 'new' AND NOT is_open AND value ~ '^[0-9]+$'
+     WHERE state = 'new' AND NOT is_shared AND value ~ '^[0-9]+$'
      GROUP BY 1, 2, 3, 4, 5 HAVING bool_and((own.last < key.first) IS TRUE);
     ANALYZE merge_unrelated;
 $$;

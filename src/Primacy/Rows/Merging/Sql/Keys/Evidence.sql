@@ -192,11 +192,12 @@ $$;
 
 CREATE PROCEDURE collect_evidence() LANGUAGE sql AS $$
     CALL find_candidates();
-    CALL find_bounds();
     SELECT take_sample(c) FROM (
         SELECT DISTINCT ON (root, name) c FROM merge_columns AS c
          WHERE (root, name) IN (SELECT root, col FROM merge_mentions
                                  WHERE value ~ '^[0-9]+$' OR prefix IS NOT NULL)) AS mentioning;
+    -- A client may insert a parent and its child meanwhile, so the bounds must not be older than the sample.
+    CALL find_bounds();
     ANALYZE merge_samples, merge_traits, merge_bounds, merge_slots, merge_candidates;
     UPDATE merge_slots AS s
        SET (rows, numbers) = (SELECT count(*), array_agg(DISTINCT number) FROM merge_samples WHERE slot = s.slot);

@@ -41,6 +41,9 @@ DECLARE
         list('AND ROW(a.%1$I)::text = ROW(n.%1$I)::text', s.rest, ' '),
         (SELECT string_agg(format(' AND a.%1$I = n.%1$I', name), '') FROM columns_of(t)
           WHERE name = ANY (s.rest) AND is_required AND NOT is_opaque AND form IS NOT NULL));
+    -- Under the locks, the rows have followed their keys already (MovedKeys.sql).
+    followed int8[] := ARRAY(SELECT new FROM merge_keys AS k
+                              WHERE (k.root, k.col) = (s.root, s.col) AND (SELECT has_locks()));
     last numeric;
     taken int8[];
     old_ids int8[];
@@ -57,6 +60,7 @@ BEGIN
     taken := ask_owner(s.root, format(
         'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::numeric '
         'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
+        'AND n.%1$I NOT IN (SELECT unnest(%10$L::int8[])) '
         'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) %8$s) '
         'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I AND '
         'o."#1" NOT IN (SELECT unnest(%9$L::int8[])))',
@@ -66,7 +70,7 @@ BEGIN
         'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false'),
         -- The loser has removed these rows under their former keys.
         ARRAY(SELECT new FROM merge_keys AS k
-               WHERE (k.root, k.col) = (s.root, s.col) AND (g IS NULL OR g IN (TABLE merge_done)))));
+               WHERE (k.root, k.col) = (s.root, s.col) AND (g IS NULL OR g IN (TABLE merge_done))), followed));
     count := cardinality(taken) / 2;
     IF count > 0 AND may_be_shared(s) THEN
         old_ids := find_old_ids(s, taken[1:count], taken[count + 1:]);
@@ -77,8 +81,7 @@ BEGIN
            SELECT old, min(g) AS g, row_number() OVER (ORDER BY old)::numeric AS n
              FROM unnest(taken[1:count], taken[count + 1:]) AS u (old, g)
             WHERE NOT EXISTS (SELECT FROM merge_keys AS k WHERE (k.root, k.col, k.old) = (s.root, s.col, u.old))
-              AND old NOT IN (SELECT unnest(old_ids) UNION ALL
-                              SELECT k.new FROM merge_given_keys AS k WHERE (k.root, k.col) = (s.root, s.col))
+              AND old NOT IN (SELECT unnest(old_ids))
             GROUP BY old) AS q
      WHERE seq = s.seq AND after + n * step BETWEEN low AND high;
     GET DIAGNOSTICS count = ROW_COUNT;

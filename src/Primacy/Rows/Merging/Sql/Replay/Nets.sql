@@ -52,6 +52,9 @@ CREATE FUNCTION folded_value(c merge_columns) RETURNS text LANGUAGE sql AS $$
                   c.name, c.staged,
                   CASE WHEN rule_of(c) = 'add' THEN format('CASE WHEN %1$s <> %2$s THEN (%1$s)::%3$s ELSE %4$s END',
                                                            total, exact_number(c, last), c.staged_type, last)
+                       WHEN rule_of(c) = 'greatest' AND c.staged IN (SELECT staged FROM merge_late_cells)
+                       THEN format('greatest(%s, CASE WHEN f.net IN (SELECT net FROM merge_conflicts WHERE col = %2$L) '
+                                   'THEN a.%2$I END)', last, c.name)
                        WHEN c.is_touched AND EXISTS (
                                 SELECT FROM merge_conflicts WHERE (staged, col) = (c.staged, c.name) AND is_time)
                        THEN format('greatest(%s, CASE WHEN f.net IN (SELECT r FROM merge_conflicts WHERE col = %2$L) '
