@@ -57,8 +57,11 @@ internal sealed class DatabaseMerge(
         var questions = new QuestionDialog(call);
         while (await questions.AskSchemaAsync(Result.Questions) is [_, ..] answers)
         {
-            if (answers.Count(_decisions.Add) > 0)
-                _evidence = null;
+            foreach (var answer in answers)
+            {
+                if (_decisions.Add(answer))
+                    _evidence = null;
+            }
             await DryRunAsync();
             if (!Result.HasInvalidDecision)
                 continue;

@@ -102,7 +102,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             choice.Verb is "answer" && !choice.Result.EndsWith(" otherwise", StringComparison.Ordinal)
                 ? choice with
                 {
-                    Result = $"This is kept for later losses, too: {choice.Facts!["line"]}",
+                    Result = $"This is kept for later losses, too, as: {choice.Facts!["line"]}.",
                 }
                 : choice
         );

@@ -12,7 +12,7 @@ internal sealed class SkipChoices(WaitingWork work)
         var alone = new ChoiceDraft(
             "skip",
             "Skip this work",
-            "None of these lost transactions is applied. Work that depends on them keeps waiting."
+            "None of these lost transactions is applied. Work that needs their rows keeps waiting."
         )
         {
             Settles = Name(ids),

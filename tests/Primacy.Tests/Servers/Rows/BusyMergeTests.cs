@@ -190,6 +190,21 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         Assert.Equal("20", await Lab.RunAsync(Kept, Database, "SELECT count(*) FROM topups WHERE cents = 5"));
     }
 
+    [Fact]
+    public async Task Merge_WhileAClientKeepsDrawingTheSameKeys_HoldsNothingBack()
+    {
+        const string Database = "drawn";
+        const string Linking = "SELECT count(*) FROM items JOIN orders ON id = sale WHERE who = 'ann'";
+        await using var client = await Lab.Servers.ConnectAsync(Kept, Database);
+
+        var merge = Lab.MergeAsync(Database, Lab.Decide(Database, Linked));
+        while (!merge.IsCompleted)
+            await WalEvidenceLab.RunAsync(client, Order("bob"));
+
+        Assert.Contains("20 carried, 0 held back", await merge, StringComparison.Ordinal);
+        Assert.Equal("20", await Lab.RunAsync(Kept, Database, Linking));
+    }
+
     static string Order(string who) => $"INSERT INTO orders (who) VALUES ('{who}')";
 
     static string TopUp(int cents) =>
@@ -236,6 +251,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         {
             var databases = Cases.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept));
             databases["hot"] = (Credit, string.Join(" | ", Enumerable.Repeat(TopUp(5), 20)), TopUp(1));
+            databases["drawn"] = (Orders, string.Join(" | ", Enumerable.Repeat(Ann, 20)), Order("bob"));
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
             await Lab.SplitDatabasesAsync(databases);
             await Lab.ExportAsync();

@@ -167,7 +167,7 @@ BEGIN
         PERFORM check_rows(t) FROM merge_folded_tables;
         -- In a table that only gets inserts, no hold can make a key clash.
         PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
-          WHERE is_first OR (t).modifications <> '{}';
+          WHERE (is_first OR (t).modifications <> '{}') AND NOT awaits_keys(t, i.columns);
         is_first := false;
         PERFORM check_freed_keys(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
           WHERE (t).has_steps;

@@ -7,6 +7,14 @@
 CREATE TEMP VIEW merge_given_keys AS
 SELECT * FROM merge_keys WHERE g IS NOT NULL AND g NOT IN (SELECT g FROM merge_held WHERE state <> 'held');
 
+-- Checks whether an index can be judged only under the locks: clients are drawing keys, and it has one, or a reference.
+CREATE FUNCTION awaits_keys(t merge_tables, index_columns name[]) RETURNS bool LANGUAGE sql AS $$
+    SELECT NOT has_locks() AND current_setting('transaction_isolation') = 'read committed'
+       AND EXISTS (SELECT FROM merge_counters WHERE pg_sequence_last_value(seq) <> before)
+       AND EXISTS (SELECT FROM columns_of(t) AS c WHERE name = ANY (index_columns)
+                      AND (role IN ('key', 'reference') AND is_number(type) OR is_decided(c, 'reference')))
+$$;
+
 -- Lets the staged rows follow only these changes of keys, because they have followed all others already.
 CREATE PROCEDURE follow_only(moves merge_keys[]) LANGUAGE plpgsql AS $$
 DECLARE
