@@ -199,13 +199,7 @@ internal static class RecoverOptions
         Exclude(Auto, Undo, Prune, Answers, Forget);
         Exclude(Answers, DryRun);
         Exclude(Forget, DryRun, Decisions);
-        if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
-            result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
-        if (
-            result.GetResult(RestoreCommand)?.Tokens is [var command]
-            && !Recovery.RestoreCommand.HasPlaceholders(command.Value)
-        )
-            result.AddError("--restore-command requires %f for the name of a file, and %p for the path to copy it to");
+        ValidateValues(result);
         var format = result.GetResult(SharedOptions.OutputWithCsv)?.Tokens is [var given] ? given.Value : null;
         if (format is "csv" or "draft" or "html" && (!needsRows || (Has(Yes) && !Has(DryRun))))
             result.AddError($"--output {format} only writes a list, so use it with --dry-run");
@@ -223,6 +217,17 @@ internal static class RecoverOptions
             foreach (var other in others.Where(other => Has(option) && Has(other)))
                 result.AddError($"{option.Name} cannot be combined with {other.Name}");
         }
+    }
+
+    static void ValidateValues(CommandResult result)
+    {
+        if (result.GetResult(Skip)?.Tokens is [{ Value: not "" and var skip }] && TransactionChoice.Parse(skip) is null)
+            result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
+        if (
+            result.GetResult(RestoreCommand)?.Tokens is [var command]
+            && !Recovery.RestoreCommand.HasPlaceholders(command.Value)
+        )
+            result.AddError("--restore-command requires %f for the name of a file, and %p for the path to copy it to");
     }
 
     public static MergeOptions ReadMergeOptions(CommandCall call) =>

@@ -62,7 +62,7 @@ public sealed class LossStorageTests : IDisposable
             Open(Mirror(_first));
         Directory.Delete(_files["losses"], recursive: true);
 
-        var later = new FakeTimeProvider(DateTimeOffset.UtcNow.AddYears(1));
+        var later = new FakeTimeProvider(TimeProvider.System.GetUtcNow().AddYears(1));
         var restored = new MirroredLossStore(_second, _files.Path, later, NullLogger<MirroredLossStore>.Instance);
 
         Assert.Equal(LossEnding.Accepted, Assert.Single(restored.LoadLosses()).Loss!.Outcome?.Kind);
