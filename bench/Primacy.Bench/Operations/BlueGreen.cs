@@ -1,7 +1,7 @@
 namespace Primacy.Bench.Operations;
 
 /// <summary>
-/// A second database moves to a new server by logical replication, as in docs/guides/planned-work.md.
+/// A second database moves to a new server by logical replication, as in docs/server.md.
 /// </summary>
 internal static class BlueGreen
 {

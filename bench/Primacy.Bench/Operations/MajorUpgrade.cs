@@ -3,7 +3,7 @@ using Primacy.Peers.Stacks;
 namespace Primacy.Bench.Operations;
 
 /// <summary>
-/// pg_upgrade into a new data directory, as in docs/guides/planned-work.md. The standbys are cloned again.
+/// pg_upgrade into a new data directory, as in docs/server.md. The standbys are cloned again.
 /// </summary>
 internal static class MajorUpgrade
 {

@@ -3,7 +3,7 @@ using Primacy.Peers.Stacks;
 namespace Primacy.Bench.Operations;
 
 /// <summary>
-/// The short steps of a DBA's work, as docs/guides/planned-work.md and docs/guides/protection.md describe them.
+/// The short steps of a DBA's work, as docs/server.md describes them.
 /// </summary>
 internal static class PlannedWork
 {

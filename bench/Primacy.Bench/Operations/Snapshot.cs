@@ -3,7 +3,7 @@ using Primacy.Peers.Stacks;
 namespace Primacy.Bench.Operations;
 
 /// <summary>
-/// The return of the primary to a snapshot, as in docs/guides/planned-work.md. All later commits come back.
+/// The return of the primary to a snapshot, as in docs/server.md. All later commits come back.
 /// </summary>
 internal static class Snapshot
 {

@@ -41,7 +41,7 @@ internal static partial class Manual
     static readonly FrozenDictionary<string, string> s_moved = new Dictionary<string, string>
     {
         ["branches"] = "design/rows#the-wal-that-a-repair-saves",
-        ["compatibility"] = "guides/upgrade",
+        ["compatibility"] = "reference/releases#data-of-earlier-releases",
         ["configuration"] = "reference/settings",
         ["design/access"] = "guides/access",
         ["design/connections"] = "design/detection#probing",
@@ -57,7 +57,13 @@ internal static partial class Manual
         ["design/wal"] = "design/decoding#damage-and-holes",
         ["design/web"] = "guides/access",
         ["fences"] = "design/fences#how-a-primary-is-stopped",
+        ["guides/by-hand"] = "reference/recover#recover-by-hand",
+        ["guides/lost-commits"] = "reference/recover#lost-commits",
+        ["guides/migrations"] = "reference/recover#migrations",
+        ["guides/planned-work"] = "server",
         ["guides/prometheus"] = "prometheus",
+        ["guides/protection"] = "server",
+        ["guides/review"] = "merge#write-the-report",
         ["kubernetes-install"] = "guides/kubernetes#install",
         ["metrics"] = "reference/metrics",
         ["migration"] = "guides/exporter",
@@ -91,7 +97,7 @@ internal static partial class Manual
         var name = address.EndsWith(".md", StringComparison.Ordinal) ? address[..^3] : address;
         var verdict = name.StartsWith("verdicts/", StringComparison.Ordinal) ? VerdictCodes.FromSlug(name[9..]) : null;
         return verdict is { } code ? SectionOf(code)
-            : s_moved.TryGetValue(name, out var page) ? Root + page
+            : (s_moved.GetValueOrDefault(name) ?? s_moved.GetValueOrDefault($"guides/{name}")) is { } page ? Root + page
             : FindFile($"guides/{name}") is { } guide ? AddressOf(guide)
             : null;
     }

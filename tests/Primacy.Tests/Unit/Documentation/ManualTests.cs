@@ -87,6 +87,8 @@ public sealed partial class ManualTests
     [InlineData("design/probing", "/docs/design/detection#probing")]
     [InlineData("design/wal", "/docs/design/decoding#damage-and-holes")]
     [InlineData("design/web", "/docs/guides/access")]
+    [InlineData("guides/review", "/docs/merge#write-the-report")]
+    [InlineData("guides/planned-work.md", "/docs/server")]
     [InlineData("receivers", "/docs/reference/receivers")]
     [InlineData("branches.md", "/docs/design/rows#the-wal-that-a-repair-saves")]
     [InlineData("fences", "/docs/design/fences#how-a-primary-is-stopped")]

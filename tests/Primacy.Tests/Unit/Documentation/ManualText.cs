@@ -47,10 +47,11 @@ static partial class ManualText
     /// <summary>Returns all commands of Primacy in code, split into arguments as a shell does.</summary>
     public static IEnumerable<string[]> Commands(string page) =>
         from command in Command().Matches(Pages[page]).Concat(InlineCommand().Matches(Pages[page]))
-        let text = command.Groups["arguments"].Value.Split([" #", " > "], StringSplitOptions.None)[0]
+        let text = command.Groups["arguments"].Value
         where !text.StartsWith("COMMAND", StringComparison.Ordinal)
         select Argument()
             .Matches(text)
+            .TakeWhile(argument => argument.Value is not (['#', ..] or ">"))
             .Select(argument => argument.Groups["quoted"] is { Success: true } quoted ? quoted.Value : argument.Value)
             .ToArray();
 
