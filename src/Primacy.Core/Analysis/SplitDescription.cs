@@ -74,8 +74,7 @@ internal static class SplitDescription
         var loss = side.NothingLost ? ": no client work so far" : "";
         return new(
             side.Instance,
-            $"{side.Instance} has committed {HumanReadable.ClientCommits(clients)} since the fork{last}, among "
-                + $"{side.Commits} {(side.Commits == 1 ? "transaction" : "transactions")} in all{loss}."
+            $"{side.Instance} has committed {HumanReadable.ClientCommits(clients)} since the fork{last}{loss}."
         );
     }
 
@@ -106,8 +105,8 @@ internal static class SplitSideDescription
 {
     extension(SplitSide side)
     {
-        /// <summary>"1.0 KiB of WAL past the fork, 2 client transactions among 3, 3 clients".</summary>
-        public string Harm => $"{side.Written}, {side.Committed}{HumanReadable.Clients(side.Clients)}{side.Loss}";
+        /// <summary>"1.0 KiB of WAL past the fork, 2 client transactions, 3 clients connected".</summary>
+        public string Harm => $"{side.Written}, {side.Committed}{side.Connected}{side.Loss}";
 
         /// <summary>The amount of WAL after the fork.</summary>
         public string Written =>
@@ -120,10 +119,13 @@ internal static class SplitSideDescription
                 { Bytes: { } bytes } => $"at least {HumanReadable.Bytes(bytes)} of WAL past the fork",
             };
 
+        /// <summary>The other transactions are maintenance, whose number says nothing about the damage.</summary>
         string Committed =>
-            side is { ClientCommits: { } clients, Commits: { } all }
-                ? $"{HumanReadable.ClientCommits(clients)}{(all == clients ? "" : $" among {all}")}, "
+            side is { ClientCommits: { } clients, Commits: not null }
+                ? $"{HumanReadable.ClientCommits(clients)}, "
                 : "";
+
+        string Connected => $"{(side.Clients is 0 ? "no client" : HumanReadable.Clients(side.Clients))} connected";
 
         /// <summary>This must not read as advice, because an idle new primary may be the one to keep.</summary>
         string Loss => side.NothingLost ? "; no client work so far" : "";

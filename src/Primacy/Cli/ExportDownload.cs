@@ -6,7 +6,7 @@ using Primacy.Rows.Exporting;
 
 namespace Primacy.Cli;
 
-/// <summary>Fetches the saved rows and WAL of a cluster from a service.</summary>
+/// <summary>Fetches the saved copies of a cluster from a service.</summary>
 internal static class ExportDownload
 {
     /// <summary>The service exports the rows of a current split before it answers.</summary>

@@ -25,10 +25,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
 
     static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Make the changes without asking." };
     static readonly Option<bool> DryRun = new("--dry-run") { Description = "Only show the changes." };
-    static readonly Option<bool> Purge = new("--purge")
-    {
-        Description = "Also delete saved WAL and rows of lost commits.",
-    };
+    static readonly Option<bool> Purge = new("--purge") { Description = "Also delete saved copies of lost commits." };
 
     static readonly Option<bool> WithGuard = new("--guard")
     {

@@ -208,8 +208,13 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Commands("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
             return false;
         }
-        var result = checklist.LacksHook ? "Only the hook on the members is missing." : "Nothing is missing.";
-        _screen.Commands($"{result} Start the service{(_isRepeated ? ", unless it runs" : "")}:", [start]);
+        if (checklist.LacksHook)
+            _screen.Commands(
+                "Only the hook is missing. Install Primacy on each member, and run there:",
+                ["primacy hooks install"]
+            );
+        var next = checklist.LacksHook ? "Then start the service here" : "Nothing is missing. Start the service";
+        _screen.Commands($"{next}{(_isRepeated ? ", unless it runs" : "")}:", [start]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
             _screen.Sentences($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return true;

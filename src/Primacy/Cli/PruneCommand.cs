@@ -44,7 +44,7 @@ internal static class PruneCommand
         """;
 
     public static Command Create(CliServices services) =>
-        new CliCommand("prune", "Delete saved WAL and rows that are no longer needed.", Examples)
+        new CliCommand("prune", "Delete saved copies that are no longer needed.", Examples)
         {
             Arguments = { Cluster },
             Options = { Force, OlderThan, Data, DryRun, ServiceConnection.Options, SharedOptions.Output },

@@ -95,11 +95,11 @@ public sealed class SplitsTests
     }
 
     [Theory]
-    [InlineData(null, false, false, "an unknown amount of WAL of its own, 2 clients")]
-    [InlineData(0UL, true, true, "no WAL past the fork, 2 clients; no client work so far")]
-    [InlineData(0UL, false, false, "an unknown amount of WAL past the fork, 2 clients")]
-    [InlineData(1024UL, true, false, "1.0 KiB of WAL past the fork, 2 clients")]
-    [InlineData(1024UL, false, false, "at least 1.0 KiB of WAL past the fork, 2 clients")]
+    [InlineData(null, false, false, "an unknown amount of WAL of its own, 2 clients connected")]
+    [InlineData(0UL, true, true, "no WAL past the fork, 2 clients connected; no client work so far")]
+    [InlineData(0UL, false, false, "an unknown amount of WAL past the fork, 2 clients connected")]
+    [InlineData(1024UL, true, false, "1.0 KiB of WAL past the fork, 2 clients connected")]
+    [InlineData(1024UL, false, false, "at least 1.0 KiB of WAL past the fork, 2 clients connected")]
     public void Side_description_shows_amount_and_clients(ulong? bytes, bool isExact, bool isNothing, string words) =>
         Assert.Equal(
             words,

@@ -125,7 +125,7 @@ public sealed class PlannerTests
         Assert.Equal(
             [
                 "YOU DECIDE WHICH DATA IS LOST: the evidence does not prove that a can be discarded.",
-                "a has 256 bytes of WAL past the fork, 2 client transactions, 2 clients. None of this is on b.",
+                "a has 256 bytes of WAL past the fork, 2 client transactions, 2 clients connected. None of this is on b.",
                 "It is recorded before any server is stopped, but not restored automatically.",
             ],
             chosen.Loss
@@ -144,7 +144,7 @@ public sealed class PlannerTests
     [Fact]
     public void Data_loss_according_to_the_evidence_is_not_highlighted() =>
         Assert.Equal(
-            "a has 256 bytes of WAL past the fork, 1 client transaction, 2 clients. None of this is on b.",
+            "a has 256 bytes of WAL past the fork, 1 client transaction, 2 clients connected. None of this is on b.",
             Plan(Written(1, 0x100), Records, Pod).Loss[0]
         );
 

@@ -30,7 +30,7 @@ internal sealed record SplitOptions
 }
 
 /// <summary>
-/// The saved WAL and rows of all clusters, within one budget. What a repair keeps counts towards it, but is never
+/// The saved copies of all clusters, within one budget. What a repair keeps counts towards it, but is never
 /// refused. What may be the only copy of rows is deleted last.
 /// </summary>
 /// <param name="stateDirectory">The state directory, which also contains the journal.</param>
@@ -344,7 +344,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     {
         var (used, free) = (MeasureCounted() + bytes, MeasureFree(stateDirectory) - bytes);
         if (!BudgetPolicy.Fits(used, options.BytesMax, priority))
-            return $"Saved data in {Path.GetDirectoryName(Root)} is limited to {options.BytesMax >> 20} MiB. "
+            return $"Saved copies in {Path.GetDirectoryName(Root)} are limited to {options.BytesMax >> 20} MiB. "
                 + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
         return free < Math.Max(used, DecodingBytesMin)
             ? $"The rest of the disk of {Root} is reserved for the journal and for repairs."

@@ -41,13 +41,13 @@ internal sealed class SavedData(
         {
             var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
             if (limit > 0 && taken > limit - taken)
-                return $"Saved rows and WAL take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. "
+                return $"Saved copies take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. "
                     + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
             var used = store.MeasureAll();
             var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
             return used <= free
                 ? null
-                : $"Saved rows and WAL take {used >> 20} MiB in {stateDirectory}, and {free >> 20} MiB are left. "
+                : $"Saved copies take {used >> 20} MiB in {stateDirectory}, and {free >> 20} MiB are left. "
                     + "Run 'primacy prune', or enlarge the volume.";
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)

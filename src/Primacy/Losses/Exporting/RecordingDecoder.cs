@@ -151,7 +151,7 @@ internal sealed class RecordingDecoder
         if (_manifest.State is BranchManifest.Complete)
             return source;
         var missing =
-            $"If {instance} committed more after the end of its recording, this copy lacks that. {_manifest.Why}";
+            $"If {instance} committed more after the end of its saved WAL, this copy lacks that. {_manifest.Why}";
         return source with
         {
             CutOff = new(GapKind.UnknownEnd, instance.Name, missing),

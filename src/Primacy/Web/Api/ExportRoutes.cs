@@ -11,7 +11,7 @@ using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
 
-/// <summary>The download of saved rows and WAL, and the result of their merge.</summary>
+/// <summary>The download of saved copies, and the result of their merge.</summary>
 internal sealed partial class ExportRoutes(
     ClusterLookup clusters,
     SavedData saved,
@@ -29,7 +29,7 @@ internal sealed partial class ExportRoutes(
             "POST",
             "/api/v1/clusters/{name}/export",
             "downloadExport",
-            "Download the saved rows and WAL of a cluster, and the rows of a current split, as a tar archive."
+            "Download the saved copies of a cluster, and the rows of a current split, as a tar archive."
         )
         {
             ContentType = ContentType,
@@ -64,7 +64,7 @@ internal sealed partial class ExportRoutes(
             throw new RequestException(404, $"{cluster} has no loss '{loss}'. /api/v1/losses lists the open ones.");
         try
         {
-            log.Write(snapshot, new("repair.export", "Download of the saved rows and WAL."), actor: actor);
+            log.Write(snapshot, new("repair.export", "Download of the saved copies."), actor: actor);
         }
         // Fetching the rows is the way to free a full disk.
         catch (JournalException fault)
@@ -128,7 +128,7 @@ internal sealed partial class ExportRoutes(
 
     [LoggerMessage(
         Level = LogLevel.Warning,
-        Message = "{Cluster}: {Actor} downloads the saved rows and WAL. The audit log cannot be written: {Reason}"
+        Message = "{Cluster}: {Actor} downloads the saved copies. The audit log cannot be written: {Reason}"
     )]
     partial void LogUnaudited(string cluster, string actor, string reason);
 }

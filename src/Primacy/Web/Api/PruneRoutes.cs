@@ -19,7 +19,7 @@ internal sealed class PruneRoutes(
 {
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new ApiOperation("POST", "/api/v1/prune", "prune", "Delete saved WAL and rows that are no longer needed.")
+        new ApiOperation("POST", "/api/v1/prune", "prune", "Delete saved copies that are no longer needed.")
             .Requires(Permission.Approve)
             .Fails(404, 409)
             .Returns((PruneRoutes routes, ApiRequest request, PruneBody body) => routes.Prune(body, request.Actor)),
@@ -33,7 +33,7 @@ internal sealed class PruneRoutes(
             throw new RequestException(422, $"'olderThanSeconds' must be an age, got {body.OlderThanSeconds}.");
         string[] entries = [.. body.Cluster is null ? store.AllEntries : ListEntries(body.Cluster)];
         if (body.Cluster is { } name && entries is [] && lookup.FindCluster(name) is null)
-            throw new RequestException(404, $"'{name}' is not a cluster, and has no saved data.");
+            throw new RequestException(404, $"'{name}' is not a cluster, and has no saved copies.");
         if (body is { Force: true, Cluster: { } cluster } && !IsSettled(cluster))
             throw new RequestException(
                 409,

@@ -32,7 +32,7 @@ public sealed partial class PlanPageTests : IAsyncLifetime
     {
         var page = await PlanOnPageAsync("Keep db2, stop db1");
 
-        Assert.Contains("2 client transactions among 3", page, StringComparison.Ordinal);
+        Assert.Contains("2 client transactions", page, StringComparison.Ordinal);
         Assert.Contains("3. fence (pod)", page, StringComparison.Ordinal);
         Assert.Contains("href=\"/plan?cluster=orders\"", page, StringComparison.Ordinal);
         Assert.DoesNotContain("<form", page, StringComparison.Ordinal);

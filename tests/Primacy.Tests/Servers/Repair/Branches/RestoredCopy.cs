@@ -11,7 +11,7 @@ using Xunit;
 
 namespace Primacy.Tests.Repair.Branches;
 
-/// <summary>A backup from before the fork that replays a recorded branch: see docs/guides/upgrade.md.</summary>
+/// <summary>A backup from before the fork that replays a recorded branch: see docs/reference/releases.md.</summary>
 internal sealed class RestoredCopy : IAsyncDisposable
 {
     const string Programs = "/usr/lib/postgresql/15/bin";
