@@ -82,6 +82,12 @@ internal sealed partial class SummaryOutput(CommandCall call)
         var causes = GroupByCause(result.HeldBack).OrderByDescending(one => one.Transactions.Count).ToArray();
         var pairs = result.Questions.Where(one => one.Table is not null).Select(one => (one.Table!, one.Transactions));
         var tables = ListLargest(pairs, (name, count) => $"{name} {count}");
+        // Pairs that only an earlier run has found are not listed by table.
+        var earlier = result
+            .Questions.Where(one => one is { IsAboutPairs: true, Table: null })
+            .Sum(one => one.Transactions);
+        if (tables is not "" && earlier > 0)
+            tables += $", and {earlier} from an earlier run";
         foreach (var (reason, transactions) in causes.Take(CausesShown))
             WriteCount(
                 transactions.Count,

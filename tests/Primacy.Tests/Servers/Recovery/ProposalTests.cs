@@ -20,6 +20,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         ["screen"] = Combine("sales", "vote", "instalment", "words"),
         ["declined"] = Combine("sales", "vote", "count"),
         ["tomorrow"] = Combine("instalment"),
+        ["edited"] = Combine("instalment"),
         ["changed"] = Combine("sales"),
         ["rest"] = Combine("one_delivery"),
         ["corrected"] = Combine("one_lost_correction"),
@@ -119,6 +120,20 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(await RecoverAsync("reopened", [], "y"), 0, "3 transactions are skipped");
 
         Expect(await RecoverAsync("reopened", ["--skip", "none"], "1", "done", "y"), 3, "3 transactions are held back");
+    }
+
+    [Fact]
+    public async Task WaitingPairs_AreAllCounted_WhenOneNewerRowHasChanged()
+    {
+        const string Database = "edited";
+        Expect(await RecoverAsync(Database, ["--yes", "--auto"]), 3, "3 transactions are back");
+        await Lab.RunAsync(Kept, Database, ["UPDATE c_instalment SET note = 'corrected' WHERE parent = 5001"]);
+
+        Expect(
+            await RecoverAsync(Database, ["--yes", "--auto"]),
+            3,
+            "entered again: c_instalment 2, and 1 from an earlier run"
+        );
     }
 
     [Fact]
