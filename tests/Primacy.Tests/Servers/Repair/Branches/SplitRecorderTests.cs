@@ -136,7 +136,7 @@ public sealed class SplitRecorderTests : IDisposable
             log: log
         );
         await Eventually.Holds(
-            () => log.All.Count(line => line.Contains("is limited to 20 MiB", StringComparison.Ordinal)) == 2,
+            () => log.All.Count(line => line.Contains("are limited to 20 MiB", StringComparison.Ordinal)) == 2,
             "neither side has space"
         );
 
