@@ -37,7 +37,8 @@ internal static class FailoverObstacles
                 $"{paused.Manager} is paused, and would promote no standby.",
                 PlatformAdvice.Resume(view.Platform)
             );
-        foreach (var member in view.Members.Where(one => view.IsRepmgrdStopped(one.Id)))
+        // A server that was promoted soon after its start may never learn that its repmgrd runs. Only standbys vote.
+        foreach (var member in view.Standbys.Where(one => view.IsRepmgrdStopped(one.Id)))
             yield return new(
                 ManagerStopped,
                 member.Id,

@@ -209,6 +209,7 @@ public sealed class FailoverReadinessTests
     [InlineData(0, 0, "", "NotReady no-candidate")]
     [InlineData(1, 1, "paused", "AtRisk b 0 manager-paused")]
     [InlineData(1, 1, "stopped", "AtRisk b 0 manager-stopped")]
+    [InlineData(1, 1, "stopped on the primary", "Ready b 0")]
     [InlineData(2, 1, "synchronous", "Ready c 0")]
     [InlineData(1, 1, "strict", "AtRisk c 0 commits-would-wait")]
     [InlineData(1, 1, "lag", "AtRisk b 256 standby-behind")]
@@ -217,10 +218,10 @@ public sealed class FailoverReadinessTests
         var report = new ManagerReport
         {
             Manager = "Patroni",
-            Source = "a",
+            Source = mode is "stopped" ? "c" : "a",
             At = default,
             IsPaused = mode is "paused",
-            IsStopped = mode is "stopped",
+            IsStopped = mode is "stopped" or "stopped on the primary",
             Rules = mode is "synchronous" or "strict"
                 ? new(mode is "strict" ? 1 : 0, true)
                 : new(null, LagBytesMax: 255),

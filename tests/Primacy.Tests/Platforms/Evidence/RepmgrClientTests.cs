@@ -75,17 +75,17 @@ public sealed class RepmgrClientTests : IClassFixture<RepmgrFixture>
     [Fact]
     public async Task Report_RepmgrdHasEnded_IsStopped()
     {
-        var primary = await GrantedAsync();
-        await Eventually.Holds(async () => !(await ReadReportAsync(primary)).IsStopped, "repmgrd runs");
+        var standby = (await GrantedAsync() % 3) + 1;
+        await Eventually.Holds(async () => !(await ReadReportAsync(standby)).IsStopped, "repmgrd runs");
         // A crashed repmgrd leaves the ID of a process that does not exist, as one above the limit of Linux.
-        await _cluster.ExecuteAsync(primary, MovePid('+'), Cancellation);
+        await _cluster.ExecuteAsync(standby, MovePid('+'), Cancellation);
         try
         {
-            Assert.True(await ReadReportAsync(primary) is { Error: null, IsStopped: true });
+            Assert.True(await ReadReportAsync(standby) is { Error: null, IsStopped: true });
         }
         finally
         {
-            await _cluster.ExecuteAsync(primary, MovePid('-'), Cancellation);
+            await _cluster.ExecuteAsync(standby, MovePid('-'), Cancellation);
         }
 
         static string MovePid(char sign) =>
