@@ -20,6 +20,7 @@ sealed class ReleaseSample(string release)
         "9a9e75f",
         "d6a9583",
         "ca17c49",
+        "c93709e",
     ];
 
     public static TheoryData<string> All => [.. Releases];

@@ -165,6 +165,7 @@ public sealed partial class UpgradeTests
             : item.TryGetProperty("id", out _) ? ["id"]
             : item.TryGetProperty("key", out _) ? ["key"]
             : item.TryGetProperty("mark", out _) ? ["at", "kind", "mark"]
+            : item.TryGetProperty("name", out _) && item.TryGetProperty("text", out _) ? ["name"]
             : [];
         return current
             .EnumerateArray()
