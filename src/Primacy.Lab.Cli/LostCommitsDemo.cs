@@ -121,7 +121,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         var end = await Lab.QueryScalarAsync<string>(Primary, "SELECT pg_current_wal_lsn()::text", demo.Cancellation);
         var sql = $"SELECT min(state) FROM pg_stat_replication WHERE write_lsn >= '{end}'";
         await demo.UntilAsync(stop => Lab.QueryScalarAsync<string>(Primary, sql, stop), _ => true, "a recording");
-        Output.WriteEvent("record", "blue", "Primacy records the WAL that the standbys lack.");
+        Output.WriteEvent("save", "blue", "Primacy saves the WAL that the standbys lack.");
     }
 
     async Task CatchUpAsync()
@@ -141,17 +141,9 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         var end = await Lab.QueryScalarAsync<string>(Primary, "SELECT pg_current_wal_lsn()::text", demo.Cancellation);
         var sql = $"SELECT 'level' WHERE pg_last_wal_replay_lsn() >= '{end}'";
         await demo.UntilAsync(stop => Lab.QueryScalarAsync<string>(Promoted, sql, stop), _ => true, "replication");
-        await DetachAsync(Standby);
-        await DetachAsync(Promoted);
+        await Lab.DetachAsync(Standby, demo.Cancellation);
+        await Lab.DetachAsync(Promoted, demo.Cancellation);
         Output.WriteEvent("lag", "yellow", "The standbys fall behind. Replication is asynchronous, so commits go on.");
-    }
-
-    /// <summary>A standby receives WAL until it has acted on its changed configuration.</summary>
-    async Task DetachAsync(int standby)
-    {
-        const string Sql = "SELECT 'detached' WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
-        await Lab.DetachAsync(standby, demo.Cancellation);
-        await demo.UntilAsync(stop => Lab.QueryScalarAsync<string>(standby, Sql, stop), _ => true, "no replication");
     }
 
     /// <summary>Saves the rows where the hook does, so that the service fetches them after the rejoin.</summary>
@@ -159,7 +151,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
     {
         if (await LabRejoinCommand.FindDenialAsync(Lab, DemoService.Executable, demo.Cancellation) is { } denial)
         {
-            Output.WriteEvent("hook", "yellow", $"{denial}, so only the recording has the orders.");
+            Output.WriteEvent("hook", "yellow", $"{denial}, so only the service's saved copy has the orders.");
             return;
         }
         var (account, primary) = (ServerAccount.Choose(), Lab.Instances[Promoted - 1]);

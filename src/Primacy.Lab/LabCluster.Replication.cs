@@ -152,6 +152,18 @@ internal sealed partial class LabCluster
     {
         ServerConfiguration.ClearUpstream(Answering(number).Instance, _account);
         await ExecuteAsync(number, "SELECT pg_reload_conf()", cancellationToken);
+        // A standby receives WAL until it has acted on its changed configuration.
+        const string Sql = "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
+        var isDetached = await Polling.UntilAsync(
+            async () => await QueryScalarAsync<bool>(number, Sql, cancellationToken),
+            StreamingTimeout,
+            _time,
+            cancellationToken
+        );
+        if (!isDetached)
+            throw new LabException(
+                $"{ServerOf(number).Instance.Name} still receives WAL after {StreamingTimeout.TotalSeconds:0} s."
+            );
     }
 
     /// <summary>

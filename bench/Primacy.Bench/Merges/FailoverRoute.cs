@@ -64,10 +64,8 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IDisposable
 
     public async Task StopReplicationAsync()
     {
-        const string IsDetached = "SELECT NOT EXISTS (SELECT FROM pg_stat_wal_receiver)";
         await MergeRound.CatchUpAsync(lab);
         await lab.DetachAsync(New, CancellationToken.None);
-        await MergeRound.UntilAsync("the standby lags", async () => await lab.QueryScalarAsync<bool>(New, IsDetached));
     }
 
     /// <summary>

@@ -107,7 +107,6 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
     {
         await Host.WaitForReplayAsync(number, Primary);
         await lab.DetachAsync(number, Cancellation);
-        await UntilAsync(number, "SELECT count(*) = 0 FROM pg_stat_wal_receiver");
     }
 
     public async Task<Lsn> ReadEndAsync() =>

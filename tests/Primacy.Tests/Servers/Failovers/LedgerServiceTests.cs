@@ -61,10 +61,6 @@ public sealed class LedgerServiceTests
         await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
         await servers.CatchUpAsync(2, 3);
         await servers.Lab.DetachAsync(3, Cancellation);
-        await Eventually.Holds(
-            async () => await servers.QueryAsync(3, "SELECT count(*)::text FROM pg_stat_wal_receiver") is "0",
-            "node-3 receives no WAL"
-        );
         await MergeAsync("node-1", 2);
         await service.NotifiedAsync("The merge has brought back 1 transaction");
         var segment = await servers.QueryAsync(2, "SELECT pg_walfile_name(pg_switch_wal())");

@@ -60,12 +60,10 @@ public sealed class SilentLeaderTests(ControlPlaneFixture kube, ServiceLab fixtu
     /// <summary>The old primary is cloned, so that no member has the commits.</summary>
     async Task LoseCommitsAsync(ReplicaProcesses replicas)
     {
-        const string IsDetached = "SELECT count(*) = 0 FROM pg_stat_wal_receiver";
         var lab = fixture.Lab;
         await fixture.CaughtUpAsync(2);
         await lab.StopAsync(3, Cancellation);
         await lab.DetachAsync(2, Cancellation);
-        await LabPolling.UntilAsync(() => lab.QueryScalarAsync<bool>(2, IsDetached, Cancellation));
         await lab.ExecuteAsync(1, "INSERT INTO orders SELECT generate_series(1, 20)", Cancellation);
         var segment = await lab.QueryScalarAsync<string>(1, "SELECT pg_walfile_name(pg_switch_wal())", Cancellation);
         await Eventually.Holds(
