@@ -9,6 +9,7 @@ namespace Primacy.DataDirectory;
 internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, RepmgrNode.Row own, RepmgrNode.Row[] all)
 {
     const string Remedy = "Once the standby runs, run 'repmgr standby register --force' and 'repmgr standby follow'.";
+    const string SlotSetting = "primary_slot_name";
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
@@ -108,7 +109,7 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
         report($"repmgr now lists {own.Name} as a standby of {upstream.Name}.");
         if (own.Slot is [_, ..] slot)
         {
-            settings["primary_slot_name"] = slot;
+            settings[SlotSetting] = slot;
             report($"The standby uses repmgr's replication slot. {DescribeSlot(slot)}");
         }
         var unused = others.Where(one => one == upstream || one.Upstream != own.Id).Select(one => one.Slot);
@@ -124,23 +125,30 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
         $"The slot {slot} keeps WAL on the primary. If this server will not run as its standby, run there: "
         + DropSlot(slot);
 
-    /// <summary>Drops the slot that this run has created, also after an interruption, and returns if it did.</summary>
-    public async Task<bool> DropCreatedSlotAsync(Action<string> report)
+    /// <summary>
+    /// Drops the slot that this run has created, also after an interruption, and removes it from the settings.
+    /// </summary>
+    public async Task DropCreatedSlotAsync(Dictionary<string, string> settings, Action<string> report)
     {
         if (_createdSlot is not { } slot)
-            return false;
+            return;
         try
         {
             await using var connection = await OpenAsync(login, CancellationToken.None);
             await connection.QueryAsync(DropSlot(slot));
             report($"The replication slot {slot} is dropped on the primary. The next rejoin creates it again.");
-            return true;
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
             report($"The replication slot is not dropped: {ConnectionErrors.Describe(fault)}. {DescribeSlot(slot)}");
-            return false;
+            return;
         }
+        // A standby that is started by hand would not stream from a missing slot.
+        if (StandbyConfiguration.IsStandby(local.DataDirectory))
+            StandbyConfiguration.Write(
+                local.DataDirectory,
+                new Dictionary<string, string>(settings) { [SlotSetting] = "" }
+            );
     }
 
     static string DropSlot(string slot) => $"SELECT pg_drop_replication_slot({SqlText.QuoteLiteral(slot)})";
