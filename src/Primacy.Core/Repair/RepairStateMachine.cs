@@ -8,7 +8,7 @@ namespace Primacy.Repair;
 /// Derives the next state of repairs and the effects to carry out from a poll, the instructions of operators and the
 /// results of earlier effects. It is pure, and the only origin of actions that no person has just asked for.
 /// </summary>
-internal sealed class RepairStateMachine
+internal sealed partial class RepairStateMachine
 {
     /// <summary>An export may fail for a passing reason, but each attempt is work for both servers.</summary>
     const int ExportAttemptsMax = 3;
@@ -186,80 +186,6 @@ internal sealed class RepairStateMachine
             Begin(hold with { Action = RepairAction.Tighten, Keep = keep });
         if (state.FenceSettings is not null)
             Begin(hold);
-    }
-
-    /// <summary>Leads pgpool to the open primary. Reports from before a move do not count.</summary>
-    void MoveRouters(Member member, ServerRepair server)
-    {
-        if (FindOpenPrimary() is not { } keep)
-            return;
-        var last = server.Last(RepairAction.MoveRouter) ?? server.LastFence;
-        var movedAt = last is { Status: EffectStatus.Done } ? last.EndedAt : DateTimeOffset.MinValue;
-        var reports = View.Evidence.ManagerReports.Where(report => report.At > movedAt);
-        var isFenced =
-            member.State is { Role: ServerRole.Primary, IsFenced: true } state && FenceRelease.IsOwned(state);
-        var reason = Context.Managers.InPods switch
-        {
-            // On hosts, the move is a step of the plan.
-            false when isFenced && !IsInPlan(member.Id) && IsUsedByRouter(server.Server) =>
-                $"pgpool still sends clients to {member.Id}.",
-            true
-                when isFenced
-                    && reports.Any(one => RouterCorrection.UsesFencedSide(View, one, member, keep.Instance)) =>
-                $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
-            true
-                when Context.Rules.FencesFirst
-                    && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
-                "pgpool has not reported the new primary.",
-            _ => null,
-        };
-        if (reason is not null)
-            Begin(new(RepairAction.MoveRouter, RouterAuthorityOver(member), server.Server, keep) { Reason = reason });
-    }
-
-    /// <summary>A person's plan includes pgpool, also after they have vetoed the automatic one.</summary>
-    RepairAuthority RouterAuthorityOver(Member member) =>
-        Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id
-            ? RepairAuthority.Approval
-            : AuthorityOver(member);
-
-    /// <summary>Replaces pods of pgpool that serve no client: under protect, and otherwise after a fence.</summary>
-    void ReplaceRouters()
-    {
-        var primary = RouterCorrection.FindClearPrimary(View);
-        var keep = primary is null ? null : RepairCaseFinder.Target(View, primary);
-        _routers = _routers.Next(View, Context.Pods, keep, _now);
-        var fenced = View.Primaries.FirstOrDefault(one => one.State!.IsFenced && FenceRelease.IsOwned(one.State));
-        if (keep is null || _routers.IsIdle || (fenced is null && !Context.Rules.FencesFirst))
-            return;
-        var authority = fenced is null ? RepairAuthority.Automation : RouterAuthorityOver(fenced);
-        var server = RepairCaseFinder.TargetOnAnyTimeline(View, primary!);
-        RepairEffect inspection = new(RepairAction.InspectRouter, authority, server, keep)
-        {
-            Pods = _routers.FindUninspected(_now),
-        };
-        if (_routers.FindDue(View, Context.Pods, _now).ToArray() is not [_, ..] due)
-        {
-            if (inspection.Pods.Count > 0)
-                Begin(inspection);
-            return;
-        }
-        var reason = string.Join(' ', due.Select(one => one.Reason));
-        // Only an incident has receivers.
-        if (_routers.NeedsPerson && _inputs.Incidents.Any(one => one.Phase is IncidentPhase.Firing))
-        {
-            var last = Find(server).Last(RepairAction.ReplaceRouter)?.Result;
-            _entries.Add(RepairMessages.RouterStaysDown(_routers.Count, reason, last));
-            _routers = _routers with { IsNotified = true };
-        }
-        Begin(
-            inspection with
-            {
-                Action = RepairAction.ReplaceRouter,
-                Pods = [.. due.Select(one => one.Pod)],
-                Reason = reason,
-            }
-        );
     }
 
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
@@ -481,21 +407,6 @@ internal sealed class RepairStateMachine
     static bool IsOverridden(ServerRepair server) =>
         server.Last(RepairAction.Hold) is { Status: EffectStatus.Overridden } hold
         && !(server.Last(RepairAction.Tighten)?.EndedAt >= hold.EndedAt);
-
-    /// <summary>
-    /// Checks for a pgpool on a host that names a server as its primary. A report from before the last move of the
-    /// router does not count.
-    /// </summary>
-    bool IsUsedByRouter(RepairTarget server)
-    {
-        if (Context.Managers.InPods)
-            return false;
-        Attempt?[] moves = [Find(server).LastFence, Find(server).Last(RepairAction.MoveRouter)];
-        var movedAt = moves.Max(one => one is { Status: EffectStatus.Done } ? one.EndedAt : DateTimeOffset.MinValue);
-        return View.Evidence.ManagerReports.Any(report =>
-            report.CanBeMoved && report.At > movedAt && View.IsNamedPrimary(report, server.Instance)
-        );
-    }
 
     /// <summary>No export catches up with a leak, so the last one has to do for stopping that server.</summary>
     Objection? FindMissingRows(Member member)
