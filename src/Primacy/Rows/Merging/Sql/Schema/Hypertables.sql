@@ -18,22 +18,20 @@ CREATE FUNCTION is_hypertable(t merge_tables) RETURNS bool LANGUAGE sql AS $$
                     WHERE inhparent = t.rel AND relname ~ '^_hyper_\d+_\d+_chunk$')
 $$;
 
--- The two sides may have given the number of a new hypertable to different tables.
-CREATE FUNCTION find_hypertable(number int) RETURNS regclass LANGUAGE plpgsql AS $$
+-- The two sides may have given the number of a new hypertable to different tables. So the name that the lost side gave
+-- it comes first. Only a hypertable from before the fork is looked up by its number.
+CREATE FUNCTION find_hypertable(wanted int) RETURNS regclass LANGUAGE plpgsql AS $$
 DECLARE
-    lost text := (SELECT staged FROM merge_tables WHERE name = '_timescaledb_catalog.hypertable');
-    named record;
+    lost merge_new_hypertables;
 BEGIN
     IF NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'timescaledb') THEN
         RETURN NULL;
     END IF;
-    EXECUTE concat('SELECT schema_name::text, table_name::text, false AS is_lost '
-                   'FROM _timescaledb_catalog.hypertable WHERE id = $1',
-                   ' UNION SELECT schema_name, table_name, true FROM ' || quote_ident(lost)
-                   || ' WHERE id = $1::text AND "#change" = ''i''', ' ORDER BY 3 DESC') INTO named USING number;
-    RETURN (SELECT rel FROM catalog_tables JOIN _timescaledb_catalog.hypertable
+    SELECT * INTO lost FROM merge_new_hypertables WHERE number = wanted;
+    RETURN (SELECT rel FROM catalog_tables JOIN _timescaledb_catalog.hypertable AS h
                 ON (schema, name) = (schema_name, table_name)
-             WHERE (schema, name) = (named.schema_name, named.table_name));
+             WHERE CASE WHEN lost.number IS NULL THEN h.id = wanted
+                        ELSE (schema::text, name::text) = (lost.schema, lost.name) END);
 END $$;
 
 CREATE PROCEDURE map_new_chunks() LANGUAGE plpgsql AS $$
@@ -63,8 +61,8 @@ BEGIN
     IF lost IS NULL THEN
         RETURN;
     END IF;
-    EXECUTE format('INSERT INTO merge_new_hypertables SELECT "#transaction", schema_name::text, table_name::text '
-                   'FROM %I WHERE "#change" = ''i''', lost);
+    EXECUTE format('INSERT INTO merge_new_hypertables SELECT "#transaction", id::int, schema_name::text, '
+                   'table_name::text FROM %I WHERE "#change" = ''i''', lost);
     DELETE FROM merge_generations WHERE (staged, ended_by) IN (
         SELECT staged, id FROM merge_new_hypertables JOIN catalog_tables USING (schema, name)
           JOIN merge_tables USING (rel));
@@ -127,7 +125,7 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
         ON change ~ '^(altered|dropped|renamed) column ' AND strpos(change, format(' of %s.%s ', schema, name)) > 0
      WHERE (transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied)
-       AND (transaction, schema::text, name::text) NOT IN (TABLE merge_new_hypertables);
+       AND (transaction, schema::text, name::text) NOT IN (SELECT id, schema, name FROM merge_new_hypertables);
     -- Nor does it show that its hypertable was emptied or replaced. Repeating that would remove the merged rows.
     SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" = %s OR %s',
                        staged, transaction, is_after(transaction)),

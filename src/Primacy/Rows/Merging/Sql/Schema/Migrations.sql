@@ -89,7 +89,7 @@ END $$;
 CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
 
 -- The tables that a lost transaction has made hypertables. It may have truncated them for that (Hypertables.sql).
-CREATE TEMP TABLE merge_new_hypertables (id int8, schema text, name text);
+CREATE TEMP TABLE merge_new_hypertables (id int8, number int, schema text, name text);
 
 -- The changes that nobody may repeat. An older script shows that only if all changes of definitions are skipped.
 CREATE TEMP VIEW merge_unwanted_changes AS
