@@ -52,16 +52,22 @@ internal sealed partial record DecisionLine(string Text, string? Database, bool 
         : PairChoice().IsMatch(text) ? PairChoice().Replace(text, "wait")
         : null;
 
-    /// <summary>Returns the answer in a choice from a report if it says what a column is; otherwise null.
-    /// One about the rows that a proposal has left open must not cover those of tomorrow.</summary>
+    /// <summary>Returns the answer in a choice from a report if it states what a column is; otherwise null.</summary>
     public static string? ToSchemaAnswer(string text) =>
         text.StartsWith("review answer ", StringComparison.Ordinal)
         && text.Split('\'') is [_, var facts, ..]
         && (string?)JsonNode.Parse(facts)?["line"] is { } line
-        && line.Split(' ')[0] is "reference" or "plain" or "add" or "sequence"
-        && !line.EndsWith(" otherwise", StringComparison.Ordinal)
+        && IsSchemaAnswer(line)
             ? line
             : null;
+
+    /// <summary>
+    /// Checks whether an answer states what a column is, and so holds for later losses. One that ends with "otherwise"
+    /// is about the rows that a proposal has left open today, and must not cover those of tomorrow.
+    /// </summary>
+    public static bool IsSchemaAnswer(string line) =>
+        line.Split(' ')[0] is "reference" or "plain" or "add" or "sequence"
+        && !line.EndsWith(" otherwise", StringComparison.Ordinal);
 
     public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
 

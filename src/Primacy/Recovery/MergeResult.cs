@@ -155,7 +155,12 @@ internal sealed record MergedTable(
     long NewKeys
 );
 
-internal sealed record HeldTransactions(string Reason, IReadOnlyList<long> Transactions);
+internal sealed record HeldTransactions(string Reason, IReadOnlyList<long> Transactions)
+{
+    /// <summary>True if they wait for an answer about pairs.</summary>
+    [JsonIgnore]
+    public bool ArePairs { get; init; }
+}
 
 /// <param name="Proposed">The rows in which a proposal decides a conflict.</param>
 /// <param name="Overwritten">The rows in which an answer replaces a newer value by the lost one.</param>
@@ -184,7 +189,10 @@ internal sealed record MergeQuestion(
     /// <summary>True if answers to earlier questions may make this one unnecessary.</summary>
     public bool Dependent { get; init; }
 
-    /// <summary>True if only an answer about pairs can do that.</summary>
+    /// <summary>
+    /// True if no other question of the merge's SQL can make this one unnecessary. The pairs are asked before all of
+    /// those, so a cause is still <see cref="Dependent"/> while a pair is open.
+    /// </summary>
     [JsonIgnore]
     public bool IsCause { get; init; }
 

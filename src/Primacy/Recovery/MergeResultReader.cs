@@ -29,8 +29,9 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             }
         );
         var held = await session.ListAsync(
-            "SELECT reason, transaction FROM merge_held_report ORDER BY committed",
-            row => (Reason: row[0], Id: Number(row[1]))
+            "SELECT reason, transaction, transaction IN (TABLE merge_open_pairs) FROM merge_held_report "
+                + "ORDER BY committed",
+            row => (Reason: row[0], Id: Number(row[1]), IsPair: row[2] is "t")
         );
         var wait = await session.ListAsync(
             "SELECT round(date_part('epoch', expected)::numeric, 1) FROM merge_wait",
@@ -48,8 +49,11 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             [
                 .. held.GroupBy(
                     one => one.Reason,
-                    one => one.Id,
-                    (reason, ids) => new HeldTransactions(reason, [.. ids])
+                    (reason, all) =>
+                        new HeldTransactions(reason, [.. all.Select(one => one.Id)])
+                        {
+                            ArePairs = all.Any(one => one.IsPair),
+                        }
                 ),
             ],
             Tables = await session.ListAsync(

@@ -32,8 +32,8 @@ internal sealed partial class SchemaScreen(MergeQuestion[] open)
     }
 
     /// <summary>
-    /// Returns the decisions of an answer such as "1y 2n 3-5y"; null if it is invalid. A column that is no sum gets
-    /// none, because it still has a conflict.
+    /// Returns the decisions of an answer such as "1y 2n 3-5y"; null if it is invalid. The answer that a column is
+    /// not a sum gives no decision, because its conflict remains.
     /// </summary>
     public string[]? Read(string answer)
     {

@@ -12,7 +12,6 @@ internal sealed partial class SummaryOutput(CommandCall call)
     const int CountWidth = 9;
     const int CauseWidth = 15;
     const int TablesShown = 3;
-    const string PairReason = "may have been entered again";
 
     readonly ConsoleOutput _screen = RecoverOptions.ScreenOf(call);
 
@@ -88,10 +87,10 @@ internal sealed partial class SummaryOutput(CommandCall call)
             .Sum(one => one.Transactions);
         if (tables is not "" && earlier > 0)
             tables += $", and {earlier} from an earlier run";
-        foreach (var (reason, transactions) in causes.Take(CausesShown))
+        foreach (var cause in causes.Take(CausesShown))
             WriteCount(
-                transactions.Count,
-                reason is PairReason && tables is not "" ? $"{reason}: {tables}" : Shorten(reason),
+                cause.Transactions.Count,
+                cause.ArePairs && tables is not "" ? $"{cause.Reason}: {tables}" : Shorten(cause.Reason),
                 CauseWidth
             );
         WriteCount(

@@ -99,10 +99,10 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var (schema, draft) = (question.Schema!, OfQuestion(question));
         var isSum = question.Subject.StartsWith("conflict ", StringComparison.Ordinal);
         var choices = draft.Choices.Select(choice =>
-            choice.Verb is "answer" && !choice.Result.EndsWith(" otherwise", StringComparison.Ordinal)
+            choice.Verb is "answer" && (string?)choice.Facts!["line"] is { } line && DecisionLine.IsSchemaAnswer(line)
                 ? choice with
                 {
-                    Result = $"This is kept for later losses, too, as: {choice.Facts!["line"]}.",
+                    Result = $"This is kept for later losses, too, as: {line}.",
                 }
                 : choice
         );

@@ -1,6 +1,7 @@
 -- Reads the operator's decisions from the file and the options.
 
 -- One row for each name in a decision. "kind" and "kind_value" are its condition. After "at", "prefix" is the fork.
+-- A rule that ends with "otherwise" has that word as its "kind_value", and no "kind". Undo logs store it in that form.
 -- "arguments" are the further words of "sum" and "later". The "origin" of a line is one of:
 --   file      a file or an option of this run
 --   kept      the kept answers

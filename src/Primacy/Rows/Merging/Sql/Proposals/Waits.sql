@@ -10,12 +10,16 @@ CREATE PROCEDURE hold_unconfirmed() LANGUAGE sql AS $$
      WHERE id IN (SELECT unnest(ids) FROM merge_waits) ON CONFLICT DO NOTHING
 $$;
 
+-- The transactions of pairs that no earlier reason holds back.
+CREATE TEMP VIEW merge_open_pairs AS
+SELECT id FROM merge_transactions JOIN merge_held USING (g)
+ WHERE code = 'unconfirmed' AND id IN (SELECT unnest(ids) FROM merge_waits);
+
 -- Lists them without those that the search has found again, with the lines of both answers.
 CREATE FUNCTION list_waits(found int8[])
 RETURNS TABLE (ids text, committed timestamptz, content text, same text, other text, twins text) LANGUAGE sql AS $$
     WITH waits AS MATERIALIZED (
-        SELECT * FROM merge_waits WHERE NOT ids && found AND ids && ARRAY(
-            SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE code = 'unconfirmed'))
+        SELECT * FROM merge_waits WHERE NOT ids && found AND ids && ARRAY(TABLE merge_open_pairs))
     SELECT array_to_string(ids, ' '), min(committed), string_agg(content, '; ' ORDER BY id),
            concat(for_transactions('same', ids), ' ' || quote_word(twins)), for_transactions('distinct', ids),
            CASE WHEN twins::jsonb ->> 'timeline' = current_timeline() THEN twins END
