@@ -64,7 +64,9 @@ internal sealed partial class RestoreCommand(string command, string directory)
             return false;
         }
         if (size == 0 || !result.IsSuccess)
-            throw new RecoveryException($"--restore-command has failed. {Describe(name, result)}");
+            throw new RecoveryException(
+                $"--restore-command has failed. Remove the cause, and run this again. {Describe(name, result)}"
+            );
         if (size != (bytes ?? size))
             throw new RecoveryException(
                 $"--restore-command has written {size} bytes for {name}, but a WAL file has {bytes}. "

@@ -112,7 +112,8 @@ internal sealed class WalArchive(string command, string directory)
             );
         if (Fetched == 0)
             throw new RecoveryException(
-                $"--restore-command has found none of {_asked.Count} files. {_command.LastRefusal}"
+                $"--restore-command has found none of {_asked.Count} files. Check that it names this cluster's archive, "
+                    + $"and that it works for this user. {_command.LastRefusal}"
             );
     }
 

@@ -228,6 +228,8 @@ internal static class RecoverOptions
             && !Recovery.RestoreCommand.HasPlaceholders(command.Value)
         )
             result.AddError("--restore-command requires %f for the name of a file, and %p for the path to copy it to");
+        if (result.GetResult(WalFiles)?.Tokens is [{ Value: var files }] && ParseWalFiles(files) is null)
+            result.AddError($"--wal-files must be between 1 and {RestoreTargetFinder.SegmentsMax}, got '{files}'");
     }
 
     public static MergeOptions ReadMergeOptions(CommandCall call) =>
@@ -247,14 +249,13 @@ internal static class RecoverOptions
     public static bool HasFrom(CommandCall call) =>
         call.GetValue(From) is [_, ..] || call.GetValue(RestoreCommand) is not null;
 
-    public static int ReadWalFiles(CommandCall call) =>
-        call.GetValue(WalFiles) is not { } text ? WalFilesDefault
-        : int.TryParse(text, CultureInfo.InvariantCulture, out var count)
+    public static int ReadWalFiles(CommandCall call) => ParseWalFiles(call.GetValue(WalFiles)) ?? WalFilesDefault;
+
+    static int? ParseWalFiles(string? text) =>
+        int.TryParse(text, CultureInfo.InvariantCulture, out var count)
         && count is > 0 and <= RestoreTargetFinder.SegmentsMax
             ? count
-        : throw new RecoveryException(
-            $"--wal-files must be between 1 and {RestoreTargetFinder.SegmentsMax}, got '{text}'"
-        );
+            : null;
 
     public static bool IsCsv(CommandCall call) => call.GetValue(SharedOptions.OutputWithCsv) == "csv";
 

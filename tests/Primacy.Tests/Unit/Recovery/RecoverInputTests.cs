@@ -16,6 +16,7 @@ public sealed class RecoverInputTests
     [InlineData("recover", "a CLUSTER of 'primacy status' is required, or --from DIR")]
     [InlineData("recover --from lost --yes --dryrun", "Did you mean '--dry-run'?")]
     [InlineData("recover host=db2", "use --primary")]
+    [InlineData("recover orders --restore-command=%f%p --wal-files 0", "--wal-files must be between 1 and")]
     [InlineData("recover orders --skip 9-7", "--skip requires transaction IDs")]
     [InlineData("recover orders --yes --output csv", "use it with --dry-run")]
     [InlineData("recover orders --undo --decisions file", "--undo cannot be combined with --decisions")]
