@@ -179,13 +179,10 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
     {
         const string Database = "hot";
         const string Totals = "SELECT credit - (SELECT sum(cents) FROM topups) FROM users";
-        await using var client = await Lab.Servers.ConnectAsync(Kept, Database);
 
-        var merge = Lab.MergeAsync(Database, Lab.Decide(Database, Summed));
-        while (!merge.IsCompleted)
-            await WalEvidenceLab.RunAsync(client, TopUp(1));
+        var output = await MergeWhileRepeatingAsync(Database, Summed, TopUp(1));
 
-        Assert.Contains("20 carried, 0 held back", await merge, StringComparison.Ordinal);
+        Assert.Contains("20 carried, 0 held back", output, StringComparison.Ordinal);
         Assert.Equal("0", await Lab.RunAsync(Kept, Database, Totals));
         Assert.Equal("20", await Lab.RunAsync(Kept, Database, "SELECT count(*) FROM topups WHERE cents = 5"));
     }
@@ -195,14 +192,20 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
     {
         const string Database = "drawn";
         const string Linking = "SELECT count(*) FROM items JOIN orders ON id = sale WHERE who = 'ann'";
-        await using var client = await Lab.Servers.ConnectAsync(Kept, Database);
 
-        var merge = Lab.MergeAsync(Database, Lab.Decide(Database, Linked));
-        while (!merge.IsCompleted)
-            await WalEvidenceLab.RunAsync(client, Order("bob"));
+        var output = await MergeWhileRepeatingAsync(Database, Linked, Order("bob"));
 
-        Assert.Contains("20 carried, 0 held back", await merge, StringComparison.Ordinal);
+        Assert.Contains("20 carried, 0 held back", output, StringComparison.Ordinal);
         Assert.Equal("20", await Lab.RunAsync(Kept, Database, Linking));
+    }
+
+    async Task<string> MergeWhileRepeatingAsync(string database, string decisions, string clientSql)
+    {
+        await using var client = await Lab.Servers.ConnectAsync(Kept, database);
+        var merge = Lab.MergeAsync(database, Lab.Decide(database, decisions));
+        while (!merge.IsCompleted)
+            await WalEvidenceLab.RunAsync(client, clientSql);
+        return await merge;
     }
 
     static string Order(string who) => $"INSERT INTO orders (who) VALUES ('{who}')";
