@@ -90,7 +90,7 @@ internal static class Planner
 
     static ActionAvailability.Impossible NotRecorded(RepairCase repairCase, ActionAvailability.Impossible shortage) =>
         new(
-            $"The WAL of {repairCase.Loser.Instance} is not recorded, so do not rewind it yet. If an HA manager "
+            $"The WAL of {repairCase.Loser.Instance} is not saved, so do not rewind it yet. If an HA manager "
                 + $"would do that, pause the manager or copy the data directory now. {shortage.Reason}",
             $"{shortage.Remedy} Then request a new plan."
         );
@@ -113,12 +113,12 @@ internal static class Planner
         availability is ActionAvailability.Impossible no
             ? new(
                 RefusalCode.BranchNotKept,
-                $"The WAL of {repairCase.Loser.Instance} cannot be recorded: {no.Reason}",
+                $"The WAL of {repairCase.Loser.Instance} cannot be saved: {no.Reason}",
                 no.Remedy
             )
             : new(
                 RefusalCode.BranchNotKept,
-                $"Primacy has no way to record the WAL of {repairCase.Loser.Instance}.",
+                $"Primacy has no way to save the WAL of {repairCase.Loser.Instance}.",
                 "Back up its data directory before you stop it."
             );
 
@@ -153,7 +153,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
                 null,
                 Sentences(LoserIdentity, branch.Precondition),
                 branch.Description,
-                $"The WAL that {loser} has written since the fork at {repairCase.Fork} is stored durably, and recording continues."
+                $"The WAL that {loser} has written since the fork at {repairCase.Fork} is stored durably, and saving continues."
             )
             {
                 Availability = branch,
@@ -182,15 +182,15 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
                 PlanStepKind.CompleteBranch,
                 null,
                 $"{loser} is fenced.",
-                $"Waits until all WAL of {loser} is recorded.",
-                "The recording is complete."
+                $"Waits until all WAL of {loser} is saved.",
+                "The saved copy is complete."
             );
         if (rejoin is { Availability: ActionAvailability.Possible possible })
         {
             yield return new(
                 PlanStepKind.Rejoin,
                 rejoin.Name,
-                Sentences($"The recording is complete, and {keep} is still the primary.", possible.Precondition),
+                Sentences($"The saved copy is complete, and {keep} is still the primary.", possible.Precondition),
                 possible.Description,
                 $"{loser} becomes a standby of {keep}."
             )
@@ -204,7 +204,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         yield return new(
             PlanStepKind.Verify,
             null,
-            branch is null ? $"{loser} is fenced." : "The recording is complete.",
+            branch is null ? $"{loser} is fenced." : "The saved copy is complete.",
             $"Waits until {keep} is the only primary, clients can commit there, and {loser} streams from it.{routers}",
             !repairCase.Remaining.Any()
                 ? $"{keep} is the only primary, and {loser} streams from it."
@@ -243,7 +243,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         new(
             PlanStepKind.CountRows,
             null,
-            isBlocked ? $"{loser} is fenced." : $"The WAL of {loser} is being recorded.",
+            isBlocked ? $"{loser} is fenced." : $"The WAL of {loser} is being saved.",
             isBlocked
                 ? "Counts the rows that each side has changed, and exports them to the state directory."
                 : "Takes the latest count of changed rows, without delaying the fence. With 'exportRows', names their export.",
@@ -286,7 +286,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
             yield return $"YOU DECIDE WHICH DATA IS LOST: the evidence does not prove that {loser} can be discarded.";
         yield return $"{loser} has {repairCase.LoserSide.Harm}. None of this is on {repairCase.Keep.Instance}.";
         yield return isRecorded
-            ? "It is recorded before any server is stopped, but not restored automatically."
+            ? "It is saved before any server is stopped, but not restored automatically."
             : $"Primacy has no space to record it, so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
     }
 

@@ -79,7 +79,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
             return Skip(table, $"{name}, which got a column since the fork");
         if ((change.Operation is RowOperation.Delete ? change.Old : change.New) is null)
         {
-            _notes.Add($"The JSON lacks changes of {name}, because the recording has no image of their page.");
+            _notes.Add($"The JSON lacks changes of {name}, because the saved WAL has no image of their page.");
             return null;
         }
         return new(table, Print(table, change.Old), Print(table, change.New));

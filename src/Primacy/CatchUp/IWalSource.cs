@@ -19,7 +19,7 @@ internal interface IWalSource
 /// <summary>The recordings of one postmaster.</summary>
 internal sealed class RecordingSource(BranchManifest manifest, string[] directories) : IWalSource
 {
-    public CatchUpSource Description => new($"the recording of {manifest.Instance}", null);
+    public CatchUpSource Description => new($"the saved WAL of {manifest.Instance}", null);
 
     public static IEnumerable<RecordingSource> Find(SplitStore store, string cluster, WalHolder standby) =>
         from entry in store.FindEntries(cluster)

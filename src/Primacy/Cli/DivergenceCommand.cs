@@ -44,8 +44,8 @@ internal static class DivergenceCommand
     static readonly Option<string?> Export = new("--export")
     {
         Description =
-            "Write the changed rows to this new directory, which only you can read. A service adds the rows and WAL "
-            + "that it has saved, and requires the privilege to approve.",
+            "Write the changed rows to this new directory, which only you can read. A service adds its saved "
+            + "copies, and requires the privilege to approve.",
         HelpName = "DIR",
     };
 

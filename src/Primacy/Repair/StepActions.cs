@@ -80,10 +80,9 @@ internal sealed class StepActions(
         progress.Recording = ((RecordingStart.Started)start).Recording;
         // A server that is fenced earlier is rewound by its manager, and WAL that is not recorded by then is lost.
         return await progress.Recording.CatchUpAsync(stop) is { } reason
-            ? StepResult.Failed($"The recording has stopped: {reason}")
+            ? StepResult.Failed($"Saving the WAL has stopped: {reason}")
             : StepResult.Done(
-                $"Recorded up to {progress.Recording.FlushedLsn} in {progress.Recording.Directory}; "
-                    + "recording continues."
+                $"Saved up to {progress.Recording.FlushedLsn} in {progress.Recording.Directory}; " + "saving continues."
             );
     }
 
@@ -195,7 +194,7 @@ internal sealed class StepActions(
         return fault is null
             ? StepResult.Done($"Everything that {Run.Loser} wrote up to {upTo} is in {progress.Recording!.Directory}.")
             : StepResult.Failed(
-                $"Recorded up to {upTo} in {progress.Recording!.Directory}, which may be incomplete: {fault}"
+                $"Saved up to {upTo} in {progress.Recording!.Directory}, which may be incomplete: {fault}"
             );
     }
 

@@ -142,7 +142,7 @@ internal sealed class StepGuard(
         ?? progress.Unconfirmed
         ?? (
             step.Kind is not PlanStepKind.Rejoin && progress.Recording?.Fault is { } fault
-                ? $"The recording has stopped: {fault}"
+                ? $"Saving the WAL has stopped: {fault}"
                 : null
         );
 

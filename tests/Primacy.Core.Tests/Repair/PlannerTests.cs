@@ -6,7 +6,7 @@ namespace Primacy.Repair;
 /// <summary>The exact text of plans, because operators approve it.</summary>
 public sealed class PlannerTests
 {
-    static readonly ActionAvailability.Possible Records = new("Records the WAL of a.", "a still has its WAL.");
+    static readonly ActionAvailability.Possible Records = new("Saves the WAL of a.", "a still has its WAL.");
     static readonly AvailableFence Sql = new(
         "sql",
         FenceEffect.BlocksWrites,
@@ -27,15 +27,15 @@ public sealed class PlannerTests
         var plan = Plan(new SplitCluster().Case(), Records, Sql, Pod);
         Assert.Equal(
             [
-                $"keep-branch |  | {Unchanged} a still has its WAL. | Records the WAL of a. | The WAL that a has written "
-                    + "since the fork at 0/5000 is stored durably, and recording continues.",
+                $"keep-branch |  | {Unchanged} a still has its WAL. | Saves the WAL of a. | The WAL that a has written "
+                    + "since the fork at 0/5000 is stored durably, and saving continues.",
                 $"fence | sql | {Unchanged} {Support} | Blocks a. | Writes on a fail, and it assigns no new transaction IDs.",
                 "count-rows |  | a is fenced. | Counts the rows that each side has changed, and exports them to "
                     + "the state directory. | The journal has the counts, or a note that they are missing.",
                 $"fence | pod | {Unchanged} {Support} Its UID is 1. | Deletes a. | a has stopped. Its role after a restart "
                     + "depends on what starts it.",
-                "complete-branch |  | a is fenced. | Waits until all WAL of a is recorded. | The recording is complete.",
-                "verify |  | The recording is complete. | Waits until b is the only primary, clients can commit there, and a streams from it. | b is "
+                "complete-branch |  | a is fenced. | Waits until all WAL of a is saved. | The saved copy is complete.",
+                "verify |  | The saved copy is complete. | Waits until b is the only primary, clients can commit there, and a streams from it. | b is "
                     + "the only primary, and a streams from it.",
             ],
             plan.Steps.Select(s => $"{s.Slug} | {s.Method} | {s.Precondition} | {s.Action} | {s.Effect}")
@@ -80,7 +80,7 @@ public sealed class PlannerTests
             new PlanStep(
                 PlanStepKind.CountRows,
                 null,
-                "The WAL of a is being recorded.",
+                "The WAL of a is being saved.",
                 "Takes the latest count of changed rows, without delaying the fence. With 'exportRows', names their "
                     + "export.",
                 "The journal has the counts, or a note that they are missing."
@@ -126,7 +126,7 @@ public sealed class PlannerTests
             [
                 "YOU DECIDE WHICH DATA IS LOST: the evidence does not prove that a can be discarded.",
                 "a has 256 bytes of WAL past the fork, 2 client transactions, 2 clients connected. None of this is on b.",
-                "It is recorded before any server is stopped, but not restored automatically.",
+                "It is saved before any server is stopped, but not restored automatically.",
             ],
             chosen.Loss
         );
@@ -249,12 +249,12 @@ public sealed class PlannerTests
     public void Branch_that_cannot_be_recorded_prevents_a_plan()
     {
         Assert.Equal(
-            ["branch-not-kept: The WAL of a cannot be recorded: The WAL is gone. | Raise wal_keep_size."],
+            ["branch-not-kept: The WAL of a cannot be saved: The WAL is gone. | Raise wal_keep_size."],
             Refused(new ActionAvailability.Impossible("The WAL is gone.", "Raise wal_keep_size."), Pod)
         );
         Assert.Equal(
             [
-                "branch-not-kept: Primacy has no way to record the WAL of a. | Back up its data directory before you stop it.",
+                "branch-not-kept: Primacy has no way to save the WAL of a. | Back up its data directory before you stop it.",
                 "no-fence: Primacy has no way to stop a. | Stop it by other means.",
             ],
             Refused(ActionAvailability.NotApplicable)

@@ -41,7 +41,7 @@ internal static class BranchDirectory
             return path;
         }
         throw new IOException(
-            $"{cluster} already contains {RecordingsMax} recordings of {name}: delete those no longer needed."
+            $"{cluster} already contains {RecordingsMax} saved copies of {name}: delete those no longer needed."
         );
     }
 
@@ -98,7 +98,7 @@ internal static class BranchDirectory
         {
             try
             {
-                Close(Path.GetDirectoryName(file)!, "Primacy was stopped during the recording.", now);
+                Close(Path.GetDirectoryName(file)!, "Primacy was stopped while it saved the WAL.", now);
             }
             // The recording itself is intact, and a broken manifest must not prevent the start.
             catch (Exception fault) when (fault is IOException or UnauthorizedAccessException) { }

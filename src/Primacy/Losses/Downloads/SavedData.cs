@@ -13,7 +13,7 @@ using Primacy.Topology;
 
 namespace Primacy.Losses.Downloads;
 
-/// <summary>The rows and WAL in the state directory, as users fetch them.</summary>
+/// <summary>The saved copies in the state directory, as users fetch them.</summary>
 internal sealed class SavedData(
     string stateDirectory,
     SplitStore store,

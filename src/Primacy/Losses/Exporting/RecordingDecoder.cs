@@ -155,7 +155,7 @@ internal sealed class RecordingDecoder
         return source with
         {
             CutOff = new(GapKind.UnknownEnd, instance.Name, missing),
-            Warning = ExportSource.WarnOfEnd("is from a recording that was cut off", $"{_server.FlushedLsn}"),
+            Warning = ExportSource.WarnOfEnd("is from saved WAL that was cut off", $"{_server.FlushedLsn}"),
         };
     }
 
@@ -163,7 +163,7 @@ internal sealed class RecordingDecoder
         new(
             GapKind.MissingWal,
             $"{_manifest.Instance}/{hole.From}",
-            $"The WAL between {hole.From} and {hole.To} is damaged or was not recorded."
+            $"The WAL between {hole.From} and {hole.To} is damaged or was not saved."
                 + (
                     hole.IsIdle
                         ? ""

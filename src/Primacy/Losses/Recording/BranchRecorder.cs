@@ -51,7 +51,7 @@ internal sealed class BranchRecorder(
                 };
             await TestStreamingAsync(source, connection, fork);
             return new ActionAvailability.Possible(
-                $"Records the WAL of {loser.Instance} from {source.GetSegmentStart(fork)} on in {root}.",
+                $"Saves the WAL of {loser.Instance} from {source.GetSegmentStart(fork)} on in {root}.",
                 $"{loser.Instance} still has its WAL from {source.GetSegmentStart(fork)} on."
             );
         }
@@ -183,8 +183,8 @@ internal sealed class BranchRecorder(
     static string DescribeError(RepairTarget loser, Lsn fork, Exception fault) =>
         fault is BranchStorageException ? fault.Message
         : ReplicationErrors.IsWalRemoved(fault)
-            ? $"{loser.Instance} has already removed WAL that is needed to record its branch from {fork} on."
-        : $"The branch of {loser.Instance} cannot be recorded: {ConnectionErrors.Describe(fault)}.";
+            ? $"{loser.Instance} has already removed WAL that is needed to save its commits from {fork} on."
+        : $"The WAL of {loser.Instance} cannot be saved: {ConnectionErrors.Describe(fault)}.";
 }
 
 /// <summary>The server whose branch is recorded, after checking that it is the one in the plan.</summary>

@@ -11,7 +11,7 @@ internal sealed class BranchRecording : IBranchRecording
 {
     const string Blocked = "blocked";
 
-    const string StoppedEarly = "Recording was stopped before the server ended its stream.";
+    const string StoppedEarly = "Saving was stopped before the server ended its stream.";
 
     readonly WalRecording _wal;
     readonly ILogger _logger;
@@ -56,7 +56,7 @@ internal sealed class BranchRecording : IBranchRecording
     public async Task<string?> CatchUpAsync(CancellationToken cancellation)
     {
         if (!await WaitUntilDurableAsync(_initialLsn, cancellation))
-            return Fault ?? $"{_wal.Target.Instance} stopped before all WAL that it had written was recorded.";
+            return Fault ?? $"{_wal.Target.Instance} stopped before all WAL that it had written was saved.";
         _wal.Archive?.SetState(BranchManifest.Recording, BranchManifest.RecordingReason, FlushedLsn);
         return null;
     }
@@ -169,11 +169,11 @@ internal sealed class BranchRecording : IBranchRecording
     }
 
     static string DescribeBlocked(Lsn position) =>
-        $"Writes were blocked at {position}, and all WAL up to there is recorded.";
+        $"Writes were blocked at {position}, and all WAL up to there is saved.";
 
     string DescribeError(Exception fault) =>
         _cancellation.IsCancellationRequested ? StoppedEarly
         : fault is BranchStorageException ? fault.Message
-        : !ReplicationErrors.IsExpected(fault) ? $"Recording failed because of an internal error: {fault.Message}"
+        : !ReplicationErrors.IsExpected(fault) ? $"Saving the WAL failed because of an internal error: {fault.Message}"
         : $"{_wal.Target.Instance} ended its stream without shutting down: {ConnectionErrors.Describe(fault)}.";
 }

@@ -39,7 +39,7 @@ internal abstract record RecordingStart
     public sealed record Refused(string Reason) : RecordingStart;
 }
 
-/// <summary>A branch that is being recorded. Its files stay when it is disposed of.</summary>
+/// <summary>A branch that is being saved. Its files stay when it is disposed of.</summary>
 internal interface IBranchRecording : IAsyncDisposable
 {
     /// <summary>The directory of the files.</summary>

@@ -145,13 +145,10 @@ internal sealed partial class RecordingRun(
 
     [LoggerMessage(
         Level = LogLevel.Warning,
-        Message = "{Cluster}: recording the WAL of {Instance} failed, will retry: {Reason}"
+        Message = "{Cluster}: saving the WAL of {Instance} failed, will retry: {Reason}"
     )]
     partial void LogInterrupted(string cluster, InstanceId instance, string reason);
 
-    [LoggerMessage(
-        Level = LogLevel.Warning,
-        Message = "{Cluster}: the WAL of {Instance} is no longer recorded: {Reason}"
-    )]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: the WAL of {Instance} is no longer saved: {Reason}")]
     partial void LogEnded(string cluster, InstanceId instance, string reason);
 }

@@ -47,7 +47,7 @@ internal sealed partial class RecordingSteps(
             switch (job.Step)
             {
                 case RecordingStep.Close:
-                    BranchDirectory.Close(path, "The end of the recording could not be written.", time.GetUtcNow());
+                    BranchDirectory.Close(path, "The end of the saved WAL could not be written.", time.GetUtcNow());
                     break;
                 case RecordingStep.Survey:
                     BranchDirectory.WriteManifest(path, new RecordingDecoder(path).Survey(cancellation));
@@ -147,7 +147,7 @@ internal sealed partial class RecordingSteps(
 
     [LoggerMessage(
         Level = LogLevel.Information,
-        Message = "{Cluster}: the recording of {Instance} has no lost commit up to {End}, and was deleted. {Reason}"
+        Message = "{Cluster}: the saved WAL of {Instance} has no lost commit up to {End}, and was deleted. {Reason}"
     )]
     partial void LogEmpty(string cluster, string instance, string end, string reason);
 

@@ -104,7 +104,7 @@ internal sealed partial class WalRecorder(
         var instance = run.Recording.Target.Instance;
         if (!_notified.Add((incident.Key, instance)))
             return;
-        Notify(incident, $"The WAL of {instance} is not recorded, so a rewind would lose its rows: {why}");
+        Notify(incident, $"The WAL of {instance} is not saved, so a rewind would lose its rows: {why}");
 
         static bool IsAboutReplication(Incident one) =>
             one is { Phase: IncidentPhase.Firing, Code: VerdictCode.ReplicationBroken };
@@ -119,12 +119,12 @@ internal sealed partial class WalRecorder(
         notify(incident, new(text, next));
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "{Cluster}: recording the WAL of {Instance} in {Directory}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "{Cluster}: saving the WAL of {Instance} in {Directory}")]
     partial void LogStarted(string cluster, InstanceId instance, string directory);
 
     [LoggerMessage(
         Level = LogLevel.Information,
-        Message = "{Cluster}: a member lacks the WAL of {Instance} after {Position}, recording it in {Directory}"
+        Message = "{Cluster}: a member lacks the WAL of {Instance} after {Position}, saving it in {Directory}"
     )]
     partial void LogUnreplicated(string cluster, InstanceId instance, Lsn position, string directory);
 

@@ -273,7 +273,7 @@ internal sealed class RepairReadinessCheck(
                     ),
                 row[1] != "0"
                     ? new("retention", true, $"It keeps {row[1]} of WAL.")
-                    : Advice("retention", "A checkpoint may remove WAL before it is recorded. Set wal_keep_size."),
+                    : Advice("retention", "A checkpoint may remove WAL before it is saved. Set wal_keep_size."),
                 .. members > 1 && SavesRows(member.Cluster) ? CheckImages(row) : [],
             ];
         }

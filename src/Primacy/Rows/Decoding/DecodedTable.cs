@@ -124,7 +124,7 @@ internal sealed class DecodedTable(
             _undecoded++;
         var reason = isTooLarge
             ? $"wrote more to {Name} than the decoder had room for"
-            : $"changed a row of {Name} that could not be decoded from the recorded WAL";
+            : $"changed a row of {Name} that could not be decoded from the saved WAL";
         if (history is { } known)
         {
             script.Hold(known, reason);

@@ -80,7 +80,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                 new(
                     GapKind.MissingWal,
                     Side,
-                    $"The WAL between {fork} and {recorded.Start} was not recorded.",
+                    $"The WAL between {fork} and {recorded.Start} was not saved.",
                     (long)recorded.Start.BytesSince(fork)
                 )
             );

@@ -77,7 +77,7 @@ public sealed class CatchUpNeighbourTests
             await File.WriteAllTextAsync(Path.ChangeExtension(file, null), new string('x', 1 << 20), Cancellation);
         }
 
-        await lab.AssertHookAsync(0, "It may lack some: the recording of node-1");
+        await lab.AssertHookAsync(0, "It may lack some: the saved WAL of node-1");
 
         Assert.Equal(1, await lab.PromoteAsync());
     }

@@ -60,7 +60,7 @@ public sealed class CatchUpTests
         Assert.Equal(31, await lab.PromoteAsync());
         await lab.UntilApiHasAsync("failovers", "transactions from Primacy first.");
         await lab.UntilApiHasAsync("losses", "node-2 took over, and received 3");
-        await lab.UntilApiHasAsync("audit", "from the recording of node-1");
+        await lab.UntilApiHasAsync("audit", "from the saved WAL of node-1");
         await WriteSegmentAsync(lab);
         await lab.UntilAsync(2, IsArchived);
         await lab.Host.ShellAsync("""echo "restore_command = 'cp ../archive/%f %p'" >>node-3/postgresql.conf""");

@@ -93,7 +93,7 @@ static class StubFencing
         ) =>
             new(
                 new ActionAvailability.Possible(
-                    $"Records the WAL of {loser.Instance} from {fork} on.",
+                    $"Saves the WAL of {loser.Instance} from {fork} on.",
                     "It still has that WAL."
                 )
             );

@@ -90,7 +90,7 @@ public sealed class PlanExecutorTests : IAsyncLifetime
             return Task.FromResult(order.Objection());
         };
         var ended = await WaitForEndAsync(await ApproveAsync());
-        Assert.Contains("The recording has stopped: its disk is full.", ended.Outcome, StringComparison.Ordinal);
+        Assert.Contains("Saving the WAL has stopped: its disk is full.", ended.Outcome, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -215,7 +215,7 @@ public sealed class BranchRecorderTests
         );
 
         Assert.Equal(
-            $"node-1 has already removed WAL that is needed to record its branch from {fork} on.",
+            $"node-1 has already removed WAL that is needed to save its commits from {fork} on.",
             start.Reason
         );
         Assert.Equal(start.Reason, availability.Reason);

@@ -185,7 +185,7 @@ public sealed class SplitRecorderTests : IDisposable
         await File.WriteAllTextAsync($"{state}/rows/orders/earlier/t.jsonl", "saved", Cancellation);
 
         await servers.Lab.PromoteAsync(2, Cancellation);
-        await service.NotifiedAsync("The WAL of node-1 is not recorded");
+        await service.NotifiedAsync("The WAL of node-1 is not saved");
         var run = await service.CommandAsync("divergence", "--export", _state["export"]);
 
         Assert.True(run.Exit == 3, run.ToString());

@@ -74,7 +74,7 @@ public sealed class StoredWalTests : IDisposable
         await servers.Lab.KillAsync(1, Cancellation);
         await servers.Lab.PromoteAsync(2, Cancellation);
 
-        Assert.Contains("damaged or was not recorded", await MergeAsync(servers, service), StringComparison.Ordinal);
+        Assert.Contains("damaged or was not saved", await MergeAsync(servers, service), StringComparison.Ordinal);
         Assert.Equal("{20,30}", await servers.QueryAsync(2, Rows));
     }
 
