@@ -38,7 +38,8 @@ if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     systemctl try-restart primacy.service
 fi
-if [ ! -e /etc/primacy/primacy.yaml ]; then
+# $1 is 2 in an upgrade. A member has no configuration, and needs these hints only once.
+if [ "$1" = 1 ] && [ ! -e /etc/primacy/primacy.yaml ]; then
     echo "On the host that watches, run as root: primacy init 'host=PRIMARY user=postgres' --apply"
     echo "On a member under Patroni or repmgr, run as root: primacy hooks install"
     echo "To write /etc/primacy/primacy.yaml yourself, see /usr/share/primacy/primacy.example.yaml"
