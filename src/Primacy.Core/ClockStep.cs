@@ -20,10 +20,14 @@ internal static class ClockStep
             latest = known.SeenAt > latest ? known.SeenAt : latest;
         if (latest == now)
             return state;
-        // The clock was set back while Primacy was down. Equal times mark the gap before this poll as unknown.
+        // The clock was set back while Primacy was down. The times keep their order, and end with this poll.
         state = Shift(state, now - latest);
         var instances = state.LastKnown.Instances.Select(one =>
-            one.ReachableSince is null ? one : one with { SeenAt = now }
+            one with
+            {
+                SeenAt = one.ReachableSince is null ? one.SeenAt : now,
+                ClockSetBackAt = now,
+            }
         );
         return state with { LastKnown = state.LastKnown with { Instances = [.. instances] } };
     }

@@ -48,6 +48,16 @@ public sealed class ClockStepTests
         Assert.Equal(isMeasured, ForkDetection.IsRoleChangeObserved(Promoted));
     }
 
+    [Fact]
+    public void RoleChange_SeenOnlyInTheSecondPollAfterAnUnmeasuredStepBack_IsNotObserved()
+    {
+        _cluster.StepClock(TimeSpan.FromHours(-1), isMeasured: false);
+        _cluster.Look("b refused");
+        _cluster.Look("b standby tl=4 lsn=0/53A8 started=1s");
+
+        Assert.False(ForkDetection.IsRoleChangeObserved(Promoted));
+    }
+
     [Theory]
     [InlineData(-300)]
     [InlineData(300)]

@@ -59,6 +59,12 @@ internal sealed record LastKnownState
     /// </summary>
     public DateTimeOffset? UnwatchedSince { get; init; }
 
+    /// <summary>
+    /// The first poll after an outage of Primacy in which its clock was set back; null if there was none. The length of
+    /// that outage is unknown, so the times up to this one may really be earlier. A restart forgets it.
+    /// </summary>
+    public DateTimeOffset? ClockSetBackAt { get; init; }
+
     /// <summary>True if it was streaming at the last successful probe.</summary>
     public bool IsStreaming { get; init; }
 
@@ -144,6 +150,7 @@ internal sealed record LastKnownState
             ReachableSince = ReachableSince + step,
             PreviouslyReachableUntil = PreviouslyReachableUntil + step,
             UnwatchedSince = UnwatchedSince + step,
+            ClockSetBackAt = ClockSetBackAt + step,
             StartObservedAt = StartObservedAt + step,
             PreviousPostmasterSeenAt = PreviousPostmasterSeenAt + step,
             OtherRoleSeenAt = OtherRoleSeenAt + step,

@@ -37,6 +37,8 @@ internal sealed record StoredLastKnownState
 
     public DateTimeOffset? UnwatchedSince { get; init; }
 
+    public DateTimeOffset? ClockSetBackAt { get; init; }
+
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStreaming { get; init; }
 

@@ -146,6 +146,8 @@ public sealed class SimulationTests
     [InlineData("storm", 105914)]
     [InlineData("storm", 111869)]
     [InlineData("storm", 113957)]
+    [InlineData("protect", 190)]
+    [InlineData("protect", 245)]
     public void Seeds_that_failed_before_violate_no_invariant(string kind, int seed) => Run(kind, seed, 1);
 
     [Fact]

@@ -115,14 +115,17 @@ internal static class ForkDetection
             ? followed
             : null;
 
-    /// <summary>
-    /// Checks that the member was reachable around its role change. If Primacy's clock was set back in between, both
-    /// times are equal and the gap is unknown.
-    /// </summary>
+    /// <summary>Checks that the member was reachable around its role change.</summary>
     public static bool IsRoleChangeObserved(LastKnownState lastKnown) =>
-        lastKnown is { OtherRoleSeenAt: { } other }
-        && other < lastKnown.RoleSince
-        && lastKnown.RoleSince - other <= UnobservedMax;
+        !IsRoleGapUnknown(lastKnown) && lastKnown.RoleSince - lastKnown.OtherRoleSeenAt <= UnobservedMax;
+
+    /// <summary>
+    /// Checks whether Primacy's clock was set back between the member's last answer in one role and its first in the
+    /// other. Both times are equal if it answered the first poll after that.
+    /// </summary>
+    public static bool IsRoleGapUnknown(LastKnownState lastKnown) =>
+        lastKnown is { OtherRoleSeenAt: { } other, ClockSetBackAt: var setBack, RoleSince: var since }
+        && (other >= since || (other <= setBack && setBack < since));
 
     /// <summary>A larger gap means that there was another timeline in between.</summary>
     static bool IsNextAfterStandby(Member member) =>

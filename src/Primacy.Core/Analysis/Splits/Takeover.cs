@@ -40,7 +40,8 @@ internal sealed class Takeover
         (_older, _newer) = (older.LastKnown!, newer.LastKnown!);
         _olderStart = older.State!.StartedAt - older.State.ClockOffset;
         _newerStart = newer.State!.StartedAt - newer.State.ClockOffset;
-        (_earliest, _latest) = (_newer.OtherRoleSeenAt, _newer.RoleSince);
+        _earliest = ForkDetection.IsRoleGapUnknown(_newer) ? null : _newer.OtherRoleSeenAt;
+        _latest = _newer.RoleSince;
         var written = view.HistoryOf(newer)?.HistoryWrittenAt - newer.State.ClockOffset;
         // A time that contradicts the observations is from a copied file, or from before a change of the clock.
         foreach (var bound in new[] { written + Second, pair.NewerWrote?.FirstCommitAt - newer.State.ClockOffset })
@@ -64,8 +65,15 @@ internal sealed class Takeover
     /// <summary>
     /// True if the present postmaster of the older primary ran before the promotion, without an absence.
     /// </summary>
-    public bool HasOlderStayed =>
-        (_older.StartObservedAt < _newer.OtherRoleSeenAt + PollGap || _olderStart < _earliest) && Absence is null;
+    public bool HasOlderStayed => (WasOlderSeenBefore || _olderStart < _earliest) && Absence is null;
+
+    /// <summary>
+    /// True if that postmaster has answered while the newer primary was still a standby. If the clock was set back, the
+    /// standby's last answer has the time of the first poll after the outage, so the answers in that poll do not count.
+    /// </summary>
+    bool WasOlderSeenBefore =>
+        _older.StartObservedAt
+        < _newer.OtherRoleSeenAt + (ForkDetection.IsRoleGapUnknown(_newer) ? TimeSpan.Zero : PollGap);
 
     /// <summary>The time from the promotion on in which the older primary was not seen; null if it was.</summary>
     public Absence? Absence => FindRestart() ?? FindSilence();
@@ -111,7 +119,7 @@ internal sealed class Takeover
         if (
             _older.StartObservedAt is not { } answered
             || answered + PollGap <= _latest
-            || _older.PreviousPostmasterSeenAt >= _latest
+            || IsAfterPromotion(_older.PreviousPostmasterSeenAt)
         )
             return null;
         if (_olderStart > _latest)
@@ -124,11 +132,18 @@ internal sealed class Takeover
 
     Absence? FindSilence() =>
         _older is { PreviouslyReachableUntil: { } until, ReachableSince: { } answered }
-        && until < _latest
+        && !IsAfterPromotion(until)
         && answered - until > ForkDetection.UnobservedMax
         && WasMissedUntil(answered)
             ? new(_latest, ReturnBefore(answered, _latest + PauseMin), WasRestarted: false)
             : null;
+
+    /// <summary>
+    /// Checks the time of an answer. If the promotion fell into an outage of Primacy in which the clock was set back,
+    /// all answers from before that outage precede it, whatever their times are.
+    /// </summary>
+    bool IsAfterPromotion(DateTimeOffset? answered) =>
+        answered >= _latest && !(ForkDetection.IsRoleGapUnknown(_newer) && answered <= _older.ClockSetBackAt);
 
     /// <summary>After a start of Primacy, the members answer in any order, which is not an absence.</summary>
     bool WasMissedUntil(DateTimeOffset answered) =>
