@@ -32,6 +32,11 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         INSERT INTO notes SELECT concat('/orders/', max(id)) FROM orders
         """;
 
+    const string Votes = """
+        CREATE TABLE votes (sale int REFERENCES orders, who text, UNIQUE (sale, who)); INSERT INTO orders VALUES (1)
+        """;
+
+    const string Vote = "INSERT INTO votes VALUES (1, 'cy')";
     const string Take = "UPDATE stock SET n = n - 3";
     const string Linked = "reference notes.link orders.id after /orders/";
     const string Summed = "sum users.credit + topups.cents where topups.owner = users.id";
@@ -199,6 +204,17 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         Assert.Equal("20", await Lab.RunAsync(Kept, Database, Linking));
     }
 
+    [Fact]
+    public async Task Merge_WhileAClientKeepsDrawingKeys_StillSkipsARetryThatRefersToAnOldRow()
+    {
+        const string Database = "retried";
+
+        var output = await MergeWhileRepeatingAsync(Database, $"{Linked}\nrepeated votes.who", Order("bob"));
+
+        Assert.Contains("1 carried, 0 held back", output, StringComparison.Ordinal);
+        Assert.Equal("1", await Lab.RunAsync(Kept, Database, "SELECT count(*) FROM votes"));
+    }
+
     async Task<string> MergeWhileRepeatingAsync(string database, string decisions, string clientSql)
     {
         await using var client = await Lab.Servers.ConnectAsync(Kept, database);
@@ -255,6 +271,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
             var databases = Cases.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept));
             databases["hot"] = (Credit, string.Join(" | ", Enumerable.Repeat(TopUp(5), 20)), TopUp(1));
             databases["drawn"] = (Orders, string.Join(" | ", Enumerable.Repeat(Ann, 20)), Order("bob"));
+            databases["retried"] = ($"{Orders}; {Votes}", $"{Ann} | {Vote}", Vote);
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
             await Lab.SplitDatabasesAsync(databases);
             await Lab.ExportAsync();

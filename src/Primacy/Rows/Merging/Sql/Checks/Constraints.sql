@@ -84,6 +84,10 @@ BEGIN
     IF rows <> '{}' AND t.modifications <> '{}' THEN
         rows := ARRAY(SELECT unnest(rows) EXCEPT SELECT find_changed_rows(t));
     END IF;
+    -- So is a row whose key a client has just drawn. A dry run with a single snapshot does not see that client's row.
+    IF rows <> '{}' AND NOT has_locks() AND current_setting('transaction_isolation') = 'read committed' THEN
+        rows := ARRAY(SELECT unnest(rows) EXCEPT SELECT find_overtaken_rows(t, i.columns));
+    END IF;
     IF rows <> '{}' THEN
         PERFORM hold(format('SELECT "#group" FROM %I WHERE "#row" IN (SELECT unnest(%L::int[]))', t.staged, rows),
                      format('a key of %s belongs to another row', i.name), 'key-taken', t.root);
@@ -167,7 +171,7 @@ BEGIN
         PERFORM check_rows(t) FROM merge_folded_tables;
         -- In a table that only gets inserts, no hold can make a key clash.
         PERFORM check_index(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
-          WHERE (is_first OR (t).modifications <> '{}') AND NOT awaits_keys(t, i.columns);
+          WHERE is_first OR (t).modifications <> '{}';
         is_first := false;
         PERFORM check_freed_keys(t, i) FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel
           WHERE (t).has_steps;

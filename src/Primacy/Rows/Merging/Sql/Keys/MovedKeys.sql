@@ -7,12 +7,18 @@
 CREATE TEMP VIEW merge_given_keys AS
 SELECT * FROM merge_keys WHERE g IS NOT NULL AND g NOT IN (SELECT g FROM merge_held WHERE state <> 'held');
 
--- Checks whether an index can be judged only under the locks: clients are drawing keys, and it has one, or a reference.
-CREATE FUNCTION awaits_keys(t merge_tables, index_columns name[]) RETURNS bool LANGUAGE sql AS $$
-    SELECT NOT has_locks() AND current_setting('transaction_isolation') = 'read committed'
-       AND EXISTS (SELECT FROM merge_counters WHERE pg_sequence_last_value(seq) <> before)
-       AND EXISTS (SELECT FROM columns_of(t) AS c WHERE name = ANY (index_columns)
-                      AND (role IN ('key', 'reference') AND is_number(type) OR is_decided(c, 'reference')))
+-- Returns the rows that have a number which clients have drawn since the sequences were read, in a key or a reference
+-- among these columns. Such a row seems to clash with a client's row, but gets another key under the locks.
+CREATE FUNCTION find_overtaken_rows(t merge_tables, index_columns name[]) RETURNS SETOF int LANGUAGE sql AS $$
+    SELECT ask_owner(t.rel, format(
+               'SELECT "#row" FROM %s AS b, regexp_matches(concat_ws('' '', %s), ''[0-9]+'', ''g'') AS m WHERE %s',
+               net_rows(t, '{i,u}'), columns, ranges))::int
+      FROM (SELECT string_agg(format('b.%I', name), ', ') FROM columns_of(t) AS c WHERE name = ANY (index_columns)
+               AND (role IN ('key', 'reference') AND is_number(type) OR is_decided(c, 'reference'))) AS k (columns),
+           (SELECT string_agg(format('m[1]::numeric BETWEEN SYMMETRIC %s AND %s', abs(before + step), abs(present)),
+                              ' OR ')
+              FROM merge_counters, read_last_value(seq, step) AS present WHERE present <> before) AS d (ranges)
+     WHERE num_nulls(columns, ranges) = 0
 $$;
 
 -- Lets the staged rows follow only these changes of keys, because they have followed all others already.
