@@ -182,6 +182,20 @@ public sealed partial class MergeSafetyTests
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
 
+    [Fact]
+    public async Task Merge_OnAServerThatHasTakenOverWithAllRows_IsRefused()
+    {
+        const int Successor = 3;
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(instances: 3));
+        await SplitAsync(lab, Shop, [Ann, Order], Bob);
+        await lab.Servers.SplitAsync(Successor);
+
+        var refused = await lab.TryMergeAsync(Database, on: Successor);
+
+        Assert.Contains("already has these transactions", refused.StandardError, StringComparison.Ordinal);
+        Assert.Equal("(ann,ann)", await lab.ListAsync(Successor, Database, Orders));
+    }
+
     /// <summary>The release exported its script from the same statements. Only its commits differ.</summary>
     [Theory]
     [InlineData("released", "rows")]

@@ -43,11 +43,29 @@ BEGIN
         fields, rows, t.rel));
 END $$;
 
--- Recognises the loser after a restart. Two branches can share timeline and transaction IDs, so the rows decide.
+-- Checks whether this server is on the export's timeline, or has left it only after the export's end. After the
+-- failover that lost the transactions, it has left that timeline at the fork.
+CREATE FUNCTION has_timeline_of_export() RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+    own text := left(pg_walfile_name(pg_current_wal_lsn()), 8);
+    exported text := (SELECT timeline FROM merge_source);
+BEGIN
+    IF (own <> exported) IS NOT TRUE THEN
+        RETURN true;
+    END IF;
+    RETURN EXISTS (
+        SELECT FROM merge_branch_end, pg_read_file(format('pg_wal/%s.history', own), 0, 1000000, true) AS history,
+                    regexp_matches(history, '^([0-9]+)\s+([0-9A-F]+/[0-9A-F]+)', 'gn') AS switch
+         WHERE switch[1]::int8 = ('x' || lpad(exported, 16, '0'))::bit(64)::int8 AND switch[2]::pg_lsn >= lsn::pg_lsn);
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN false;
+END $$;
+
+-- Recognises the loser after a restart, and the servers that have taken over from it. Two branches can share timeline
+-- and transaction IDs, so the rows decide.
 CREATE PROCEDURE check_branch() LANGUAGE plpgsql AS $$
 BEGIN
-    IF (SELECT other_branch FROM merge_options) OR NOT is_same_system()
-       OR left(pg_walfile_name(pg_current_wal_lsn()), 8) <> (SELECT timeline FROM merge_source)
+    IF (SELECT other_branch FROM merge_options) OR NOT is_same_system() OR NOT has_timeline_of_export()
        OR EXISTS (SELECT FROM merge_transactions WHERE status_of(id) <> 'committed') THEN
         RETURN;
     END IF;
