@@ -31,6 +31,13 @@ internal static class ExportPolicy
         && !earlier.Any(export => CopyPolicy.Replaces(export, counted))
         && !(counted.Count == 2 && fenced.Any(loser => counted.Any(side => HasAllOf(loser, side))));
 
+    /// <summary>
+    /// Checks whether the work of these sides may be lost. That of the only primary is not: a rewound standby that is
+    /// catching up lacks it, but will get it.
+    /// </summary>
+    public static bool MayBeLost(IEnumerable<InstanceId> writers, ClusterView view) =>
+        view.Primaries is not [var only] || writers.Any(writer => writer != only.Id);
+
     /// <summary>Checks whether a fenced server that was exported, or is being exported, needs another export.</summary>
     /// <param name="commits">Its client transactions as counted now; null if they are unknown.</param>
     /// <param name="exported">That count at the start of the former export.</param>

@@ -1,5 +1,6 @@
 using Primacy.Losses;
 using Primacy.RowComparison;
+using Primacy.Scenarios;
 using Xunit;
 
 namespace Primacy.Ledger;
@@ -52,6 +53,17 @@ public sealed class ExportPolicyTests
         );
         Assert.False(ExportPolicy.IsDueInSplit(Protected, Counted, [Counted], []));
         Assert.False(ExportPolicy.IsDueInSplit(Protected with { ExportRows = false }, Counted, [], []));
+    }
+
+    [Theory]
+    [InlineData("b standby of=a", "a", false)]
+    [InlineData("b standby of=a", "b", true)]
+    [InlineData("b primary tl=2", "a", true)]
+    public void Work_OfTheOnlyPrimary_IsNotExported(string other, string writer, bool isExported)
+    {
+        var view = new PollingSequence("a,b").Look("a primary", other).View;
+
+        Assert.Equal(isExported, ExportPolicy.MayBeLost([new(writer)], view));
     }
 
     [Fact]

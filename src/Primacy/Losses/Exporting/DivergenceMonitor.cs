@@ -201,7 +201,9 @@ internal sealed partial class DivergenceMonitor(
             var divergence = await sides.CountAsync(deadline.Token);
             var report = RowComparisonReport.From(snapshot.Cluster, reading.Incident, divergence);
             history.Save(report);
-            if (exports is not null && reading.Incident is { } incident)
+            var writers = divergence.Sides.Where(side => side.Commits > 0 || side.HasWorkWithoutRows);
+            var mayBeLost = ExportPolicy.MayBeLost(writers.Select(side => side.Instance), snapshot.View);
+            if (exports is not null && reading.Incident is { } incident && mayBeLost)
             {
                 // The timelines may have become known while the rows were counted.
                 var source = sides with
