@@ -15,14 +15,18 @@ namespace Primacy.Tests.Recovery;
 /// </summary>
 public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : IClassFixture<DecodedMergeTests.Split>
 {
-    /// <summary>The repetitions run each case again, with misleading names.</summary>
+    /// <summary>
+    /// The repetitions run each case again, with misleading names. Those copies are written first, because an export
+    /// reads at most 1 GiB before the fork, and so would find no transaction that was prepared before all of them.
+    /// </summary>
     static readonly Dictionary<string, MergeCase> All = new([
-        .. MergeCases.All,
         .. from one in MergeCases.All
         where Repetitions.AreWanted && !MisleadingNames.NameDependentCases.Contains(one.Key)
+        where !one.Value.Fork.Contains("PREPARE TRANSACTION", StringComparison.Ordinal)
         let name = $"misnamed_{one.Key}"
         let fork = one.Value.Fork.Replace($"DATABASE {one.Key}", $"DATABASE {name}", StringComparison.Ordinal)
         select KeyValuePair.Create(name, MisleadingNames.Apply(one.Value with { Fork = fork })),
+        .. MergeCases.All,
     ]);
 
     /// <summary>Without the repetitions, all cases are merged, and every fourth one is also undone.</summary>

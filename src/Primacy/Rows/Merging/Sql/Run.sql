@@ -182,6 +182,7 @@ BEGIN
     CALL read_earlier_runs();
 END $$;
 
+CALL begin_at_fork();
 CALL align_export();
 CALL find_prepared_locks();
 -- After an error in one table, run_steps repeats a phase without that table.
