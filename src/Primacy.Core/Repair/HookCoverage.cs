@@ -104,6 +104,9 @@ internal sealed record HookFault(
                 + PlatformAdvice.InstallHook(Platform, Cluster)
         : $"The catch-up hook is missing on {Names}. {PlatformAdvice.InstallCatchUp(Platform)}";
 
+    /// <summary>True if 'primacy hooks install' without options is the remedy.</summary>
+    public bool IsFixedByInstall => Hook is MemberHooks.RewindName && Obstacle is null;
+
     string Names => HumanReadable.List([.. Members]);
 }
 

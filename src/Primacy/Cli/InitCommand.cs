@@ -3,6 +3,7 @@ using Primacy.Configuration;
 using Primacy.Configuration.Setup;
 using Primacy.Notifications.Http;
 using Primacy.Postgres;
+using Primacy.Repair;
 
 namespace Primacy.Cli;
 
@@ -208,16 +209,25 @@ internal sealed class InitCommand(CommandCall call)
             _screen.Commands("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
             return false;
         }
-        if (checklist.LacksHook)
-            _screen.Commands(
-                "Only the hook is missing. Install Primacy on each member, and run there:",
-                ["primacy hooks install"]
-            );
-        var next = checklist.LacksHook ? "Then start the service here" : "Nothing is missing. Start the service";
-        _screen.Commands($"{next}{(_isRepeated ? ", unless it runs" : "")}:", [start]);
+        foreach (var (title, command) in ListNextSteps(checklist.HookFaults, start, _isRepeated))
+            _screen.Commands(title, [command]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
             _screen.Sentences($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
         return true;
+    }
+
+    public static (string Title, string Command)[] ListNextSteps(List<HookFault> faults, string start, bool isRepeated)
+    {
+        var end = isRepeated ? ", unless it runs:" : ":";
+        if (faults is [])
+            return [($"Nothing is missing. Start the service{end}", start)];
+        if (faults.Exists(one => !one.IsFixedByInstall))
+            return [($"Follow the advice about the hooks above. Then start the service here{end}", start)];
+        return
+        [
+            ("Only the hook is missing. Install Primacy on each member, and run there:", "primacy hooks install"),
+            ($"Then start the service here{end}", start),
+        ];
     }
 
     /// <summary>Packages and the tarball have a unit for the default file. A checkout has none.</summary>

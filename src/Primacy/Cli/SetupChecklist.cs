@@ -20,15 +20,15 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     bool _isReady;
     bool _hasAlerted;
 
-    /// <summary>True if the last run has advised the hook. It is installed after the set-up, on other hosts.</summary>
-    public bool LacksHook { get; private set; }
+    /// <summary>The hooks that the last run has advised. They are installed after the set-up, on other hosts.</summary>
+    public List<HookFault> HookFaults { get; } = [];
 
     /// <summary>Returns true if nothing is missing.</summary>
     /// <param name="firesAlert">True to fire a test incident until all have accepted one; else it only ends.</param>
     public async Task<bool> RunAsync(bool firesAlert, CancellationToken cancellation)
     {
         _isReady = true;
-        LacksHook = false;
+        HookFaults.Clear();
         var tester = new ReceiverTester(time) { IsQuiet = !firesAlert || _hasAlerted };
         var notifications = options.Notifications;
         tester.Use([.. ReceiverNames.Named(options.Webhooks), .. notifications.Receivers], notifications.ExternalUrl);
@@ -115,7 +115,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         foreach (var fault in coverage.FindFaults().Prepend(coverage.FindNeverInstalled()).OfType<HookFault>())
         {
             Write(Advice("hook", fault.Detail));
-            LacksHook = true;
+            HookFaults.Add(fault);
         }
     }
 

@@ -1,4 +1,6 @@
 using Primacy.Cli;
+using Primacy.Repair;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Cli;
@@ -6,6 +8,21 @@ namespace Primacy.Tests.Cli;
 /// <summary><c>primacy init</c> ends with a command that starts the service in this installation.</summary>
 public sealed class InitAdviceTests
 {
+    [Theory]
+    [InlineData(null, null, "start")]
+    [InlineData("rewind", null, "primacy hooks install; start")]
+    [InlineData("rewind", "Primacy's role may not see it.", "start")]
+    [InlineData("catch-up", null, "start")]
+    public void NextSteps_InstallTheHook_OnlyIfThatIsTheRemedy(string? hook, string? obstacle, string expected)
+    {
+        List<HookFault> faults = hook is null ? [] : [new(hook, [new("db1")], obstacle, ClusterPlatform.Patroni, "c")];
+
+        var steps = InitCommand.ListNextSteps(faults, "start", isRepeated: false);
+
+        Assert.Equal(expected, string.Join("; ", steps.Select(step => step.Command)));
+        Assert.Equal(hook is null, steps[0].Title.StartsWith("Nothing is missing", StringComparison.Ordinal));
+    }
+
     [Theory]
     [InlineData("/etc/primacy/primacy.yaml", "usr/bin", "systemctl enable --now primacy")]
     [InlineData("/etc/primacy/primacy.yaml", "checkout/bin", "primacy watch -c /etc/primacy/primacy.yaml")]
