@@ -37,7 +37,8 @@ internal static class FailoverObstacles
                 $"{paused.Manager} is paused, and would promote no standby.",
                 PlatformAdvice.Resume(view.Platform)
             );
-        // A server that was promoted soon after its start may never learn that its repmgrd runs. Only standbys vote.
+        // repmgr can report a running repmgrd as stopped on a server that was promoted soon after its start. Only
+        // standbys take part in a failover, so the primary is not checked.
         foreach (var member in view.Standbys.Where(one => view.IsRepmgrdStopped(one.Id)))
             yield return new(
                 ManagerStopped,

@@ -287,7 +287,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
         yield return $"{loser} has {repairCase.LoserSide.Harm}. None of this is on {repairCase.Keep.Instance}.";
         yield return isRecorded
             ? "It is saved before any server is stopped, but not restored automatically."
-            : $"Primacy has no space to record it, so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
+            : $"Primacy has no space to save it, so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
     }
 
     /// <summary>Standbys change sides by themselves, so these names are not part of what is approved.</summary>

@@ -34,7 +34,7 @@ internal static class DismissCommand
 
     const string Examples = """
         primacy dismiss orders --comment 'the clients have sent their orders again'
-            Resolve the incident about the lost commits of orders. Saved rows are not deleted.
+            Resolve the incident about the lost commits of orders. Saved copies are not deleted.
         primacy dismiss orders --undo
             Take that back, so that 'primacy recover orders' merges the rows.
         """;

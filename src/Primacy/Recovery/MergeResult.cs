@@ -190,8 +190,8 @@ internal sealed record MergeQuestion(
     public bool Dependent { get; init; }
 
     /// <summary>
-    /// True if no other question of the merge's SQL can make this one unnecessary. The pairs are asked before all of
-    /// those, so a cause is still <see cref="Dependent"/> while a pair is open.
+    /// True if only an answer about pairs can make this question unnecessary. It is still <see cref="Dependent"/> while
+    /// a pair is open.
     /// </summary>
     [JsonIgnore]
     public bool IsCause { get; init; }

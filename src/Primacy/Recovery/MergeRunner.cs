@@ -151,7 +151,7 @@ internal sealed class MergeRunner(
         return [.. GroupByUndo(merges)];
     }
 
-    /// <summary>Removes the saved rows of a database's old merges, and returns the times of these merges.</summary>
+    /// <summary>Removes the rows in the undo logs of a database's old merges, and returns their times.</summary>
     /// <param name="openForks">The forks of the open losses, whose rows stay; null if no service was asked.</param>
     public async Task<IReadOnlyList<DateTimeOffset>> PruneAsync(
         string database,

@@ -65,7 +65,8 @@ internal sealed partial class RestoreCommand(string command, string directory)
         }
         if (size == 0 || !result.IsSuccess)
             throw new RecoveryException(
-                $"--restore-command has failed. Remove the cause, and run this again. {Describe(name, result)}"
+                $"--restore-command has failed. {Describe(name, result).TrimEnd('.')}. "
+                    + "Remove that cause, and run this again"
             );
         if (size != (bytes ?? size))
             throw new RecoveryException(

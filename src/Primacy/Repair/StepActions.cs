@@ -82,7 +82,7 @@ internal sealed class StepActions(
         return await progress.Recording.CatchUpAsync(stop) is { } reason
             ? StepResult.Failed($"Saving the WAL has stopped: {reason}")
             : StepResult.Done(
-                $"Saved up to {progress.Recording.FlushedLsn} in {progress.Recording.Directory}; " + "saving continues."
+                $"Saved up to {progress.Recording.FlushedLsn} in {progress.Recording.Directory}; saving continues."
             );
     }
 

@@ -17,7 +17,7 @@ internal sealed class JournalPruning(CommandCall call, RecoveryDialog dialog, Me
         var (screen, hasFailed) = (RecoverOptions.ScreenOf(call), false);
         var old = await PruneAsync(databases, isDryRun: true);
         screen.Section(
-            "The saved rows of these merges can be deleted:",
+            "The rows in the undo logs of these merges can be deleted:",
             [.. old.Select(one => $"{one.Database}: {HumanReadable.Utc(one.MergedAt)}")]
         );
         var isDryRun = call.GetValue(RecoverOptions.DryRun);
@@ -28,7 +28,7 @@ internal sealed class JournalPruning(CommandCall call, RecoveryDialog dialog, Me
             if (!await dialog.ConfirmAsync("Delete them? These merges can then no longer be undone."))
                 return ExitCodes.Failed;
             old = await PruneAsync(old.Select(one => one.Database).Distinct(), isDryRun: false);
-            screen.Line($"Deleted the saved rows of {HumanReadable.Count(old.Count, "merge")}.");
+            screen.Line($"Deleted the rows in the undo logs of {HumanReadable.Count(old.Count, "merge")}.");
         }
         if (call.IsJson)
             call.Output.WriteLine(

@@ -86,7 +86,7 @@ internal sealed partial class SummaryOutput(CommandCall call)
             .Questions.Where(one => one is { IsAboutPairs: true, Table: null })
             .Sum(one => one.Transactions);
         if (tables is not "" && earlier > 0)
-            tables += $", and {earlier} from an earlier run";
+            tables += $"; an earlier run found {earlier} more";
         foreach (var cause in causes.Take(CausesShown))
             WriteCount(
                 cause.Transactions.Count,

@@ -37,7 +37,7 @@ internal sealed partial class RecordingRun(
         using var stopEarlier = CancellationTokenSource.CreateLinkedTokenSource(stop);
         using var timer = new PeriodicTimer(PollInterval, time);
         var earlier = RecordEarlierAsync(timer, stopEarlier.Token);
-        var (state, why) = ("incomplete", "The saved WAL ends before the server shut down.");
+        var (state, why) = ("incomplete", "Saving ended before the server shut down.");
         try
         {
             isServerGone = !await RecordWithRetriesAsync(stop);

@@ -102,7 +102,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             choice.Verb is "answer" && (string?)choice.Facts!["line"] is { } line && DecisionLine.IsSchemaAnswer(line)
                 ? choice with
                 {
-                    Result = $"This is kept for later losses, too, as: {line}.",
+                    Result = $"This answer is also kept for later losses: {line}",
                 }
                 : choice
         );

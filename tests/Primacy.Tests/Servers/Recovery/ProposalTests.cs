@@ -132,7 +132,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(
             await RecoverAsync(Database, ["--yes", "--auto"]),
             3,
-            "entered again: c_instalment 2, and 1 from an earlier run"
+            "entered again: c_instalment 2; an earlier run found 1 more"
         );
     }
 

@@ -290,7 +290,11 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         var merged = await Lab.DumpAsync(Database);
 
         Expect(await RecoverAsync(Database, ["--prune", "30d"]), 0, "No merge of a closed loss");
-        Expect(await RecoverAsync(Database, ["--prune", "0s"], "y"), 0, "Deleted the saved rows of 2 merges");
+        Expect(
+            await RecoverAsync(Database, ["--prune", "0s"], "y"),
+            0,
+            "Deleted the rows in the undo logs of 2 merges"
+        );
 
         Assert.Equal(
             "",
