@@ -18,6 +18,9 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
     /// <summary>The loss that comes before the verdict on the cluster; null if there is none.</summary>
     public Verdict? LeadingLoss { get; init; }
 
+    /// <summary>The state of the loss whose next step follows that of the verdict; null if there is none.</summary>
+    public IncidentStatus? DeferredLoss { get; init; }
+
     /// <summary>The step under way that will change the state; null if there is none.</summary>
     public AwaitedStep? Awaited { get; init; }
 
@@ -67,7 +70,12 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
         var others = losses.Count > 1 ? $" {losses.Count} losses are open." : "";
         // A summary that ends with a command has no period.
         if (!YieldsToLoss(verdict))
-            return Of(cluster, verdict) with { Headline = $"{verdict.Summary.TrimEnd('.')}. {loss.Headline}{others}" };
+            return Of(cluster, verdict) with
+            {
+                Headline = $"{verdict.Summary.TrimEnd('.')}. {loss.Headline}{others}",
+                // A merge must wait until it is clear which primary stays.
+                DeferredLoss = verdict.Primaries.Count > 1 ? null : loss,
+            };
         var fault = verdict.Code is VerdictCode.Healthy ? "" : $" {verdict.Summary}";
         return loss with { Headline = $"{loss.Headline}{others}{fault}" };
     }

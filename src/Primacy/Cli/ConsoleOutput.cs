@@ -114,12 +114,12 @@ internal sealed class ConsoleOutput(TextWriter output)
     }
 
     /// <summary>Writes the next action, and the command for it as the last line; nothing if there is none.</summary>
-    public void Next(string? action, string? command)
+    public void Next(string? action, string? command, string label = "Next: ")
     {
         if (action is null)
             return;
         Line();
-        Paragraph(command is null ? action : $"{action}:", "Next: ");
+        Paragraph(command is null ? action : $"{action}:", label);
         if (command is not null)
             WriteCommand("  ", command);
     }

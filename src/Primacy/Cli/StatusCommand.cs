@@ -57,24 +57,25 @@ internal static class StatusCommand
             from cluster in clusters
             let state = cluster.State
             where state?.Next is not null
-            group cluster.Cluster by (state.Detail, state.Next, state.Command);
+            group cluster.Cluster by (state.Detail, state.Next, state.Command, state.DeferredLoss);
         foreach (var same in steps)
         {
-            var (detail, next, command) = same.Key;
+            var (detail, next, command, loss) = same.Key;
             if (clusters.Count > 1)
             {
                 screen.Line();
                 screen.Paragraph($"For {string.Join(", ", same)}:");
             }
-            screen.Section("Details", detail is null ? [] : [detail]);
+            screen.Section("Details", [.. new[] { detail, loss?.Detail }.OfType<string>()]);
             screen.Next(next, command);
+            screen.Next(loss?.Next, loss?.Command, "Then: ");
         }
     }
 
-    /// <summary>Clusters with the same advice share a line. An emergency has a next step of its own.</summary>
+    /// <summary>Clusters with the same advice share a line. An outage or a split has its own next step.</summary>
     static IEnumerable<string> DescribeGaps(IReadOnlyList<ClusterReport> clusters) =>
         from cluster in clusters
-        where cluster is { Protection.Level: "partly", Severity: not "critical" }
+        where cluster is { Protection.Level: "partly" } and ({ Severity: not "critical" } or { Primaries.Count: 1 })
         group cluster.Cluster by cluster.Protection!.Advice into same
         select $"{string.Join(", ", same)}: {same.Key}";
 

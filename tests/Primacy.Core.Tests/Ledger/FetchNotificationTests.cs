@@ -230,6 +230,27 @@ public sealed class FetchNotificationTests
         Assert.Equal("6 transactions of a are missing on the primary.", status.Headline);
     }
 
+    [Theory]
+    [InlineData("a timed-out", "Find out whether", "primacy recover orders")]
+    [InlineData("a primary tl=3 lsn=0/5200", "", null)]
+    [InlineData("a primary tl=1 lsn=0/4000000 system=9", "", null)]
+    public void Loss_DuringAMoreUrgentVerdict_KeepsItsStepUnlessThereAreTwoPrimaries(
+        string member,
+        string next,
+        string? command
+    )
+    {
+        Decode(6);
+        Wait(5);
+        var verdict = _cluster.Poll(member).Assessment.Headline;
+
+        var status = IncidentStatus.Of("orders", verdict, [Newest]);
+
+        Assert.StartsWith(next, status.Next, StringComparison.Ordinal);
+        Assert.Equal(command, status.DeferredLoss?.Command);
+        Assert.Equal(command is null ? null : IncidentStatus.Of(Newest).Detail, status.DeferredLoss?.Detail);
+    }
+
     [Fact]
     public void Loss_OfThePresentPrimary_IsNamedByItsTimeline() =>
         Assert.Equal(

@@ -164,14 +164,25 @@ internal sealed record StateReport(string Headline, string? Detail, string? Next
     /// <summary>The step under way that will change the state: start, ledger, rejoin or fetch; else null.</summary>
     public string? Awaits { get; init; }
 
+    /// <summary>The open loss whose next action follows that of the verdict; missing if there is none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public DeferredLossReport? DeferredLoss { get; init; }
+
     public static StateReport From(IncidentStatus status) =>
         new(status.Headline, status.Detail ?? status.Refusal, status.Next, status.Command)
         {
             Verdict = ShownState.FindOverriding(status)?.Verdict,
             Severity = status.LeadingLoss?.Severity.Word,
             Awaits = status.Awaited?.Word,
+            DeferredLoss = status.DeferredLoss is { } loss ? new(loss.Detail, loss.Next, loss.Command) : null,
         };
 }
+
+/// <summary>An open loss during a more urgent verdict, for people.</summary>
+/// <param name="Detail">The saved copies.</param>
+/// <param name="Next">The action: "Get the rows back".</param>
+/// <param name="Command">The command that begins it.</param>
+internal sealed record DeferredLossReport(string? Detail, string? Next, string? Command);
 
 /// <summary>The state of one server as an HA manager reports it.</summary>
 /// <param name="Instance">The matching instance; null if none or several match.</param>

@@ -3,6 +3,10 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
+using Primacy.Analysis;
+using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses;
 using Primacy.Web.Api;
 using Xunit;
 
@@ -42,6 +46,42 @@ public sealed class ServiceClientTests : IAsyncLifetime
         Assert.Equal((0, ""), (text.Exit, text.Error));
         Golden.Verify("status", text.Out);
         Assert.Equal(JsonSerializer.Serialize(clusters, ApiJson.Readable.IReadOnlyListClusterReport) + "\n", json.Out);
+    }
+
+    [Fact]
+    public async Task Status_LossDuringAMoreUrgentVerdict_PrintsItsCopyAndItsCommand()
+    {
+        var snapshot = CheckedClusters.Healthy();
+        var verdict = new Verdict
+        {
+            Code = VerdictCode.IsolatedPrimarySuspected,
+            Summary = "db2 does not answer.",
+            Primaries = [new("db1")],
+        };
+        var loss = new Loss(new("db2"), new("db1"), new(1), new(0x5000))
+        {
+            Count = new() { Commits = 116 },
+            Copies = new() { Exports = [new(null, "/saved/rows", 116, [])] },
+        };
+        var status = IncidentStatus.Of(
+            "orders",
+            verdict,
+            new LossLedger("orders", [], snapshot.At).Add(loss).Incidents
+        );
+        ClusterReport[] clusters =
+        [
+            ClusterReport.From(snapshot, status) with
+            {
+                Verdict = verdict.Code.Slug,
+                Severity = "critical",
+                Protection = new("partly", "The rewind hook is missing on db1."),
+            },
+        ];
+        await Serve("/api/v1/clusters", JsonSerializer.Serialize(clusters, ApiJson.Compact.IReadOnlyListClusterReport));
+
+        var text = await CliRun.Of(["status", "--url", _url]);
+
+        Golden.Verify("status-deferred-loss", text.Out);
     }
 
     [Fact]
