@@ -133,11 +133,9 @@ internal static class LossDescription
     }
 
     static string? ShortfallOf(Loss loss) =>
-        !loss.IsCountMerged
-        && loss.Merges.Max(merge => (long?)merge.Exported) is { } merged
-        && merged < loss.Count.Commits
+        !loss.IsCountMerged && loss.MergedExportCommits is { } merged && merged < loss.Count.Commits
             ? $"The loss stays open: the merged export had only {merged} of the {loss.Count.Commits} transactions "
-                + "that were counted, or reported by a rescue."
+                + "that Primacy or the hook has found."
             : null;
 
     static IEnumerable<string?> CopiesOf(Loss loss)
@@ -234,9 +232,12 @@ internal static class LossDescription
     static (string Next, string? Command) NextOf(string cluster, string key, Loss loss)
     {
         var recover = $"primacy recover {cluster}";
+        var further = loss.MissingBeyondMerges is > 0 and var count
+            ? $"{HumanReadable.Count(count, "further transaction")}, and "
+            : "";
         var action =
             loss.Merges.Sum(merge => merge.Held) is > 0 and var held
-                ? $"Get back {HumanReadable.Count(held, "held or undone transaction")}"
+                ? $"Get back {further}{HumanReadable.Count(held, "held or undone transaction")}"
             : loss.Branch.RecoveryTarget is not null ? "Choose the transactions to skip, and get the others back"
             : "Get the rows back";
         return (StepOf(loss), loss.FindSource()) switch

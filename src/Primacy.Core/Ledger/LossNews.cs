@@ -38,7 +38,9 @@ internal static class LossNews
 
     /// <summary>Checks whether the next state of a firing loss has something that its receivers lack.</summary>
     public static bool HasNews(Incident firing, Loss next) =>
-        next.HasUnsentNews || Escalates(firing, next) || (firing.Loss is { } known && HasProgress(known, next));
+        next.HasUnsentNews
+        || Escalates(firing, next)
+        || (firing.Loss is { } known && (HasProgress(known, next) || OutgrowsMerge(known, next)));
 
     public static bool IsUpdateHeld(Incident firing, Loss next, DateTimeOffset now) =>
         IsBeingRead(next, now, Escalates(firing, next) ? AlertWaitMax : UpdateWaitMax);
@@ -54,6 +56,16 @@ internal static class LossNews
         loss.State is LossState.UnreadWal && (now - loss.Copies.CountableSince)?.Duration() < CountWaitMax;
 
     static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCertain;
+
+    /// <summary>
+    /// After a merge, the operator expects only its held transactions to be missing. So a higher count is news if it is
+    /// the first to exceed the merged export, or comes with the first longer one.
+    /// </summary>
+    static bool OutgrowsMerge(Loss known, Loss next) =>
+        known.MergedExportCommits is { } merged
+        && next.MissingBeyondMerges > 0
+        && next.HasMoreCommitsThan(known)
+        && (known.MissingBeyondMerges == 0 || (next.Export?.Commits > merged && !(known.Export?.Commits > merged)));
 
     /// <summary>
     /// The receivers of a split have had its notifications, so only the command for saved rows, and their first count,

@@ -117,6 +117,15 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     public long Missing =>
         Math.Max(0, (Transactions ?? 0) - Merges.Sum(merge => merge.Carried + merge.Skipped) - Listed);
 
+    /// <summary>The commits of the longest export that was merged; null before the first merge.</summary>
+    public long? MergedExportCommits => Merges.Max(merge => (long?)merge.Exported);
+
+    /// <summary>The missing transactions that no merged export had; 0 before the first merge.</summary>
+    public long MissingBeyondMerges =>
+        Count.Commits - MergedExportCommits is > 0 and var further
+            ? Math.Clamp(Missing - Merges.Sum(merge => merge.Held), 0, further)
+            : 0;
+
     /// <summary>The scripts of all databases list the same transactions.</summary>
     long Listed => Merges.Max(merge => (long?)merge.Listed) ?? 0;
 

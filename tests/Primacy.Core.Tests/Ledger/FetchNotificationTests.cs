@@ -121,6 +121,56 @@ public sealed class FetchNotificationTests
         Assert.StartsWith($"{kind} Critical: Commits of a may be missing", Notified[^1], StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(76)]
+    [InlineData(80)]
+    public void LongerCopy_AfterAPartialMerge_IsNotifiedOnce(int countedBefore)
+    {
+        MergeInPart(countedBefore);
+
+        Fetch();
+        Decode(104);
+        Decode(110);
+        Wait(600);
+
+        Assert.Equal(["Changed Critical: 45 transactions of a are missing on b."], Notified);
+    }
+
+    [Fact]
+    public void HigherCount_AfterAPartialMerge_IsNotNotifiedAgainWithItsExport()
+    {
+        MergeInPart(76);
+
+        Update(loss => loss.WithCount(100, isExact: false));
+        Update(loss => loss.WithCount(104, isExact: false));
+        Decode(104);
+
+        Assert.Equal(["Changed Critical: At least 41 transactions of a are missing on b."], Notified);
+    }
+
+    [Fact]
+    public void LongerCopy_BeforeAnyMerge_IsNotNotified()
+    {
+        Decode(76);
+        Wait(5);
+
+        Decode(104);
+
+        Assert.Single(Notified);
+    }
+
+    [Fact]
+    public void LongerCopy_AfterAPartialMerge_CountsInTheNextStep()
+    {
+        MergeInPart(76);
+
+        Decode(104);
+
+        var status = IncidentStatus.Of(Newest);
+        Assert.Equal("Get back 28 further transactions, and 17 held or undone transactions", status.Next);
+        Assert.Contains("76 of the 104 transactions that Primacy or the hook", status.Detail, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Decoding_ThatFails_NotifiesTheSavedWal()
     {
@@ -257,6 +307,19 @@ public sealed class FetchNotificationTests
             "At least 6 transactions of timeline 2 are missing on a.",
             LossDescription.AmountOf(new(new("a"), new("a"), new(2), new(0x5000)) { Count = new() { Commits = 6 } })
         );
+
+    void MergeInPart(int counted)
+    {
+        Update(loss =>
+            loss.WithCount(counted, isExact: false, to: new(0x5100)) with
+            {
+                Copies = loss.Copies with { Exports = [new(null, "rows", 76, [])] },
+            }
+        );
+        Wait(5);
+        _cluster.Notified.Clear();
+        Update(loss => loss.WithMerges([new("shop", default, Carried: 59, Held: 17, Exported: 76)]));
+    }
 
     void ReturnAsStandby()
     {
