@@ -89,7 +89,12 @@ public sealed class DetectorsTests
 
         Assert.Equal(VerdictCode.IsolatedPrimarySuspected, headline.Code);
         Assert.Equal(["a", "c"], headline.Subjects.Select(id => id.Name));
-        Assert.EndsWith("accept writes from its side of the network.", headline.Summary, StringComparison.Ordinal);
+        Assert.EndsWith(
+            "a and c, primaries when last reachable, do not answer: "
+                + "they may still accept writes from their side of the network.",
+            headline.Summary,
+            StringComparison.Ordinal
+        );
     }
 
     /// <summary>The older primary has no data of its own, so only the standby's upstream is wrong.</summary>

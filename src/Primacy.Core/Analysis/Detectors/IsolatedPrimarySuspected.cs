@@ -34,13 +34,7 @@ internal static class IsolatedPrimarySuspected
         return new Verdict
         {
             Code = VerdictCode.IsolatedPrimarySuspected,
-            Summary =
-                $"{primary.Id} is the primary now, while {HumanReadable.List(names)}, a primary when last reachable, "
-                + (
-                    suspects.All(m => m.IsShuttingDown)
-                        ? "is still shutting down: its open sessions may still commit."
-                        : "does not answer: it may still accept writes from its side of the network."
-                ),
+            Summary = $"{primary.Id} is the primary now, while {HumanReadable.List(names)}, {Describe(suspects)}",
             Primaries = [primary.Id],
             Subjects = [.. names],
             LazyEvidence = () =>
@@ -52,6 +46,18 @@ internal static class IsolatedPrimarySuspected
                 ],
         };
     }
+
+    static string Describe(Member[] suspects) =>
+        (suspects.Length, suspects.All(m => m.IsShuttingDown)) switch
+        {
+            (1, true) => "a primary when last reachable, is still shutting down: its open sessions may still commit.",
+            (1, false) => "a primary when last reachable, does not answer: "
+                + "it may still accept writes from its side of the network.",
+            (_, true) =>
+                "primaries when last reachable, are still shutting down: their open sessions may still commit.",
+            (_, false) => "primaries when last reachable, do not answer: "
+                + "they may still accept writes from their side of the network.",
+        };
 
     /// <summary>
     /// Decides whether a former primary may still commit transactions. Open sessions can commit during a shutdown,
