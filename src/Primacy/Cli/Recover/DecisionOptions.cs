@@ -38,11 +38,12 @@ internal sealed class DecisionOptions(CommandCall call)
     public async Task<DecisionText?> ReadAsync() => File is null ? null : await ReadFileAsync(File);
 
     /// <summary>Changes the kept answers as the command line requests, and prints them.</summary>
+    /// <param name="given">The result of <see cref="ReadAsync"/>.</param>
     /// <param name="runner">Checks the names in a given file; null if there is no login on the primary.</param>
-    public async Task EditAsync(DecisionKeeper keeper, MergeRunner? runner)
+    public async Task EditAsync(DecisionKeeper keeper, DecisionText? given, MergeRunner? runner)
     {
         var forgotten = call.GetValue(RecoverOptions.Forget);
-        var kept = await keeper.EditAsync(await ReadAsync(), forgotten, runner);
+        var kept = await keeper.EditAsync(given, forgotten, runner);
         if (forgotten is not null || File is not null)
             call.Report("the answers are changed for later merges. Rows that are already merged stay as they are.");
         else if (kept.Text.Length == 0)

@@ -151,8 +151,9 @@ internal sealed class RecoverCommand(
 
     async Task<int> EditAnswersAsync()
     {
-        var primary = service is null ? await Primaries.FindAsync() : null;
         var options = new DecisionOptions(call);
+        var given = await options.ReadAsync();
+        var primary = service is null ? await Primaries.FindAsync() : null;
         var answers = primary is null ? options.CreateKeeper(service!) : options.CreateKeeper(primary);
         try
         {
@@ -164,7 +165,7 @@ internal sealed class RecoverCommand(
         {
             dialog.Warn($"the names in {answers.File} are not checked: {fault.Message}");
         }
-        await options.EditAsync(answers, primary is null ? null : CreateRunner(primary));
+        await options.EditAsync(answers, given, primary is null ? null : CreateRunner(primary));
         return ExitCodes.Success;
     }
 
@@ -211,10 +212,12 @@ internal sealed class RecoverCommand(
     /// <summary>Merges or lists these losses, or the copy of --from.</summary>
     async Task<RecoveryReport> MergeAsync(LossReport[] losses, ScratchDirectory scratch)
     {
+        // The login may ask for a password, so an unreadable file is reported first.
+        var given = await new DecisionOptions(call).ReadAsync();
         var primary = await Primaries.FindAsync();
         var answers = CreateKeeper(primary);
         var runner = CreateRunner(primary);
-        await answers.LoadAsync(await new DecisionOptions(call).ReadAsync(), await runner.ListDatabasesAsync());
+        await answers.LoadAsync(given, await runner.ListDatabasesAsync());
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];

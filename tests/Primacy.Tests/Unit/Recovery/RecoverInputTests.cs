@@ -24,6 +24,25 @@ public sealed class RecoverInputTests
     public async Task CommandLine_Mistaken_NamesTheRemedy(string arguments, string remedy) =>
         Terminal.Expect(await CliRun.Of(arguments), 1, remedy);
 
+    [Theory]
+    [InlineData("--from=lost")]
+    [InlineData("--answers")]
+    public async Task Decisions_FileIsMissing_IsReportedBeforeTheLogin(string mode)
+    {
+        using var empty = new TemporaryDirectory();
+
+        var run = await CliRun.Of([
+            "recover",
+            mode,
+            "--primary",
+            $"host={empty["sockets"]}",
+            "--decisions",
+            empty["missing.txt"],
+        ]);
+
+        Terminal.Expect(run, 1, "--decisions: cannot read");
+    }
+
     [Fact]
     public void Decisions_OfSeveralDatabases_StayApart_AndKeepTheirLineNumbers()
     {
