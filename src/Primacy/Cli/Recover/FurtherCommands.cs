@@ -14,13 +14,15 @@ internal static class FurtherCommands
         return Format(call, "--undo", namesPrimary ? [] : Sources);
     }
 
+    public static string Merge(CommandCall call) => ForCopy(call, null);
+
     public static string Report(CommandCall call) =>
         $"{ForCopy(call, "--dry-run --output html")} > "
         + ConsoleOutput.ShellQuoted($"{call.GetValue(RecoverOptions.Cluster) ?? "report"}.html");
 
     public static ReportCommands ForReport(CommandCall call) =>
         new(
-            ForCopy(call, null),
+            Merge(call),
             Format(call, "--dry-run --output csv", [.. Sources, RecoverOptions.Side, RecoverOptions.Loss])
         );
 

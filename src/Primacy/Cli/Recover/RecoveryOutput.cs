@@ -156,6 +156,8 @@ internal sealed class RecoveryOutput(CommandCall call)
         WriteOpenLosses(report.OpenLosses ?? []);
         if (!report.Undo)
             WriteNextSteps(report);
+        else if (report.OpenLosses?.Any(loss => !loss.Merged) is true)
+            _screen.Line($"To merge again: {FurtherCommands.Merge(call)}");
     }
 
     void WriteOpenLosses(IReadOnlyList<LossReport> losses)
@@ -249,7 +251,11 @@ internal sealed class RecoveryOutput(CommandCall call)
         else if (RecoverOptions.IsHtml(call) && report.Held > 0)
             _screen.Paragraph("Decide these in the report, and pass the file that it saves with --decisions FILE.");
         else if (report.Databases.Any(one => one.Questions.Count > 0 && one.Held > 0))
-            _screen.Paragraph("To answer the open questions, run this again (in a terminal, without --yes).");
+            _screen.Paragraph(
+                new RecoveryDialog(call).MayAsk
+                    ? "To answer the open questions, run this again."
+                    : "To answer the open questions, run this again (in a terminal, without --yes)."
+            );
         else if (report.Held > 0)
             _screen.Paragraph(
                 "To see the rows that are held back, add --dry-run --show, or --output csv. Remove the cause and "

@@ -51,7 +51,7 @@ public sealed class RecoverServiceTests
             "primacy dismiss orders/"
         );
         Assert.Equal("33", await servers.QueryAsync(2, Stock));
-        Expect(await terminal.RecoverAsync(Orders("--undo"), "y"), 0, "Open losses:");
+        Expect(await terminal.RecoverAsync(Orders("--undo"), "y"), 0, "Open losses:", "again: primacy recover orders");
         Assert.Equal("35", await servers.QueryAsync(2, Stock));
         await service.RestartAsync();
         await Eventually.Holds(() => service.Primaries is ["node-2"], "the primary is known");
