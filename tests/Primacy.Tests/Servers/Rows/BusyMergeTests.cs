@@ -33,7 +33,8 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         """;
 
     const string Votes = """
-        CREATE TABLE votes (sale int REFERENCES orders, who text, UNIQUE (sale, who)); INSERT INTO orders VALUES (1)
+        CREATE TABLE votes (sale int REFERENCES orders, who text, m int, UNIQUE (sale, who));
+        INSERT INTO orders VALUES (1)
         """;
 
     const string Vote = "INSERT INTO votes VALUES (1, 'cy')";

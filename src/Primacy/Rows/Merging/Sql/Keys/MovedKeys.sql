@@ -7,18 +7,28 @@
 CREATE TEMP VIEW merge_given_keys AS
 SELECT * FROM merge_keys WHERE g IS NOT NULL AND g NOT IN (SELECT g FROM merge_held WHERE state <> 'held');
 
--- Returns the rows that have a number which clients have drawn since the sequences were read, in a key or a reference
--- among these columns. Such a row seems to clash with a client's row, but gets another key under the locks.
+-- Returns the rows that seem to clash with a client's row, but may get another key under the locks. They have a number
+-- of a sequence that clients are using, in a key or a reference among these columns:
+--   one that was drawn since the sequence was read, or
+--   a lost key, which a client may have drawn before that, and committed only since.
 CREATE FUNCTION find_overtaken_rows(t merge_tables, index_columns name[]) RETURNS SETOF int LANGUAGE sql AS $$
+    WITH moved AS (
+        SELECT seq, before + step AS first, present FROM merge_counters, read_last_value(seq, step) AS present
+         WHERE present <> before),
+    ranges (first, last) AS (
+        SELECT first, present FROM moved
+        UNION ALL
+        SELECT min(value::numeric), max(value::numeric) FROM merge_new_keys JOIN merge_serials USING (root, col)
+         WHERE state = 'new' AND seq IN (SELECT seq FROM moved) GROUP BY seq)
     SELECT ask_owner(t.rel, format(
-               'SELECT "#row" FROM %s AS b, regexp_matches(concat_ws('' '', %s), ''[0-9]+'', ''g'') AS m WHERE %s',
-               net_rows(t, '{i,u}'), columns, ranges))::int
-      FROM (SELECT string_agg(format('b.%I', name), ', ') FROM columns_of(t) AS c WHERE name = ANY (index_columns)
+               'SELECT "#row" FROM %s AS b, regexp_matches(concat_ws('' '', %s), ''[0-9]+'', ''g'') '
+               'AS "#number" WHERE %s', net_rows(t, '{i,u}'), columns, condition))::int
+      FROM (SELECT string_agg(format('b.%I::text COLLATE "C"', name), ', ') FROM columns_of(t) AS c
+             WHERE name = ANY (index_columns)
                AND (role IN ('key', 'reference') AND is_number(type) OR is_decided(c, 'reference'))) AS k (columns),
-           (SELECT string_agg(format('m[1]::numeric BETWEEN SYMMETRIC %s AND %s', abs(before + step), abs(present)),
-                              ' OR ')
-              FROM merge_counters, read_last_value(seq, step) AS present WHERE present <> before) AS d (ranges)
-     WHERE num_nulls(columns, ranges) = 0
+           (SELECT string_agg(format('"#number"[1]::numeric BETWEEN SYMMETRIC %s AND %s', abs(first), abs(last)),
+                              ' OR ') FROM ranges) AS r (condition)
+     WHERE num_nulls(columns, condition) = 0
 $$;
 
 -- Lets the staged rows follow only these changes of keys, because they have followed all others already.
