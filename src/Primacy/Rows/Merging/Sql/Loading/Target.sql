@@ -43,8 +43,8 @@ BEGIN
         fields, rows, t.rel));
 END $$;
 
--- Checks whether this server is on the export's timeline, or has left it only after the export's end. After the
--- failover that lost the transactions, it has left that timeline at the fork.
+-- Checks whether this server is on the export's timeline, or has left it only after the fork. After the failover that
+-- lost the transactions, it has left that timeline at the fork itself.
 CREATE FUNCTION has_timeline_of_export() RETURNS bool LANGUAGE plpgsql AS $$
 DECLARE
     own text := left(pg_walfile_name(pg_current_wal_lsn()), 8);
@@ -54,9 +54,9 @@ BEGIN
         RETURN true;
     END IF;
     RETURN EXISTS (
-        SELECT FROM merge_branch_end, pg_read_file(format('pg_wal/%s.history', own), 0, 1000000, true) AS history,
-                    regexp_matches(history, '^([0-9]+)\s+([0-9A-F]+/[0-9A-F]+)', 'gn') AS switch
-         WHERE switch[1]::int8 = ('x' || lpad(exported, 16, '0'))::bit(64)::int8 AND switch[2]::pg_lsn >= lsn::pg_lsn);
+        SELECT FROM merge_branch, pg_read_binary_file(format('pg_wal/%s.history', own), 0, 1000000, true) AS history,
+                    regexp_matches(encode(history, 'escape'), '^(\d+)\t([0-9A-F]+/[0-9A-F]+)', 'gn') AS switch
+         WHERE upper(lpad(to_hex(switch[1]::int8), 8, '0')) = exported AND switch[2]::pg_lsn > fork::pg_lsn);
 EXCEPTION WHEN insufficient_privilege THEN
     RETURN false;
 END $$;
