@@ -33,10 +33,11 @@ internal static class ExportPolicy
 
     /// <summary>
     /// Checks whether the work of these sides may be lost. That of the only primary is not: a rewound standby that is
-    /// catching up lacks it, but will get it.
+    /// catching up lacks it, but will get it. A primary that does not answer may still be the one to keep.
     /// </summary>
     public static bool MayBeLost(IEnumerable<InstanceId> writers, ClusterView view) =>
-        view.Primaries is not [var only] || writers.Any(writer => writer != only.Id);
+        view is not { Primaries: [var only], PossiblyWritablePrimaries.Count: 0 }
+        || writers.Any(writer => writer != only.Id);
 
     /// <summary>Checks whether a fenced server that was exported, or is being exported, needs another export.</summary>
     /// <param name="commits">Its client transactions as counted now; null if they are unknown.</param>

@@ -67,6 +67,15 @@ public sealed class ExportPolicyTests
     }
 
     [Fact]
+    public void Work_OfTheOnlyPrimaryThatAnswers_IsExported()
+    {
+        var cluster = new PollingSequence("a,b");
+        cluster.Look("a primary", "b primary tl=2");
+
+        Assert.True(ExportPolicy.MayBeLost([new("a")], cluster.Look("b timed-out").View));
+    }
+
+    [Fact]
     public void Split_WithAFencedLoser_IsNotExported_IfThatExportIsCompleteAndCurrent()
     {
         var loser = Side("a", 3);
