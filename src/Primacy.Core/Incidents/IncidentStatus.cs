@@ -74,7 +74,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
             {
                 Headline = $"{verdict.Summary.TrimEnd('.')}. {loss.Headline}{others}",
                 // A merge must wait until it is clear which primary stays.
-                DeferredLoss = verdict.Primaries.Count > 1 ? null : loss,
+                DeferredLoss = verdict.Primaries.Count > 1 || verdict.Code is VerdictCode.OutdatedPrimary ? null : loss,
             };
         var fault = verdict.Code is VerdictCode.Healthy ? "" : $" {verdict.Summary}";
         return loss with { Headline = $"{loss.Headline}{others}{fault}" };

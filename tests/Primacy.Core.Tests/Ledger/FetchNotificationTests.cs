@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Topology;
@@ -299,6 +300,16 @@ public sealed class FetchNotificationTests
         Assert.StartsWith(next, status.Next, StringComparison.Ordinal);
         Assert.Equal(command, status.DeferredLoss?.Command);
         Assert.Equal(command is null ? null : IncidentStatus.Of(Newest).Detail, status.DeferredLoss?.Detail);
+    }
+
+    [Fact]
+    public void Loss_BesideAnOutdatedPrimary_HasNoStep()
+    {
+        Decode(6);
+        Wait(5);
+        var verdict = _cluster.Poll("a timed-out").Assessment.Headline with { Code = VerdictCode.OutdatedPrimary };
+
+        Assert.Null(IncidentStatus.Of("orders", verdict, [Newest]).DeferredLoss);
     }
 
     [Fact]
