@@ -96,13 +96,14 @@ internal sealed class Takeover
     public Absence? AbsenceOfNewer =>
         _newer switch
         {
-            { PreviousPostmasterSeenAt: { } seen } when seen >= _latest && _newerStart - seen > LaterAbsenceMin => new(
+            { PreviousPostmasterSeenAt: { } seen }
+                when IsAfterPromotion(seen) && _newerStart - seen > LaterAbsenceMin => new(
                 seen,
                 _newerStart,
                 WasRestarted: true
             ),
             { PreviouslyReachableUntil: { } until, ReachableSince: { } answered }
-                when until >= _latest
+                when IsAfterPromotion(until)
                     && answered - until > LaterAbsenceMin
                     && answered - _older.ReachableSince > LaterAbsenceMin => new(until, answered, WasRestarted: false),
             _ => null,
