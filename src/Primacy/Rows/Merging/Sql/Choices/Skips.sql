@@ -71,16 +71,11 @@ UNION SELECT id FROM (
 -- not translate these reasons.
 CREATE FUNCTION find_restore() RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-    file text := format('pg_wal/%s.history', left(pg_walfile_name(pg_current_wal_lsn()), 8));
     fork pg_lsn := (SELECT b.fork FROM merge_branch AS b);
 BEGIN
-    RETURN (SELECT field[3]
-              FROM regexp_matches(encode(pg_read_binary_file(file, 0, 1000000, true), 'escape'),
-                                  '^(\d+)\t([0-9A-F]+/[0-9A-F]+)\t((?:before|after|at|reached) .*)$', 'gn') AS field,
-                   merge_source
-             WHERE is_same_system()
-               AND (field[2]::pg_lsn = fork OR upper(lpad(to_hex(field[1]::int8), 8, '0')) = timeline
-                                               AND (field[2]::pg_lsn > fork) IS NOT TRUE)
+    RETURN (SELECT reason FROM read_switches(), merge_source
+             WHERE is_same_system() AND reason ~ '^(before|after|at|reached) '
+               AND (lsn = fork OR parent = timeline AND (lsn > fork) IS NOT TRUE)
              LIMIT 1);
 EXCEPTION WHEN insufficient_privilege THEN
     RAISE WARNING 'this role cannot read the history file, so it cannot check whether a restore left these rows out';

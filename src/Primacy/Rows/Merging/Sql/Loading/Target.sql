@@ -43,20 +43,28 @@ BEGIN
         fields, rows, t.rel));
 END $$;
 
+CREATE FUNCTION current_timeline() RETURNS text LANGUAGE sql AS $$
+    SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)
+$$;
+
+-- Returns the timelines that this server has left, with the position and the reason. A role may lack the privilege to
+-- read that file, and the name of a restore point in it may have any encoding.
+CREATE FUNCTION read_switches() RETURNS TABLE (parent text, lsn pg_lsn, reason text) LANGUAGE sql AS $$
+    SELECT upper(lpad(to_hex(field[1]::int8), 8, '0')), field[2]::pg_lsn, field[3]
+      FROM pg_read_binary_file(format('pg_wal/%s.history', current_timeline()), 0, 1000000, true) AS history,
+           regexp_matches(encode(history, 'escape'), '^(\d+)\t([0-9A-F]+/[0-9A-F]+)(?:\t(.*))?', 'gn') AS field
+$$;
+
 -- Checks whether this server is on the export's timeline, or has left it only after the fork. After the failover that
 -- lost the transactions, it has left that timeline at the fork itself.
 CREATE FUNCTION has_timeline_of_export() RETURNS bool LANGUAGE plpgsql AS $$
 DECLARE
-    own text := left(pg_walfile_name(pg_current_wal_lsn()), 8);
     exported text := (SELECT timeline FROM merge_source);
 BEGIN
-    IF (own <> exported) IS NOT TRUE THEN
+    IF (current_timeline() <> exported) IS NOT TRUE THEN
         RETURN true;
     END IF;
-    RETURN EXISTS (
-        SELECT FROM merge_branch, pg_read_binary_file(format('pg_wal/%s.history', own), 0, 1000000, true) AS history,
-                    regexp_matches(encode(history, 'escape'), '^(\d+)\t([0-9A-F]+/[0-9A-F]+)', 'gn') AS switch
-         WHERE upper(lpad(to_hex(switch[1]::int8), 8, '0')) = exported AND switch[2]::pg_lsn > fork::pg_lsn);
+    RETURN EXISTS (SELECT FROM merge_branch, read_switches() WHERE parent = exported AND lsn > fork::pg_lsn);
 EXCEPTION WHEN insufficient_privilege THEN
     RETURN false;
 END $$;

@@ -18,10 +18,6 @@ SELECT old, new FROM merge_twin_keys WHERE NOT is_integer AND new IS NOT NULL AN
 
 CREATE TEMP VIEW merge_done AS SELECT g FROM merge_held WHERE state = 'done';
 
-CREATE FUNCTION current_timeline() RETURNS text LANGUAGE sql AS $$
-    SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)
-$$;
-
 -- A further failover may have lost a twin, and given its key to another row. So twins count only on their timeline.
 CREATE FUNCTION parse_twins(place text, twins text) RETURNS SETOF merge_named_twins STRICT LANGUAGE plpgsql AS $$
 BEGIN
