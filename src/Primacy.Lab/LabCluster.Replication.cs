@@ -162,7 +162,8 @@ internal sealed partial class LabCluster
         );
         if (!isDetached)
             throw new LabException(
-                $"{ServerOf(number).Instance.Name} still receives WAL after {StreamingTimeout.TotalSeconds:0} s."
+                $"{ServerOf(number).Instance.Name} still receives WAL after {StreamingTimeout.TotalSeconds:0} s. "
+                    + $"Look for the cause in {ServerOf(number).Instance.LogFile}."
             );
     }
 

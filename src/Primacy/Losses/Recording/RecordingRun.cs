@@ -149,6 +149,6 @@ internal sealed partial class RecordingRun(
     )]
     partial void LogInterrupted(string cluster, InstanceId instance, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: the WAL of {Instance} is no longer saved: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Cluster}: saving the WAL of {Instance} has ended: {Reason}")]
     partial void LogEnded(string cluster, InstanceId instance, string reason);
 }
