@@ -119,13 +119,20 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
         await lab.KillAsync(Primary, Cancellation);
     }
 
-    public async Task UntilRecordedAsync()
+    /// <summary>A commit is acknowledged before the WAL sender has sent it. Returns the end of the WAL.</summary>
+    public async Task<Lsn> UntilReceivedAsync()
     {
         var end = await ReadEndAsync();
         await UntilAsync(
             Primary,
             $"SELECT count(*) > 0 FROM pg_stat_replication WHERE flush_lsn IS NULL AND write_lsn >= '{end}'"
         );
+        return end;
+    }
+
+    public async Task UntilRecordedAsync()
+    {
+        var end = await UntilReceivedAsync();
         await Eventually.Holds(
             async () =>
                 JsonNode.Parse(await GetAsync("clusters/orders"))?["instances"]?[Primary - 1]?["lsn"] is { } seen

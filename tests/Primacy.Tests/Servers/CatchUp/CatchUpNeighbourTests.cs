@@ -57,9 +57,11 @@ public sealed class CatchUpNeighbourTests
         await lab.WriteAsync(1);
         await lab.DetachAsync(2);
         await lab.WriteAsync(1);
+        // The crash does not wait for a probe, so the service need not know that the standby lacks anything.
+        await lab.UntilReceivedAsync();
         await lab.Servers.KillAsync(1, Cancellation);
 
-        await lab.AssertHookAsync(0, "received");
+        await lab.AssertHookAsync(0, @"received [1-9]\d* transaction");
 
         Assert.Equal(lab.Orders, await lab.PromoteAsync());
     }
