@@ -84,13 +84,13 @@ internal static class ServerJobs
 
     static UnreplicatedWal? Follow(SavingStep step, Member primary)
     {
-        if (
-            step.Facts is not { Policy.RecordsUnreplicatedWal: true, IsComplete: true }
-            || primary.State is not { } server
-        )
+        if (!step.Facts.Policy.RecordsUnreplicatedWal || primary.State is not { } server)
             return null;
         // The positions of a postmaster that has gone back are those of another branch.
         var before = step.State.FindWal(primary) is { } known && known.Awaited <= server.Lsn ? known : null;
+        // A check that lacks a member's answer, as after a change of an address, does not show that it has caught up.
+        if (!step.Facts.IsComplete)
+            return before;
         var wal = UnreplicatedWal.Step(before, step.Facts.View, server, step.Facts.Ledger.ListHolders());
         step.State = step.State with
         {
