@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using Primacy.Evidence;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -14,6 +15,7 @@ namespace Primacy.CatchUp;
 internal sealed class CatchUpService(
     SnapshotFeed feed,
     SplitStore store,
+    WalRecorder recorder,
     LossRegistry losses,
     ArchiveWatch archive,
     TimeProvider time
@@ -83,8 +85,9 @@ internal sealed class CatchUpService(
         var others = Array.FindAll(answers, one => one != caller && one.Snapshot == caller.Snapshot);
         if (request.Restarted is true)
             caller = caller with { Holder = caller.Holder with { MayBeSetAside = false } };
+        var written = recorder.WaitForStreamsAsync(caller.Snapshot.Cluster, others.Select(one => one.Holder.Id), wait);
         // A hook of version 0.4 gives up after twice the wait.
-        var session = await OfferAsync(caller, others, wait / 2);
+        var session = await OfferAsync(caller, others, written, wait / 2);
         return _sessions[(session.Cluster, caller.Holder.Id)] = session;
 
         bool IsCaller(Answer one) => one.Markers.Contains(request.Marker) && $"{one.Holder.System}" == request.System;
@@ -145,7 +148,7 @@ internal sealed class CatchUpService(
         static ulong? ParseBytes(string? text) => text is null ? null : ulong.Parse(text, CultureInfo.InvariantCulture);
     }
 
-    async Task<CatchUpSession> OfferAsync(Answer caller, Answer[] others, TimeSpan wait)
+    async Task<CatchUpSession> OfferAsync(Answer caller, Answer[] others, Task written, TimeSpan wait)
     {
         var (standby, cluster, view) = (caller.Holder, caller.Snapshot.Cluster, caller.Snapshot.View);
         var decision = CatchUpPolicy.Decide(
@@ -161,7 +164,7 @@ internal sealed class CatchUpService(
         );
         var members = decision.Sources.Select(holder => others.First(one => one.Holder == holder).Wal);
         IWalSource[] sources = decision.Obstacle is null
-            ? [.. RecordingSource.Find(store, cluster, standby), .. members]
+            ? [.. RecordingSource.Find(store, cluster, standby, written), .. members]
             : [];
         var archivedTo = caller.ArchiveMode switch
         {

@@ -17,11 +17,17 @@ internal interface IWalSource
 }
 
 /// <summary>The recordings of one postmaster.</summary>
-internal sealed class RecordingSource(BranchManifest manifest, string[] directories) : IWalSource
+/// <param name="written">Completes when the WAL that is still arriving need no longer be awaited.</param>
+internal sealed class RecordingSource(BranchManifest manifest, string[] directories, Task written) : IWalSource
 {
     public CatchUpSource Description => new($"the saved WAL of {manifest.Instance}", null);
 
-    public static IEnumerable<RecordingSource> Find(SplitStore store, string cluster, WalHolder standby) =>
+    public static IEnumerable<RecordingSource> Find(
+        SplitStore store,
+        string cluster,
+        WalHolder standby,
+        Task written
+    ) =>
         from entry in store.FindEntries(cluster)
         let manifest = BranchDirectory.ReadManifest(entry.Path)
         where
@@ -34,10 +40,11 @@ internal sealed class RecordingSource(BranchManifest manifest, string[] director
             manifest.ServerStartedAt,
             manifest.AfterRevert
         ) into parts
-        select new RecordingSource(parts.First().Manifest, [.. parts.Select(one => one.Path)]);
+        select new RecordingSource(parts.First().Manifest, [.. parts.Select(one => one.Path)], written);
 
     public async Task CopyAsync(Lsn from, Stream target, CancellationToken cancellation)
     {
+        await written.WaitAsync(cancellation);
         var size = manifest.SegmentBytes;
         var server = new WalServerInfo
         {

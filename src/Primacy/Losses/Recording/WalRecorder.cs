@@ -76,6 +76,18 @@ internal sealed partial class WalRecorder(
         }
     }
 
+    /// <summary>
+    /// Waits, at most for a time, until the streams from servers that may have crashed have ended. A slow disk keeps
+    /// their last WAL in the socket.
+    /// </summary>
+    /// <param name="answering">The members that still run, and whose streams therefore do not end.</param>
+    public Task WaitForStreamsAsync(string cluster, IEnumerable<InstanceId> answering, TimeSpan wait) =>
+        Task.WhenAll(
+            from run in _runs
+            where run.Key.Cluster == cluster && !answering.Contains(run.Key.Instance)
+            select Task.WhenAny(run.Value.Recording.Stream, Task.Delay(wait, time))
+        );
+
     public void ReportDisplaced()
     {
         var deleted = new List<string>();

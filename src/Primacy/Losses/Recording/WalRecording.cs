@@ -64,6 +64,9 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <summary>The size of a file for which there was no space; 0 if there is none.</summary>
     public long AwaitedBytes { get; private set; }
 
+    /// <summary>The newest stream of <see cref="RecordAsync"/>. It ends when all that arrived is written.</summary>
+    public Task Stream { get; private set; } = Task.CompletedTask;
+
     bool HasCaughtUp => _position >= (LastSegment?.End ?? _started?.Source.Server.FlushedLsn);
 
     /// <summary>
@@ -95,7 +98,9 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
                 Begin(source, range.From);
             try
             {
-                if (await transfer.CopyAsync(range, (at, data) => Append(source, range.Timeline, at, data)))
+                var copy = transfer.CopyAsync(range, (at, data) => Append(source, range.Timeline, at, data));
+                Stream = copy;
+                if (await copy)
                     return true;
                 if (_position < range.To || IsSatisfied)
                     return false;

@@ -1,3 +1,4 @@
+using Primacy.Lab.Servers;
 using Primacy.Tests.Recovery;
 using Xunit;
 using static Primacy.Tests.CatchUp.CatchUpLab;
@@ -6,6 +7,35 @@ namespace Primacy.Tests.CatchUp;
 
 public sealed class ContinuousRecordingTests
 {
+    [Fact]
+    public async Task CatchUp_WhileTheDiskHoldsUpWalThatHasArrived_WaitsForThatWal()
+    {
+        await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.DetachAsync(2);
+        await lab.UntilReceivedAsync();
+        // A finished segment is noted in the manifest. Writing to a pipe blocks, and so delays the next segment.
+        var pipe = Path.ChangeExtension(Assert.Single(lab.FindRecorded("manifest.copy.json")), "json.new");
+        await Eventually.Holds(
+            async () => (await ExternalProgram.Command("mkfifo", [pipe]).ExecuteAsync(Cancellation)).IsSuccess,
+            "the service has no file of that name"
+        );
+        await lab.Host.SqlAsync(1, "SELECT pg_switch_wal()");
+        await lab.WriteAsync(1);
+        // The server has sent the WAL when it drops the service, which reports nothing meanwhile.
+        await lab.UntilAsync(
+            1,
+            "SELECT count(*) = 0 FROM pg_stat_replication WHERE write_lsn < pg_current_wal_flush_lsn()"
+        );
+        await lab.Servers.KillAsync(1, Cancellation);
+        var hook = lab.StartHook();
+        await lab.UntilApiHasAsync("audit", "catch-up.transfer");
+
+        await File.ReadAllBytesAsync(pipe, Cancellation);
+
+        await AssertHookAsync(0, "received", hook);
+        Assert.Equal(lab.Orders, await lab.PromoteAsync());
+    }
+
     [Fact]
     public async Task Recording_WhoseEndCannotBeWritten_YieldsItsRowsOnceTheDiskWorks()
     {
