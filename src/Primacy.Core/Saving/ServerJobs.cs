@@ -130,7 +130,16 @@ internal static class ServerJobs
     /// <summary>A primary that does not answer keeps its recording: its clients may still commit.</summary>
     static bool IsOver(SavingStep step, RepairTarget target, WantedStream stream)
     {
-        if (step.Facts.View[target.Instance] is not { } member || step.Facts.Ledger.Incidents.Any(HasReverted))
+        if (step.Facts.Ledger.Incidents.Any(HasReverted))
+            return true;
+        // The members of another site are missing until its check is complete.
+        if (step.Facts.View[target.Instance] is not { } member)
+            return step.Facts.IsComplete;
+        // The same server answers at another address, and gets a recording for that one.
+        if (
+            member.State?.StartedAt == target.StartedAt
+            && (member.Instance.Host, member.Instance.Port) != (target.Host, target.Port)
+        )
             return true;
         return step.State.Attempts.GetValueOrDefault(new SavingJob.Record(target)) is not { } last
             || (!last.IsRunning && (last.Outcome is JobOutcome.Interrupted || member.KnownStart != target.StartedAt));

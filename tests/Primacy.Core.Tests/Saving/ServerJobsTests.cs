@@ -1,4 +1,6 @@
 using Primacy.Ledger;
+using Primacy.Repair;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Saving;
@@ -14,11 +16,11 @@ public sealed class ServerJobsTests
     public void Recording_DuringAnIncompleteCheck_GoesOn()
     {
         Run(isComplete: true);
-        Assert.True(IsRecording);
+        var recorded = Assert.Single(Recorded);
 
         Run(isComplete: false);
 
-        Assert.True(IsRecording);
+        Assert.Equal([recorded], Recorded);
     }
 
     [Fact]
@@ -26,19 +28,54 @@ public sealed class ServerJobsTests
     {
         Run(isComplete: false);
 
-        Assert.False(IsRecording);
+        Assert.Empty(Recorded);
     }
 
-    bool IsRecording =>
-        _state.Attempts.Any(one => one is { Key: SavingJob.Record, Value: { IsRunning: true, IsStopping: false } });
+    /// <summary>The members of another site are missing until its check is complete.</summary>
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 0)]
+    public void Recording_OfAServerThatTheViewLacks_EndsOnlyAfterACompleteCheck(bool isComplete, int recordings)
+    {
+        Run(isComplete: true);
 
-    void Run(bool isComplete)
+        Run(isComplete, members => members.Skip(1));
+
+        Assert.Equal(recordings, Recorded.Count);
+    }
+
+    [Fact]
+    public void Recording_OfAPrimaryThatAnswersAtAnotherAddress_MovesThere()
+    {
+        Run(isComplete: true);
+
+        Run(
+            isComplete: true,
+            members => members.Select(one => one with { Instance = one.Instance with { Port = 6432 } })
+        );
+
+        Assert.Equal(6432, Assert.Single(Recorded).Port);
+    }
+
+    List<RepairTarget> Recorded =>
+        [
+            .. _state
+                .Attempts.Where(one => one.Value is { IsRunning: true, IsStopping: false })
+                .Select(one => one.Key)
+                .OfType<SavingJob.Record>()
+                .Select(job => job.Target),
+        ];
+
+    void Run(bool isComplete, Func<IEnumerable<Member>, IEnumerable<Member>>? change = null)
     {
         for (var poll = 0; poll < 4; poll++, _clock += TimeSpan.FromSeconds(0.5))
         {
             _cluster.Poll("a primary tl=1 lsn=0/5900", "b refused", "c standby of=a");
+            var view = _cluster.View;
+            if (change is not null)
+                view = new(view.Cluster, view.At, view.System, [.. change(view.Members)], view.Evidence);
             var facts = new SavingFacts(
-                _cluster.View,
+                view,
                 _cluster.Branches,
                 _cluster.Ledger,
                 new(HasBudget: true, ExportRows: null, IsProtected: true, AllowsCatchUp: false),

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Recovery;
 using Xunit;
@@ -34,6 +35,29 @@ public sealed class ContinuousRecordingTests
 
         await AssertHookAsync(0, "received", hook);
         Assert.Equal(lab.Orders, await lab.PromoteAsync());
+    }
+
+    [Fact]
+    public async Task Recording_AfterThePrimaryHasGotAnotherAddress_HasOneStream_AndLosesNothing()
+    {
+        const string Streams = "FROM pg_stat_replication WHERE flush_lsn IS NULL";
+        await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.DetachAsync(2);
+        await lab.WriteAsync(5);
+        await lab.UntilRecordedAsync();
+        var former = await lab.Servers.QueryScalarAsync<int>(1, $"SELECT min(pid) {Streams}", Cancellation);
+        var (file, host) = (lab.Files["primacy.yaml"], lab.Servers.Instances[0].Host);
+        var settings = await File.ReadAllTextAsync(file, Cancellation);
+        settings = settings.Replace($"node-1, host: {host}", "node-1, host: localhost", StringComparison.Ordinal);
+        await File.WriteAllTextAsync(file, settings, Cancellation);
+
+        lab.Service.Signal(PosixSignal.SIGHUP);
+
+        await lab.UntilAsync(1, $"SELECT count(*) = 1 AND min(pid) <> {former} {Streams}");
+        await lab.WriteAsync(5);
+        await lab.CrashAsync();
+        await lab.AssertHookAsync(0, "received");
+        Assert.Equal(11, await lab.PromoteAsync());
     }
 
     [Fact]
