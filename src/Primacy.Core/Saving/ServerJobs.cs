@@ -33,7 +33,7 @@ internal static class ServerJobs
         {
             var wal = Follow(step, primary);
             if (isActive && RepairCaseFinder.Target(facts.View, primary) is { } target)
-                Decide(step, target, wal);
+                Decide(step, FindRecorded(step.State, target) ?? target, wal);
         }
     }
 
@@ -88,7 +88,7 @@ internal static class ServerJobs
             return null;
         // The positions of a postmaster that has gone back are those of another branch.
         var before = step.State.FindWal(primary) is { } known && known.Awaited <= server.Lsn ? known : null;
-        // A check that lacks a member's answer, as after a change of an address, does not show that it has caught up.
+        // After a change of an address, a check lacks a member's answer. That member may still lack WAL.
         if (!step.Facts.IsComplete)
             return before;
         var wal = UnreplicatedWal.Step(before, step.Facts.View, server, step.Facts.Ledger.ListHolders());
@@ -98,6 +98,10 @@ internal static class ServerJobs
         };
         return wal;
     }
+
+    /// <summary>A server that answers at another address keeps the recording that began at the former one.</summary>
+    static RepairTarget? FindRecorded(SavingState state, RepairTarget server) =>
+        state.Streams.Keys.FirstOrDefault(one => (one with { Host = server.Host, Port = server.Port }) == server);
 
     static void Decide(SavingStep step, RepairTarget target, UnreplicatedWal? wal)
     {
@@ -135,12 +139,6 @@ internal static class ServerJobs
         // The members of another site are missing until its check is complete.
         if (step.Facts.View[target.Instance] is not { } member)
             return step.Facts.IsComplete;
-        // The same server answers at another address, and gets a recording for that one.
-        if (
-            member.State?.StartedAt == target.StartedAt
-            && (member.Instance.Host, member.Instance.Port) != (target.Host, target.Port)
-        )
-            return true;
         return step.State.Attempts.GetValueOrDefault(new SavingJob.Record(target)) is not { } last
             || (!last.IsRunning && (last.Outcome is JobOutcome.Interrupted || member.KnownStart != target.StartedAt));
 

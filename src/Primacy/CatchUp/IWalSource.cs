@@ -17,7 +17,7 @@ internal interface IWalSource
 }
 
 /// <summary>The recordings of one postmaster.</summary>
-/// <param name="written">Completes when the WAL that is still arriving need no longer be awaited.</param>
+/// <param name="written">Completes when the streams into the files have ended, or the wait has timed out.</param>
 internal sealed class RecordingSource(BranchManifest manifest, string[] directories, Task written) : IWalSource
 {
     public CatchUpSource Description => new($"the saved WAL of {manifest.Instance}", null);

@@ -45,16 +45,17 @@ public sealed class ServerJobsTests
     }
 
     [Fact]
-    public void Recording_OfAPrimaryThatAnswersAtAnotherAddress_MovesThere()
+    public void Recording_OfAPrimaryThatAnswersAtAnotherAddress_GoesOn_AndStaysTheOnlyOne()
     {
         Run(isComplete: true);
+        var recorded = Assert.Single(Recorded);
 
         Run(
             isComplete: true,
             members => members.Select(one => one with { Instance = one.Instance with { Port = 6432 } })
         );
 
-        Assert.Equal(6432, Assert.Single(Recorded).Port);
+        Assert.Equal([recorded], Recorded);
     }
 
     List<RepairTarget> Recorded =>

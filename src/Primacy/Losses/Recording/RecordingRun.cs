@@ -139,9 +139,11 @@ internal sealed partial class RecordingRun(
     bool IsTransient(Exception fault) =>
         fault is BranchStorageException ? recording.AwaitedBytes > 0 : ConnectionErrors.IsExpected(fault);
 
-    /// <summary>A server that does not answer its probe gets no further connection.</summary>
+    /// <summary>A server that does not answer its probe gets no further connection. Its address may change.</summary>
     ConnectionSettings? FindConnection() =>
-        View?[_target.Instance]?.State?.StartedAt == _target.StartedAt ? lookup.FindConnection(_target) : null;
+        View?[_target.Instance] is { State: { } server, Instance: var address } && server.StartedAt == _target.StartedAt
+            ? lookup.FindConnection(_target with { Host = address.Host, Port = address.Port })
+            : null;
 
     [LoggerMessage(
         Level = LogLevel.Warning,

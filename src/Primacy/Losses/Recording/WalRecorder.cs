@@ -77,8 +77,8 @@ internal sealed partial class WalRecorder(
     }
 
     /// <summary>
-    /// Waits, at most for a time, until the streams from servers that may have crashed have ended. A slow disk keeps
-    /// their last WAL in the socket.
+    /// Waits until the streams from servers that may have crashed have ended, but no longer than
+    /// <paramref name="wait"/>. A slow disk keeps their last WAL in the socket.
     /// </summary>
     /// <param name="answering">The members that still run, and whose streams therefore do not end.</param>
     public Task WaitForStreamsAsync(string cluster, IEnumerable<InstanceId> answering, TimeSpan wait) =>

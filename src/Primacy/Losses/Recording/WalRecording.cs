@@ -64,7 +64,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <summary>The size of a file for which there was no space; 0 if there is none.</summary>
     public long AwaitedBytes { get; private set; }
 
-    /// <summary>The newest stream of <see cref="RecordAsync"/>. It ends when all that arrived is written.</summary>
+    /// <summary>The newest stream of <see cref="RecordAsync"/>. Nothing of it is written after its end.</summary>
     public Task Stream { get; private set; } = Task.CompletedTask;
 
     bool HasCaughtUp => _position >= (LastSegment?.End ?? _started?.Source.Server.FlushedLsn);

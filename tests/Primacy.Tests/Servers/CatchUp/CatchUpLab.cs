@@ -76,12 +76,13 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
         await UntilApiHasAsync("clusters/orders", "node-1");
     }
 
-    public async Task WriteAsync(int orders)
+    /// <param name="before">Statements of PL/pgSQL that run first, in the same session.</param>
+    public async Task WriteAsync(int orders, string before = "")
     {
         await Host.SqlAsync(
             Primary,
             $"""
-            DO $$ BEGIN FOR n IN {Orders + 1}..{Orders + orders} LOOP
+            DO $$ BEGIN {before} FOR n IN {Orders + 1}..{Orders + orders} LOOP
                 INSERT INTO orders VALUES (n, repeat(md5(n::text), n % 50));
                 COMMIT;
             END LOOP; END $$

@@ -15,14 +15,13 @@ public sealed class ContinuousRecordingTests
         await lab.DetachAsync(2);
         await lab.UntilReceivedAsync();
         // A finished segment is noted in the manifest. Writing to a pipe blocks, and so delays the next segment.
-        var pipe = Path.ChangeExtension(Assert.Single(lab.FindRecorded("manifest.copy.json")), "json.new");
+        var pipe = $"{FindRecording(lab)}/manifest.copy.json.new";
         await Eventually.Holds(
             async () => (await ExternalProgram.Command("mkfifo", [pipe]).ExecuteAsync(Cancellation)).IsSuccess,
             "the service has no file of that name"
         );
-        await lab.Host.SqlAsync(1, "SELECT pg_switch_wal()");
-        await lab.WriteAsync(1);
-        // The server has sent the WAL when it drops the service, which reports nothing meanwhile.
+        await lab.WriteAsync(1, before: "PERFORM pg_switch_wal(), pg_sleep(0.1);");
+        // The server sends the WAL, and drops the service after two seconds without a report.
         await lab.UntilAsync(
             1,
             "SELECT count(*) = 0 FROM pg_stat_replication WHERE write_lsn < pg_current_wal_flush_lsn()"
@@ -31,31 +30,31 @@ public sealed class ContinuousRecordingTests
         var hook = lab.StartHook();
         await lab.UntilApiHasAsync("audit", "catch-up.transfer");
 
-        await File.ReadAllBytesAsync(pipe, Cancellation);
+        await ExternalProgram.Command("timeout", ["60", "cat", pipe]).ExecuteAsync(Cancellation);
 
         await AssertHookAsync(0, "received", hook);
         Assert.Equal(lab.Orders, await lab.PromoteAsync());
     }
 
     [Fact]
-    public async Task Recording_AfterThePrimaryHasGotAnotherAddress_HasOneStream_AndLosesNothing()
+    public async Task Recording_AfterThePrimaryHasGotAnotherAddress_ConnectsThere_AndLosesNothing()
     {
-        const string Streams = "FROM pg_stat_replication WHERE flush_lsn IS NULL";
         await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
         await lab.DetachAsync(2);
         await lab.WriteAsync(5);
         await lab.UntilRecordedAsync();
-        var former = await lab.Servers.QueryScalarAsync<int>(1, $"SELECT min(pid) {Streams}", Cancellation);
         var (file, host) = (lab.Files["primacy.yaml"], lab.Servers.Instances[0].Host);
         var settings = await File.ReadAllTextAsync(file, Cancellation);
         settings = settings.Replace($"node-1, host: {host}", "node-1, host: localhost", StringComparison.Ordinal);
         await File.WriteAllTextAsync(file, settings, Cancellation);
 
         lab.Service.Signal(PosixSignal.SIGHUP);
+        await lab.UntilApiHasAsync("clusters/orders", "localhost");
+        await lab.Host.SqlAsync(1, "SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
 
-        await lab.UntilAsync(1, $"SELECT count(*) = 1 AND min(pid) <> {former} {Streams}");
         await lab.WriteAsync(5);
         await lab.CrashAsync();
+        Assert.Single(Directory.GetDirectories(lab.Files["state/splits/orders"]));
         await lab.AssertHookAsync(0, "received");
         Assert.Equal(11, await lab.PromoteAsync());
     }
@@ -72,7 +71,7 @@ public sealed class ContinuousRecordingTests
         await lab.DetachAsync(2);
         await lab.WriteAsync(5);
         await lab.CrashAsync();
-        var obstacle = $"{Assert.Single(Directory.GetDirectories(lab.Files["state/splits/orders"]))}/manifest.json.new";
+        var obstacle = $"{FindRecording(lab)}/manifest.json.new";
         await Eventually.Holds(TryBlock, "the manifest cannot be written");
         await lab.Servers.PromoteAsync(2, Cancellation);
         await lab.UntilApiHasAsync("losses", "Its rows were not decoded");
@@ -99,4 +98,7 @@ public sealed class ContinuousRecordingTests
             }
         }
     }
+
+    static string FindRecording(CatchUpLab lab) =>
+        Assert.Single(Directory.GetDirectories(lab.Files["state/splits/orders"]));
 }
