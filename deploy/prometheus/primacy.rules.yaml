@@ -468,11 +468,13 @@ groups:
           runbook_url: http://primacy:9432/docs/paged#clustervanished
 
       # The metrics of a hanging instance would otherwise look healthy. Primacy computes the age when it is scraped, so it
-      # does not depend on the scrape interval or on clock differences.
+      # does not depend on the scrape interval or on clock differences. An instance that was frozen may be scraped once
+      # before its next probe, so the rule waits.
       - alert: PrimacyDoesNotLook
         expr: |
           min by (job, instance, cluster) (primacy_observation_age_seconds) > 30
           or on (job, instance, cluster) job_cluster_alertname:primacy_alerts:kept{alertname="PrimacyDoesNotLook"}
+        for: 30s
         labels:
           severity: critical
         annotations:

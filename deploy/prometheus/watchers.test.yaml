@@ -173,6 +173,21 @@ tests:
                 Use a threshold above 30 s for clusters with a long probe interval.
               runbook_url: http://primacy:9432/docs/paged#primacydoesnotlook
 
+  - name: An instance was frozen, and is scraped before its next probe
+    interval: 15s
+    input_series:
+      - series: primacy_build_info{job="primacy",instance="w1"}
+        values: 1x3 stale _x3 1x10
+      - series: primacy_observation_age_seconds{job="primacy",instance="w1",cluster="orders",server="db1"}
+        values: 0.2x3 stale _x3 70 0.2x9
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: PrimacyDoesNotLook
+        exp_alerts: []
+      - eval_time: 2m30s
+        alertname: PrimacyDoesNotLook
+        exp_alerts: []
+
   - name: Notifications are pending and the journal cannot be written
     interval: 15s
     input_series:
