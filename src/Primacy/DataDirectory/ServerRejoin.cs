@@ -455,12 +455,14 @@ internal sealed class ServerRejoin(
             Kept.Report();
             return;
         }
+        var formerSlots = _local.ReadSlots();
         await _start.StartAsync(options.StartCommand ?? options.ManagerCommands?.Start, cancellation);
         if (await _start.WaitAsync(cancellation) is { } failure)
             throw new RejoinException(failure);
         report("The server is a standby of the primary and replays its WAL.");
         // Without a consumer, slots from the time as a primary fill the volume with WAL.
-        if (_local.ReadSlots() is { Length: > 0 } slots)
+        // A slot that was created since the start has an owner, such as Primacy's service.
+        if (_local.ReadSlots().Intersect(formerSlots).ToList() is { Count: > 0 } slots)
             report(
                 $"The server still has the replication slots {string.Join(", ", slots)}, which keep WAL. Drop those that no standby "
                     + "uses: SELECT pg_drop_replication_slot('NAME')"

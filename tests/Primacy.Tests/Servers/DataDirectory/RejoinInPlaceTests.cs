@@ -75,6 +75,31 @@ public sealed class RejoinInPlaceTests
     }
 
     [Fact]
+    public async Task Rejoin_SlotIsCreatedOnTheNewStandby_AdvisesToDropOnlyTheOlderSlots()
+    {
+        await using var lab = await RejoinedServer.StartLabAsync();
+        var server = new RejoinedServer(lab);
+        await server.SqlAsync(1, "SELECT pg_create_physical_replication_slot('forgotten', true)");
+        await lab.StopAsync(1, Cancellation);
+        await lab.PromoteAsync(2, Cancellation);
+        // Primacy's service creates a slot of its own on a standby that lags, as this one does after its start.
+        var create = server.Psql(1, "SELECT pg_create_physical_replication_slot('newer')");
+
+        var output = await server.RunAsync(1, 2, 0, "--start-command", $"{server.StartCommand(1)} && {create}");
+
+        Assert.Contains("still has the replication slots forgotten, which", output, StringComparison.Ordinal);
+        Assert.Equal(
+            "forgotten newer",
+            await lab.QueryScalarAsync<string>(
+                1,
+                "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots",
+                Cancellation
+            )
+        );
+        await server.AssertFollowsAsync(1, 2);
+    }
+
+    [Fact]
     public async Task Rejoin_SharedArchive_IsReadButNeitherWrittenNorFollowed()
     {
         await using var lab = await RejoinedServer.StartLabAsync(3);
