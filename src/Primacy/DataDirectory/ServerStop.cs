@@ -22,14 +22,20 @@ internal sealed class ServerStop(LocalServer local, RejoinOptions options, Actio
             return;
         var unit = options.ManagerCommands is null ? local.FindUnit() : null;
         if ((await local.FindManagerAsync(cancellation) ?? unit) is { } owner)
-            throw new RejoinException(
-                owner.StartsWith("postgresql", StringComparison.Ordinal)
-                    ? $"systemd runs the server as {owner}: add --stop-command 'sudo systemctl stop {owner}' and --start-command "
-                        + $"'sudo systemctl start {owner}'"
-                    : $"{owner} manages the server and would react to its stop. First save its rows with "
-                        + "'primacy divergence CLUSTER --export DIR', and then use the manager's own command, such as "
-                        + "'patronictl reinit' or 'repmgr node rejoin'"
-            );
+            throw new RejoinException(AdviseFor(owner));
+    }
+
+    /// <summary>Returns what a person has to do about a server that a unit of systemd or an HA manager runs.</summary>
+    public static string AdviseFor(string owner)
+    {
+        if (!owner.StartsWith("postgresql", StringComparison.Ordinal))
+            return $"{owner} manages the server and would react to its stop. First save its rows with "
+                + "'primacy divergence CLUSTER --export DIR', and then use the manager's own command, such as "
+                + "'patronictl reinit' or 'repmgr node rejoin'";
+        // sudo compares arguments as text, and the manual's rule names the unit without its suffix.
+        var unit = Path.GetFileNameWithoutExtension(owner);
+        return $"systemd runs the server as {owner}: add --stop-command 'sudo systemctl stop {unit}' and --start-command "
+            + $"'sudo systemctl start {unit}'. A rule in /etc/sudoers.d must allow exactly these commands without a password";
     }
 
     /// <summary>Stops a server whose <see cref="StartGuard"/> is set.</summary>

@@ -3,6 +3,7 @@ using Primacy.DataDirectory;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Peers;
+using Primacy.Tests.Documentation;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Xunit;
@@ -215,4 +216,24 @@ public sealed class ServerUnitTests
     [InlineData("0::/system.slice/ssh.service\n", null)]
     public void FindUnit_ReturnsOnlyUnitsOfDatabaseServers(string groups, string? unit) =>
         Assert.Equal(unit, LocalServer.FindUnit(groups));
+
+    /// <summary>sudo compares arguments as text, so 'UNIT.service' does not match a rule for 'UNIT'.</summary>
+    [Theory]
+    [InlineData("stop")]
+    [InlineData("start")]
+    public void Advice_ForAUnit_HasTheCommandsOfTheManualsRuleForSudo(string verb)
+    {
+        var manual = ManualText.Section("guides/rejoin", "Under systemd").Split('\n');
+        var rule = Assert.Single(manual, line => line.Contains("NOPASSWD:", StringComparison.Ordinal));
+        var allowed = Assert.Single(
+            rule.Split("/usr/bin/").Select(command => command.TrimEnd(',', ' ')),
+            command => command.StartsWith($"systemctl {verb} ", StringComparison.Ordinal)
+        );
+
+        Assert.Contains(
+            $"--{verb}-command 'sudo {allowed}'",
+            ServerStop.AdviseFor("postgresql@15-orders.service"),
+            StringComparison.Ordinal
+        );
+    }
 }
