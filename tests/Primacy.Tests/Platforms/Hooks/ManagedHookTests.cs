@@ -85,14 +85,23 @@ public sealed class ManagedHookTests
     static async Task LoseCommitsAsync(ManagedStack stack)
     {
         var hosts = stack.Hosts;
-        string[] others = ["db2", StackHosts.Monitor];
-        await hosts.CutAsync("db1", others);
+        await hosts.CutAsync("db1", ["db2", StackHosts.Monitor]);
         await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('a')", "orders");
         await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('b')", "orders");
         await hosts.PowerOffAsync("db1");
         await hosts.UntilAsync(async () => (await stack.StateAsync("db2")).Role is NodeRole.Primary, "db2 takes over");
         await stack.QueryAsync("db2", "CHECKPOINT");
-        await hosts.HealAsync("db1", others);
+        await hosts.HealAsync("db1", ["db2"]);
+        await RejoinAsync(stack);
+        // Patroni may start db1 as a standby before it rewinds it. Primacy would then export the rows from the running
+        // server, and have no reason to fetch the hook's WAL.
+        await stack.WaitForStandbysAsync("db2");
+        await hosts.HealAsync("db1", [StackHosts.Monitor]);
+    }
+
+    static async Task RejoinAsync(ManagedStack stack)
+    {
+        var hosts = stack.Hosts;
         hosts.PowerOn("db1");
         if (stack is PatroniStack)
         {
