@@ -191,6 +191,12 @@ internal sealed partial class PrimacyService(string executable, ManagedStack sta
     public bool HasDecodedFetchedWal() =>
         timeline.Events.Any(line => line.Source == LogSource && Decoded().IsMatch(line.Text));
 
+    /// <summary>Checks whether rows were exported by queries on a running server.</summary>
+    public bool HasExportedFromServer() =>
+        timeline.Events.Any(line =>
+            line.Source == LogSource && line.Text.Contains("the changed rows are in", StringComparison.Ordinal)
+        );
+
     /// <summary>Runs a command on the service's host, without a token, and returns its exit code.</summary>
     public async Task<int> RunCommandAsync(params string[] arguments)
     {

@@ -8,13 +8,19 @@ namespace Primacy.Tests.Hooks;
 public sealed class ManagedHookTests
 {
     [Fact]
-    public Task Patroni_RewindsACrashedPrimary_EveryCommitComesBack() => RunAsync(PeerKind.Patroni, "patroni.yml");
+    public Task Patroni_RewindsACrashedPrimary_EveryCommitComesBack() =>
+        RunAsync(PeerKind.Patroni, "patroni.yml", ReturnUnseenAsync);
+
+    [Fact]
+    public Task Patroni_RewindsACrashedPrimaryThatFirstRanAsAStandby_EveryCommitComesBackOnce() =>
+        RunAsync(PeerKind.Patroni, "patroni.yml", ReturnAsStandbyAsync);
 
     [Fact]
     [Trait("Category", "Repetition")]
-    public Task Repmgr_RewindsACrashedPrimary_EveryCommitComesBack() => RunAsync(PeerKind.Repmgr, "repmgr.conf");
+    public Task Repmgr_RewindsACrashedPrimary_EveryCommitComesBack() =>
+        RunAsync(PeerKind.Repmgr, "repmgr.conf", ReturnUnseenAsync);
 
-    static async Task RunAsync(PeerKind manager, string file)
+    static async Task RunAsync(PeerKind manager, string file, Func<ManagedStack, PrimacyService, Task> returnAsync)
     {
         if (StackRun.Obstacle(manager) is { } reason)
             Assert.Skip(reason);
@@ -44,7 +50,7 @@ public sealed class ManagedHookTests
             Assert.Equal(starts, stack.Starts());
 
             await LoseCommitsAsync(stack);
-            await hosts.UntilAsync(service.HasDecodedFetchedWal, "the WAL of the hook is decoded");
+            await returnAsync(stack, service);
             Assert.Equal(0, await service.RunCommandAsync("recover", "orders", "--yes"));
             Assert.Equal(["a", "b"], await stack.QueryAsync("db2", "SELECT mark FROM commits ORDER BY 1", "orders"));
             await hosts.UntilAsync(async () => await service.OpenLossesAsync() is [], "the loss is closed");
@@ -92,17 +98,38 @@ public sealed class ManagedHookTests
         await hosts.UntilAsync(async () => (await stack.StateAsync("db2")).Role is NodeRole.Primary, "db2 takes over");
         await stack.QueryAsync("db2", "CHECKPOINT");
         await hosts.HealAsync("db1", ["db2"]);
+        hosts.PowerOn("db1");
+    }
+
+    /// <summary>The hook has the only copy of the commits when Primacy sees db1 again.</summary>
+    static async Task ReturnUnseenAsync(ManagedStack stack, PrimacyService service)
+    {
         await RejoinAsync(stack);
         // Patroni may start db1 as a standby before it rewinds it. Primacy would then export the rows from the running
         // server, and have no reason to fetch the hook's WAL.
         await stack.WaitForStandbysAsync("db2");
+        await stack.Hosts.HealAsync("db1", [StackHosts.Monitor]);
+        await stack.Hosts.UntilAsync(service.HasDecodedFetchedWal, "the WAL of the hook is decoded");
+    }
+
+    /// <summary>Primacy exports the commits from the running server, and the hook then saves them once more.</summary>
+    static async Task ReturnAsStandbyAsync(ManagedStack stack, PrimacyService service)
+    {
+        var hosts = stack.Hosts;
         await hosts.HealAsync("db1", [StackHosts.Monitor]);
+        await hosts.RunAsync(
+            "db1",
+            "postgres --single -D ~/data postgres </dev/null && touch ~/data/standby.signal "
+                + "&& pg_ctl start -w -D ~/data -l ~/server.log"
+        );
+        await hosts.UntilAsync(service.HasExportedFromServer, "the rows of the running server are exported");
+        await RejoinAsync(stack);
+        await stack.WaitForStandbysAsync("db2");
     }
 
     static async Task RejoinAsync(ManagedStack stack)
     {
         var hosts = stack.Hosts;
-        hosts.PowerOn("db1");
         if (stack is PatroniStack)
         {
             await stack.BootAsync("db1");
