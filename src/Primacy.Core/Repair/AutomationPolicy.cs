@@ -162,7 +162,7 @@ internal sealed class AutomationPolicy(
             && lost <= context.Options.MaxLostTransactions
             // Without a fence that leaves the server running, its rows cannot be saved first.
             && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
-            && (isFenced || actions.DiskShortage is null)
+            && (isFenced || actions.SavingObstacle is null)
             && selected.Rejoin is not null;
         var waitReason = FindWaitReason(selected, isFenced);
         if (canRejoin && copy is null)

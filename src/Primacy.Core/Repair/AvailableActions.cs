@@ -31,9 +31,9 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>The reason why a restart is not offered, such as its failure; null if there is none.</summary>
     public ActionAvailability.Impossible? RestartObstacle { get; private init; }
 
-    /// <summary>The lack of disk space that prevents a recording; null if there is none.</summary>
-    public ActionAvailability.Impossible? DiskShortage =>
-        BranchRecording is ActionAvailability.Impossible { LacksSpace: true } shortage ? shortage : null;
+    /// <summary>The reason why no retry would save the WAL: it is gone, or does not fit. Otherwise null.</summary>
+    public ActionAvailability.Impossible? SavingObstacle =>
+        BranchRecording is ActionAvailability.Impossible no && (no.LacksSpace || no.IsWalRemoved) ? no : null;
 
     public bool CanBlockWrites =>
         Fences.Any(fence => fence is { Effect: FenceEffect.BlocksWrites, Availability: ActionAvailability.Possible });
@@ -158,6 +158,9 @@ internal abstract record ActionAvailability
     {
         /// <summary>True if the reason is the free space of Primacy's own disk.</summary>
         public bool LacksSpace { get; init; }
+
+        /// <summary>True if WAL after the fork is neither on the server nor saved.</summary>
+        public bool IsWalRemoved { get; init; }
     }
 
     sealed record Inapplicable : ActionAvailability;

@@ -83,6 +83,7 @@ internal static class PlanValidator
         view[repairCase.Loser.Instance] is { } loser
         && view[repairCase.Keep.Instance] is { } keep
         && view.WalComparisonOf(loser, keep)?.OneWrote is { } counts
+        && counts.From <= repairCase.Fork
         && counts.To >= upTo
             ? counts.ClientCommits
             : null;

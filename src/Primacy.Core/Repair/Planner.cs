@@ -25,7 +25,7 @@ internal static class Planner
             if (!repairCase.IsOperatorDecision)
                 refusals.AddRange(dissent.Select(one => one with { Remedy = remedy ?? one.Remedy }));
         }
-        if (actions.BranchRecording is not ActionAvailability.Possible && !OnlyBlocksWrites(repairCase, actions))
+        if (actions.BranchRecording is not ActionAvailability.Possible && !OnlyBlocksWrites(repairCase, actions) && !OnlyStops(repairCase, actions))
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
         if (fences.Count == 0)
             refusals.Add(NoFence(repairCase, actions));
@@ -56,7 +56,7 @@ internal static class Planner
                 Case = repairCase,
                 Preparation = description.Preparation(),
                 Steps = steps,
-                Loss = [.. description.Loss(isRecorded: actions.DiskShortage is null), .. description.Replaced()],
+                Loss = [.. description.Loss(actions.SavingObstacle), .. description.Replaced()],
                 RemainingWork =
                 [
                     .. description.RemainingWork(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
@@ -70,29 +70,36 @@ internal static class Planner
     }
 
     static AvailableActions Restrict(RepairCase repairCase, AvailableActions actions) =>
-        repairCase.LoserSide.IsLeaking ? actions.OnlyStop() ?? actions
-        : OnlyBlocksWrites(repairCase, actions) ? actions.KeptRunning(NotRecorded(repairCase, actions.DiskShortage!))
+        repairCase.LoserSide.IsLeaking || OnlyStops(repairCase, actions) ? actions.OnlyStop() ?? actions
+        : OnlyBlocksWrites(repairCase, actions) ? actions.KeptRunning(NotRecorded(repairCase, actions.SavingObstacle!))
         : LeavesSuccessor(repairCase, actions) ? actions.KeptRunning(WouldSplitAgain(repairCase))
         : actions.LeftTo(repairCase.LockManager);
 
-    /// <summary>A fence by SQL destroys nothing, so a full disk must not keep a second primary open.</summary>
+    /// <summary>A fence by SQL destroys nothing, so unsaved WAL must not keep a second primary open.</summary>
     static bool OnlyBlocksWrites(RepairCase repairCase, AvailableActions actions) =>
-        actions is { DiskShortage: not null, CanBlockWrites: true }
+        actions is { SavingObstacle: not null, CanBlockWrites: true }
         && repairCase.LoserSide is { IsFenced: false, IsLeaking: false };
 
+    /// <summary>A stop leaves the data directory, and its checkpoint cannot remove WAL that is already gone.</summary>
+    static bool OnlyStops(RepairCase repairCase, AvailableActions actions) =>
+        actions.SavingObstacle is { IsWalRemoved: true }
+        && repairCase.LoserSide.AcceptsWrites
+        && !OnlyBlocksWrites(repairCase, actions)
+        && actions.OnlyStop() is not null;
+
     static Refusal WithFenceByHand(Refusal last, RepairCase repairCase, AvailableActions actions) =>
-        actions.DiskShortage is null || repairCase.LoserSide.IsFenced
+        actions.SavingObstacle is null || repairCase.LoserSide.IsFenced
             ? last
             : last with
             {
                 Remedy = $"{last.Remedy} {SuspendedRepair.DescribeFence(repairCase.Loser.Instance.Name)}",
             };
 
-    static ActionAvailability.Impossible NotRecorded(RepairCase repairCase, ActionAvailability.Impossible shortage) =>
+    static ActionAvailability.Impossible NotRecorded(RepairCase repairCase, ActionAvailability.Impossible obstacle) =>
         new(
             $"The WAL of {repairCase.Loser.Instance} is not saved, so do not rewind it yet. If an HA manager "
-                + $"would do that, pause the manager or copy the data directory now. {shortage.Reason}",
-            $"{shortage.Remedy} Then request a new plan."
+                + $"would do that, pause the manager or copy the data directory now. {obstacle.Reason}",
+            obstacle.LacksSpace ? $"{obstacle.Remedy} Then request a new plan." : obstacle.Remedy
         );
 
     /// <summary>A successor is harmless if its pod is deleted together with the loser's.</summary>
@@ -272,7 +279,8 @@ internal sealed class PlanDescription(RepairCase repairCase)
     }
 
     /// <summary>Starts with a warning if the operator made the decision.</summary>
-    public IEnumerable<string> Loss(bool isRecorded)
+    /// <param name="obstacle">The reason why the WAL is not saved; null if it is.</param>
+    public IEnumerable<string> Loss(ActionAvailability.Impossible? obstacle)
     {
         var loser = repairCase.Loser.Instance;
         foreach (var warning in repairCase.Warnings)
@@ -285,9 +293,10 @@ internal sealed class PlanDescription(RepairCase repairCase)
         if (repairCase.IsOperatorDecision)
             yield return $"YOU DECIDE WHICH DATA IS LOST: the evidence does not prove that {loser} can be discarded.";
         yield return $"{loser} has {repairCase.LoserSide.Harm}. None of this is on {repairCase.Keep.Instance}.";
-        yield return isRecorded
+        yield return obstacle is null
             ? "It is saved before any server is stopped, but not restored automatically."
-            : $"Primacy has no space to save it, so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
+            : $"{(obstacle.LacksSpace ? "Primacy has no space to save it" : "A part of its WAL is gone")}, "
+                + $"so a rewind of {loser}, also by an HA manager, may destroy the only copy.";
     }
 
     /// <summary>Standbys change sides by themselves, so these names are not part of what is approved.</summary>

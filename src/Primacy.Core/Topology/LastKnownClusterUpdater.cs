@@ -238,6 +238,7 @@ internal static class LastKnownClusterUpdater
         {
             StartObservedAt = (isSameStart ? previous!.StartObservedAt : null) ?? now.SeenAt,
             PreviousPostmasterSeenAt = isSameStart ? previous!.PreviousPostmasterSeenAt : previous?.SeenAt,
+            PreviousPostmasterLsn = isSameStart ? previous!.PreviousPostmasterLsn : previous?.Lsn,
             IsOutdated = previous is { IsOutdated: true },
             ClockSetBackAt = previous?.ClockSetBackAt,
             OtherRoleSeenAt = previous?.Role == now.Role ? previous.OtherRoleSeenAt : previous?.SeenAt,

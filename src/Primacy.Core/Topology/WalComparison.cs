@@ -26,8 +26,9 @@ internal sealed record WalComparison
     public Lsn? Fork { get; init; }
 
     /// <summary>
-    /// True if one server descends from the other, and the WAL of the promotion is gone. A fork is then that of the
-    /// timeline history, and only the older branch is counted.
+    /// True if one server descends from the other, and one of them has removed its WAL at the promotion. A fork is then
+    /// that of the timeline history. If that server is the newer one, it has no count; if it is the older one, its
+    /// count begins after the fork.
     /// </summary>
     public bool IsForkRecycled { get; init; }
 

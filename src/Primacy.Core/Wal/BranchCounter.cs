@@ -5,6 +5,7 @@ namespace Primacy.Wal;
 /// <summary>
 /// Counts the transactions of one server after the fork that a timeline history names, without the other server's WAL.
 /// </summary>
+/// <param name="fork">The start of the count. It may also be the start of a later segment.</param>
 internal sealed class BranchCounter(Lsn fork, ulong segmentBytes, Bookkeeping? bookkeeping)
 {
     readonly TransactionCounter _common = new(fork.SegmentStart(segmentBytes), bookkeeping);

@@ -4,7 +4,7 @@ using Primacy.Wal;
 namespace Primacy.Evidence;
 
 /// <summary>
-/// Local copies of complete segments of one postmaster. They are read instead of the server's, which may be removed.
+/// Local copies of complete segments of one server. They are read instead of the server's, which may be removed.
 /// </summary>
 /// <param name="segments">The files by the position of their start.</param>
 /// <param name="segmentBytes">The size of each.</param>

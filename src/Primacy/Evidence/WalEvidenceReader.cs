@@ -30,6 +30,9 @@ internal sealed class WalEvidenceReader(
 
     public OperatorWrites OperatorWrites { get; init; }
 
+    /// <summary>The WAL that is read where a server has removed its own; null if none is saved.</summary>
+    public FindSavedWal? FindSaved { get; init; }
+
     /// <summary>Reads the history of an instance's timeline; null if that fails.</summary>
     public Task<TimelineHistory?> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
         new TimelineHistoryReader(instance, instances[instance], time).ReadAsync(cancellation);
@@ -98,6 +101,7 @@ internal sealed class WalEvidenceReader(
             progress = await StartAsync(reader, fork, RecountsMax, cancellation);
         else if (progress.Recounts > 0)
             progress = await StartAsync(reader, fork, progress.Recounts - 1, cancellation);
+        (one.Recording, other.Recording) = progress.Saved;
         var (comparer, recycled) = (progress.Comparer, progress.Recycled);
         if (recycled is { IsIntact: true })
             await recycled.ContinueAsync(reader, cancellation);
@@ -131,11 +135,21 @@ internal sealed class WalEvidenceReader(
         var files = await bookkeeping.ReadAsync(unread, cancellation);
         reader.Bookkeeping = new(files, OperatorWrites);
         var comparer = await reader.StartAsync(fork, cancellation);
-        var recycled =
-            comparer is { HasCommonPast: true } || reader.FindFailure(comparer) is { }
-                ? null
-                : await RecycledFork.FindAsync(reader, comparer?.One.Start, cancellation);
-        return new(comparer, recycled, one.Info!, other.Info!) { Recounts = bookkeeping.HasTimedOut ? recounts : 0 };
+        // A fence waits for this comparison, so the saved WAL is only searched if it is needed.
+        if (LacksWal() && await Task.WhenAll(TryAttachAsync(one), TryAttachAsync(other)) is not [false, false])
+            comparer = await reader.StartAsync(fork, cancellation);
+        var recycled = LacksWal() ? await RecycledFork.FindAsync(reader, comparer?.One.Start, cancellation) : null;
+        return new(comparer, recycled, one.Info!, other.Info!)
+        {
+            Recounts = bookkeeping.HasTimedOut ? recounts : 0,
+            Saved = (one.Recording, other.Recording),
+        };
+
+        bool LacksWal() => comparer is not { HasCommonPast: true } && reader.FindFailure(comparer) is null;
+
+        async Task<bool> TryAttachAsync(ComparedServer server) =>
+            FindSaved?.Invoke(server.Instance, server.Info!) is { } saved
+            && await saved.AttachAsync(server, cancellation) is { Count: > 0 };
     }
 
     /// <summary>Keeps the last result while a server cannot be read; reading continues later.</summary>
@@ -205,6 +219,9 @@ internal sealed record ComparisonProgress(
 
     /// <summary>The attempts that are left to start over, if bookkeeping may have counted as client work.</summary>
     public int Recounts { get; init; }
+
+    /// <summary>The saved WAL that is read instead of each server's; null if none is needed.</summary>
+    public (RecordedWal? One, RecordedWal? Other) Saved { get; init; }
 
     /// <summary>Returns whether both servers are still the same, on the same timelines.</summary>
     public bool AppliesTo(WalServerInfo one, WalServerInfo other) => IsSame(One, one) && IsSame(Other, other);

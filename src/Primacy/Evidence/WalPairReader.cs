@@ -41,6 +41,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
         var last = (long)(Lsn.Min(one.Info.FlushedLsn, other.Info.FlushedLsn).Value / segment);
         var search = new SegmentSearch(presumed is { } fork ? (long)(fork.Value / segment) : last, last);
         WalComparer? best = null;
+        Error = null;
         for (var attempts = 0; search.Candidate is { } candidate; attempts++)
         {
             var comparer = new WalComparer(new Lsn((ulong)candidate * segment), Bookkeeping);
@@ -59,7 +60,7 @@ internal sealed class WalPairReader(ComparedServer one, ComparedServer other)
             search.GoBack();
         }
         await Task.WhenAll(one.StopStreamAsync(), other.StopStreamAsync());
-        Error ??= best is { HasCommonPast: true } ? null : DescribeMissingWal();
+        Error = best is { HasCommonPast: true } ? null : DescribeMissingWal();
         return best;
     }
 

@@ -9,6 +9,7 @@ using Primacy.Configuration;
 using Primacy.Files;
 using Primacy.Kubernetes.Discovery;
 using Primacy.Kubernetes.Events;
+using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Metrics;
 using Primacy.Metrics.Scraping;
@@ -362,7 +363,8 @@ internal sealed partial class WatchHost : IAsyncDisposable
             provider.GetRequiredService<ILogger<ClusterWatcher>>(),
             provider.GetService<HealthyInterval>(),
             provider.GetRequiredService<ProtectionMonitor>().Find,
-            provider.GetRequiredService<SiteRegistry>()
+            provider.GetRequiredService<SiteRegistry>(),
+            provider.GetService<SplitStore>() is { } store ? store.Find : null
         );
 
     /// <summary>

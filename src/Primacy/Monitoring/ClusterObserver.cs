@@ -17,7 +17,8 @@ internal sealed class ClusterObserver(
     AdmissionControl admission,
     TimeProvider time,
     ProbeHandover? handover = null,
-    QueryDefects? defects = null
+    QueryDefects? defects = null,
+    FindSavedWal? findSavedWal = null
 ) : IAsyncDisposable
 {
     readonly ClusterProbes _probes = new(cluster, admission, time, handover, defects);
@@ -27,6 +28,7 @@ internal sealed class ClusterObserver(
         {
             Bookkeeping = cluster.Bookkeeping,
             OperatorWrites = cluster.OperatorWrites,
+            FindSaved = findSavedWal,
         },
         admission.HistoryReads,
         time

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Evidence;
 using Primacy.Incidents;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -18,7 +19,8 @@ internal sealed partial class ClusterWatcher(
     ILogger<ClusterWatcher> logger,
     HealthyInterval? healthyInterval = null,
     ProtectionLookup? findProtection = null,
-    SiteRegistry? sites = null
+    SiteRegistry? sites = null,
+    FindSavedWal? findSavedWal = null
 )
 {
     /// <summary>Held while the cluster is checked more often than usual.</summary>
@@ -39,7 +41,7 @@ internal sealed partial class ClusterWatcher(
 
     async Task WatchAsync(ProbeHandover handover, CancellationToken cancellation)
     {
-        await using var observer = new ClusterObserver(cluster, admission, time, handover, new(logger, cluster.Name))
+        await using var observer = new ClusterObserver(cluster, admission, time, handover, new(logger, cluster.Name), findSavedWal)
         {
             FindSites = system => sites?.Find(cluster.Name, system, journal.Branches),
         };

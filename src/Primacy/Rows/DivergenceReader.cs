@@ -22,8 +22,8 @@ internal sealed class DivergenceReader(
     /// <summary>A row takes about 10 bytes, and up to 150 if it is the only one in its block.</summary>
     public const int SizeMaxDefault = 2_000_000;
 
-    /// <summary>Returns the recorded WAL of a server; null to read all WAL from the servers.</summary>
-    public Func<InstanceId, WalServerInfo, RecordedWal>? FindRecording { get; init; }
+    /// <summary>Returns the saved WAL of a server; null to read all WAL from the servers.</summary>
+    public FindSavedWal? FindRecording { get; init; }
 
     /// <summary>Sessions in databases that a fence has closed; null if there are none.</summary>
     public ReservedSessions? Reserved { get; init; }
@@ -103,7 +103,7 @@ internal sealed class DivergenceReader(
             await own.IdentifyAsync(cancellation);
             if (own.Error is { } error)
                 return Unknown(own.Instance.Name, $"{error}.");
-            own.Recording = FindRecording?.Invoke(own.Instance, own.Info!);
+            await AttachSavedWalAsync(own, cancellation);
             return await BuildAsync(
                 [own],
                 null,
@@ -144,6 +144,9 @@ internal sealed class DivergenceReader(
     /// <summary>Returns whether an error becomes a gap in the result, instead of ending the comparison.</summary>
     internal static bool IsServerError(Exception error, CancellationToken cancellation) =>
         !cancellation.IsCancellationRequested && error is not ExportException && ReplicationErrors.IsExpected(error);
+
+    Task AttachSavedWalAsync(ComparedServer server, CancellationToken cancellation) =>
+        FindRecording?.Invoke(server.Instance, server.Info!).AttachAsync(server, cancellation) ?? Task.CompletedTask;
 
     /// <param name="kept">The primary that may supply values of the fork to a single side; null if none does.</param>
     async Task<DataDivergence> BuildAsync(
@@ -188,8 +191,7 @@ internal sealed class DivergenceReader(
         {
             if (await reader.IdentifyAsync(cancellation) is { } obstacle)
                 return Unknown(one, other, obstacle);
-            one.Recording = FindRecording?.Invoke(one.Instance, one.Info!);
-            other.Recording = FindRecording?.Invoke(other.Instance, other.Info!);
+            await Task.WhenAll(AttachSavedWalAsync(one, cancellation), AttachSavedWalAsync(other, cancellation));
             var (fork, error) = await FindForkAsync(reader, cancellation);
             return fork is null ? Unknown(one, other, error ?? "the fork is unknown") : await read(fork);
         }

@@ -64,6 +64,8 @@ internal sealed record StoredLastKnownState
     [JsonPropertyName("former_seen_at")]
     public DateTimeOffset? PreviousPostmasterSeenAt { get; init; }
 
+    public string? PreviousPostmasterLsn { get; init; }
+
     public DateTimeOffset? OtherRoleSeenAt { get; init; }
 
     [JsonPropertyName("followed")]

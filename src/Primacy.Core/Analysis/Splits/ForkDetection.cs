@@ -6,12 +6,12 @@ namespace Primacy.Analysis.Splits;
 /// Determines the fork point of two primaries from the best available evidence. Comparing their WAL proves it. Timeline
 /// histories and the end of the promoted server's recovery also name a position, but after twin promotions two
 /// different histories can have the same number and even identical history files. They are therefore only an upper
-/// bound, unless the promoted server was observed to follow this very primary, or its WAL is recycled and the older
-/// primary has a record that ends there.
+/// bound, unless the promoted server was observed to follow this very primary, or the WAL at that position is recycled
+/// and the WAL that is left does not refute it.
 /// </summary>
 /// <remarks>
 /// The position from a history is too late if two servers were once promoted to the same timeline unseen, and the older
-/// primary happens to have a record that ends there.
+/// primary has removed that WAL, or happens to have a record that ends there.
 /// </remarks>
 internal static class ForkDetection
 {

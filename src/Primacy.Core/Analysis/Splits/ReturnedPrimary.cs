@@ -9,8 +9,8 @@ namespace Primacy.Analysis.Splits;
 /// <remarks>
 /// A primary that neither answered nor had a client commit during the promotion counts as down, unless the majority
 /// still follows it. One that was seen beside its successor, and is restarted without a fence after that incident, has
-/// not returned. If the successor has recycled the WAL of its promotion, only the former primary's branch is counted;
-/// if that cannot be read either, it has to be the shorter one.
+/// not returned. No WAL at the fork is needed: the end of the former primary's branch shows its commits during the
+/// promotion. If even that cannot be read, its branch has to be the shorter one.
 /// </remarks>
 internal static class ReturnedPrimary
 {
@@ -23,26 +23,18 @@ internal static class ReturnedPrimary
     /// <summary>Checks whether the older primary of a pair has returned.</summary>
     public static bool HasReturned(ClusterView view, Divergence pair)
     {
-        if (
-            !pair.IsNested
-            || Takeover.Of(view, pair) is not { } takeover
-            || view[pair.Older] is not { State.ClockOffset: var offset } older
-        )
+        if (!pair.IsNested || Takeover.Of(view, pair) is not { } takeover)
             return false;
         // Clients have gone back to it while its successor was down, as after 'plan --reopen'.
-        if (
-            takeover.AbsenceOfNewer is { } later
-            && pair.OlderWrote?.HasPaused(later.From + offset, later.Until + offset) is false
-        )
+        if (takeover.AbsenceOfNewer is { } later && HasPaused(view, pair, later) is false)
             return false;
         // Without probes, a pause in its commits may be a quiet time, unless the cluster has moved on.
         if ((HasMovedOn(view, pair) ? takeover.ShortestAbsence : takeover.Absence) is not { } absence)
             return false;
         // If most members have stayed with a silent primary, only Primacy has lost sight of it.
-        if (!absence.WasRestarted && HasMajority(view, older))
+        if (!absence.WasRestarted && HasMajority(view, view[pair.Older]!))
             return false;
-        return pair.OlderWrote?.HasPaused(absence.From + offset, absence.Until + offset)
-            ?? pair.OlderBytes < pair.NewerBytes;
+        return HasPaused(view, pair, absence) ?? pair.OlderBytes < pair.NewerBytes;
     }
 
     /// <summary>Returns the primary to keep if all others have returned and it has served clients since.</summary>
@@ -72,6 +64,24 @@ internal static class ReturnedPrimary
         return view.WalComparisonOf(older, newer) is { IsForkRecycled: true }
             ? pair.NewerBytes >= UsedBytesMin || newer.State?.Clients > 0
             : pair.NewerBytes >= BusyBytesMin && newer.State?.Clients > 0;
+    }
+
+    /// <summary>Checks that no client committed on the older primary for a time; null if that WAL is gone.</summary>
+    static bool? HasPaused(ClusterView view, Divergence pair, Absence absence)
+    {
+        var older = view[pair.Older]!;
+        var (from, until) = (absence.From + older.State!.ClockOffset, absence.Until + older.State.ClockOffset);
+        if (pair.OlderWrote is { } whole)
+            return whole.HasPaused(from, until);
+        if (view.WalComparisonOf(older, view[pair.Newer]!) is not { IsForkRecycled: true, OneWrote: { } end })
+            return null;
+        if (!end.HasPaused(from, until))
+            return false;
+        // The removed WAL is from before that time if the rest begins with an earlier commit, or with an earlier probe.
+        var wasProbed =
+            older.LastKnown?.PreviousPostmasterSeenAt <= absence.From
+            && older.LastKnown.PreviousPostmasterLsn >= end.From;
+        return wasProbed || end.FirstCommitAt <= from ? true : null;
     }
 
     static bool HasMovedOn(ClusterView view, Divergence pair) =>

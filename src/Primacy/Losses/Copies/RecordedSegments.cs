@@ -52,6 +52,43 @@ internal static class RecordedSegments
             && MeasureWritten(file, server.SegmentBytes) > MeasureWritten(other, server.SegmentBytes);
     }
 
+    /// <summary>Returns the files of each earlier postmaster on the same timeline, the newest one first.</summary>
+    public static List<Dictionary<Lsn, string>> FindEarlier(
+        IEnumerable<string> recordings,
+        InstanceId instance,
+        WalServerInfo server
+    )
+    {
+        try
+        {
+            var earlier =
+                from directory in recordings
+                let manifest = BranchDirectory.ReadManifest(directory)
+                where
+                    manifest?.ServerStartedAt < server.StartedAt
+                    && (manifest.Instance, manifest.SystemIdentifier, manifest.Timeline)
+                        == (instance.Name, server.System, server.Timeline?.Value)
+                orderby manifest.BeganAt descending
+                group (Directory: directory, Manifest: manifest) by manifest.ServerStartedAt into postmaster
+                let newest = postmaster.First().Manifest
+                select Find(
+                    postmaster.Where(one => one.Manifest.IsOfSameBranch(newest)).Select(one => one.Directory),
+                    instance,
+                    server with
+                    {
+                        StartedAt = postmaster.Key,
+                    },
+                    withPartial: true
+                );
+            return [.. earlier];
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
+        {
+            // Other users than that of the service read from the servers only.
+            return [];
+        }
+    }
+
     /// <summary>Returns the directories that may continue a recording, in a state directory or in a download.</summary>
     public static IEnumerable<string> ListNeighbours(string recording)
     {

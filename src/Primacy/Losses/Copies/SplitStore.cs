@@ -236,15 +236,12 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             .Where(entry => !Budget.IsMerged(Read(entry)))
             .Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
 
-    /// <summary>
-    /// Returns what is recorded of a postmaster. Recordings of its predecessors do not count: it may have been rewound.
-    /// </summary>
-    public RecordedWal Find(InstanceId instance, WalServerInfo server) =>
-        new(FindComplete(instance, server), server.SegmentBytes);
-
-    /// <summary>Returns the complete segments of a postmaster, by the position of their start.</summary>
-    public Dictionary<Lsn, string> FindComplete(InstanceId instance, WalServerInfo server) =>
-        RecordedSegments.Find(SinceRevert(AllEntries, server), instance, server, withPartial: false);
+    /// <summary>Returns the complete segments of a running server, and the WAL of its earlier postmasters.</summary>
+    public SavedWal Find(InstanceId instance, WalServerInfo server) =>
+        new(RecordedSegments.Find(SinceRevert(AllEntries, server), instance, server, withPartial: false), server.SegmentBytes)
+        {
+            Earlier = RecordedSegments.FindEarlier(AllEntries, instance, server),
+        };
 
     /// <summary>Returns when a postmaster last went back to an earlier position; null if it never did.</summary>
     public DateTimeOffset? FindRevert(DateTimeOffset startedAt) =>

@@ -36,17 +36,17 @@ internal sealed class RecordingDecoder
             // After a kill, the files have more than the manifest states. Damage before their end is not their end.
             FlushedLsn = Lsn.Max(Lsn.Parse(_manifest.HeldUpTo), FindWrittenEnd()),
         };
-        var parts = RecordedSegments
-            .ListNeighbours(_directory)
+        string[] neighbours = [.. RecordedSegments.ListNeighbours(_directory)];
+        var instance = new InstanceId(_manifest.Instance);
+        var parts = neighbours
             .Select(path => (Path: path, Manifest: BranchDirectory.ReadManifest(path)))
             .Where(one => one.Manifest?.IsOfSameBranch(_manifest) is true)
             .ToList();
-        Segments = RecordedSegments.Find(
-            parts.Select(one => one.Path),
-            new(_manifest.Instance),
-            _server,
-            withPartial: true
-        );
+        var own = RecordedSegments.Find(parts.Select(one => one.Path), instance, _server, withPartial: true);
+        Segments = new SavedWal(own, _server.SegmentBytes)
+        {
+            Earlier = RecordedSegments.FindEarlier(neighbours, instance, _server),
+        }.Join();
         _shutdown = parts.Max(one =>
             one.Manifest is { State: BranchManifest.Complete } last ? Lsn.Parse(last.HeldUpTo) : (Lsn?)null
         );

@@ -49,11 +49,25 @@ internal sealed class BranchRecorder(
                 {
                     LacksSpace = true,
                 };
-            await TestStreamingAsync(source, connection, fork);
+            var saved = await FindSavedAsync(source, deadline.Token);
+            var start = source.GetSegmentStart(fork);
+            while (saved.ContainsKey(start))
+                start = new(start.Value + source.Server.SegmentBytes);
+            await TestStreamingAsync(source, connection, start);
             return new ActionAvailability.Possible(
                 $"Saves the WAL of {loser.Instance} from {source.GetSegmentStart(fork)} on in {root}.",
-                $"{loser.Instance} still has its WAL from {source.GetSegmentStart(fork)} on."
+                $"The WAL of {loser.Instance} from {source.GetSegmentStart(fork)} on is on that server, or is saved."
             );
+        }
+        catch (ServerErrorException fault) when (ReplicationErrors.IsWalRemoved(fault))
+        {
+            return new ActionAvailability.Impossible(
+                DescribeError(loser, fork, fault),
+                "Rejoin it by hand with 'primacy rejoin', which keeps its whole data directory."
+            )
+            {
+                IsWalRemoved = true,
+            };
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ReplicationErrors.IsExpected(fault))
         {
@@ -122,10 +136,10 @@ internal sealed class BranchRecorder(
 
     public void CloseInterrupted() => BranchDirectory.CloseInterrupted(root, time.GetUtcNow());
 
-    /// <summary>Requests WAL from the fork on, since a server reports missing WAL only when streaming starts.</summary>
-    static async Task TestStreamingAsync(BranchSource source, PostgresConnection connection, Lsn fork)
+    /// <summary>Requests a segment, since a server reports missing WAL only when streaming starts.</summary>
+    static async Task TestStreamingAsync(BranchSource source, PostgresConnection connection, Lsn start)
     {
-        var range = source.GetRange(source.GetSegmentStart(fork));
+        var range = source.GetRange(start);
         if (range.From >= source.Server.FlushedLsn)
             return;
         var stream = new WalStream(connection);
@@ -151,10 +165,24 @@ internal sealed class BranchRecorder(
         {
             AfterRevert = Takeovers?.Store.FindRevert(loser.StartedAt),
         };
-        var recorded = Takeovers?.Store.FindComplete(loser.Instance, source.Server) ?? [];
+        var recorded = await FindSavedAsync(source, stop.Token);
         return Takeovers is null ? Start() : Takeovers.Add(wal, Start);
 
         BranchRecording Start() => new(wal, source, recorded, logger, stop);
+    }
+
+    /// <summary>Returns the complete segments of the server that the service has already.</summary>
+    async Task<Dictionary<Lsn, string>> FindSavedAsync(BranchSource source, CancellationToken cancellation)
+    {
+        var instance = source.Target.Instance;
+        var saved = Takeovers?.Store.Find(instance, source.Server);
+        if (saved is not { Earlier.Count: > 0 })
+            return saved?.Own ?? [];
+        await using var server = new ComparedServer(instance, source.Settings, BranchSource.Timeout, time);
+        await server.IdentifyAsync(cancellation);
+        var segments = server.Error is null ? await saved.AttachAsync(server, cancellation) : null;
+        // A failed connection must not look like WAL that is gone for good.
+        return server.Error is null && segments is not null ? segments : throw new IOException(server.Error);
     }
 
     /// <summary>Returns why the disk is too small for the branch and the journal; null if it is large enough.</summary>
