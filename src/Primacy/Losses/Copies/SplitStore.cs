@@ -238,7 +238,10 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>Returns the complete segments of a running server, and the WAL of its earlier postmasters.</summary>
     public SavedWal Find(InstanceId instance, WalServerInfo server) =>
-        new(RecordedSegments.Find(SinceRevert(AllEntries, server), instance, server, withPartial: false), server.SegmentBytes)
+        new(
+            RecordedSegments.Find(SinceRevert(AllEntries, server), instance, server, withPartial: false),
+            server.SegmentBytes
+        )
         {
             Earlier = RecordedSegments.FindEarlier(AllEntries, instance, server),
         };

@@ -84,9 +84,17 @@ internal sealed class RecordingDecoder
 
     /// <summary>Compares it with the WAL of a primary that was reverted on the same timeline.</summary>
     /// <param name="bound">A position that the primary has reached without the lost commits.</param>
-    public async Task<SavedComparison> CompareAsync(ComparedServer primary, Lsn bound, CancellationToken cancellation)
+    /// <param name="findSaved">Returns the primary's saved WAL, which it may have removed since the revert.</param>
+    public async Task<SavedComparison> CompareAsync(
+        ComparedServer primary,
+        Lsn bound,
+        FindSavedWal findSaved,
+        CancellationToken cancellation
+    )
     {
         await primary.IdentifyAsync(cancellation);
+        if (primary is { Error: null, Info: { } server })
+            await findSaved(primary.Instance, server).AttachAsync(primary, cancellation);
         var wal = new RecordedWal(Segments, _server.SegmentBytes);
         var upToBound = _server with { FlushedLsn = Lsn.Min(_server.FlushedLsn, bound) };
         var compared = primary.Error is null

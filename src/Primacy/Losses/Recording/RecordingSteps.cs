@@ -101,7 +101,7 @@ internal sealed partial class RecordingSteps(
         var bound = CopyPolicy.FindFork(wal, facts.Ledger.Losses, facts.View).GetValueOrDefault();
         var (id, settings) = FindPrimary(wal, facts.View);
         await using var primary = new ComparedServer(id, settings, BranchSource.Timeout, time);
-        var comparison = await new RecordingDecoder(path).CompareAsync(primary, bound, cancellation);
+        var comparison = await new RecordingDecoder(path).CompareAsync(primary, bound, store.Find, cancellation);
         BranchDirectory.WriteManifest(path, manifest with { Comparison = comparison });
     }
 

@@ -37,10 +37,10 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
             var comparer = new WalComparer(new Lsn((ulong)number * size));
             if (!await TryCompareAsync(comparer, saved.Wal, primary, cancellation))
                 search.ExcludeRemoved();
-            else if (!comparer.HasCommonPast && !(isRevert && comparer.HasCommonShutdown))
+            else if (!comparer.HasCommonPast && !(isRevert && ShowsRevert(comparer)))
                 search.GoBack();
             else if (comparer.HasForked)
-                return new(comparer.To, IsContained: false) { DiffersBy = comparer.Other.Current.End };
+                return new(comparer.To ?? comparer.From, IsContained: false) { DiffersBy = comparer.Other.Current.End };
             else if (primary.Error is null)
                 return new(null, comparer.NeedsOne && comparer.To >= saved.Info.FlushedLsn)
                 {
@@ -48,6 +48,9 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
                 };
         }
         return default;
+
+        bool ShowsRevert(WalComparer comparer) =>
+            comparer.HasCommonShutdown || RestartPoint.IsAtFork(comparer, saved, cancellation);
     }
 
     /// <summary>Reads until the records differ or end. Returns false if one side lacks the first segment.</summary>

@@ -26,7 +26,7 @@ sealed class RejoinedServer(LabCluster lab)
     public string? Login { get; set; }
 
     /// <summary>Starts a lab with small WAL segments, and skips the test if it has no pg_rewind.</summary>
-    public static async Task<LabCluster> StartLabAsync(int instances = 2, int? major = null)
+    public static async Task<LabCluster> StartLabAsync(int instances = 2, int? major = null, bool keepsWal = true)
     {
         var lab = await LabCluster.StartAsync(
             new LabOptions
@@ -39,7 +39,8 @@ sealed class RejoinedServer(LabCluster lab)
             cancellationToken: Cancellation
         );
         // With such small segments, almost every checkpoint would remove WAL that pg_rewind or a standby needs.
-        await lab.KeepWalAsync();
+        if (keepsWal)
+            await lab.KeepWalAsync();
         if (new RejoinedServer(lab).HasPrograms)
             return lab;
         await lab.DisposeAsync();

@@ -29,7 +29,7 @@ public sealed class RevertTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _lab = await RejoinedServer.StartLabAsync();
+        _lab = await RejoinedServer.StartLabAsync(keepsWal: false);
         await Server.SqlAsync(
             1,
             "CREATE TABLE orders (id int PRIMARY KEY, note text)",
@@ -51,6 +51,24 @@ public sealed class RevertTests : IAsyncLifetime
         await _lab.DetachAsync(2, Cancellation);
         await StartSnapshotAsync(NewInsert);
         await service.RestartAsync();
+
+        await AssertRowsComeBackAsync(service);
+    }
+
+    [Fact]
+    public async Task Revert_ToASnapshotThatEndsWithItsSegment_TheCommitsComeBack()
+    {
+        await Server.SqlAsync(1, "CHECKPOINT", "SELECT pg_switch_wal()");
+        await Server.WaitForReplayAsync(2, 1);
+        _lab.Freeze(1);
+        await Server.ShellAsync($"cp -a {Data} snapshot && rm snapshot/postmaster.pid");
+        _lab.Thaw(1);
+        await Server.SqlAsync(1, LostUpdate, "SELECT pg_switch_wal()", LostInsert);
+        await Server.WaitForReplayAsync(2, 1);
+        await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: protect");
+
+        await _lab.KillAsync(1, Cancellation);
+        await StartSnapshotAsync(NewInsert);
 
         await AssertRowsComeBackAsync(service);
     }
