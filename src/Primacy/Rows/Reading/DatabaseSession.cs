@@ -284,7 +284,12 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     /// </summary>
     Task<QueryResult> EndTableAsync() => connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
 
-    public ValueTask DisposeAsync() => owner.DisposeAsync();
+    /// <summary>Commits, although nothing was written: on a fenced server, a rollback looks like a failing client.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await ReservedSessions.TryQueryAsync(connection, "COMMIT");
+        await owner.DisposeAsync();
+    }
 
     /// <summary>
     /// Returns the end of the WAL of the snapshot, or of flushed WAL if only unfinished transactions are missing.

@@ -97,7 +97,8 @@ internal sealed class ReservedSessions : IAsyncDisposable
         session.Turn.Release();
     }
 
-    static async Task<bool> TryQueryAsync(PostgresConnection connection, string sql)
+    /// <summary>Returns false if the connection is broken or closed.</summary>
+    public static async Task<bool> TryQueryAsync(PostgresConnection connection, string sql)
     {
         try
         {
