@@ -20,7 +20,7 @@ internal sealed class PostgresServer(
     /// Longer than wal_sender_timeout: a fast shutdown waits for standbys to receive all WAL, and for a standby that
     /// does not respond until that timeout.
     /// </summary>
-    static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(60);
+    static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(90);
 
     /// <summary>
     /// Lets tests share the results of initdb. It gets a key for the options, the call of initdb, and the directory.
@@ -169,8 +169,9 @@ internal static class ServerConfiguration
         account.WriteFile(Path.Combine(instance.DataDirectory, "standby.signal"), "");
 
     /// <summary>
-    /// PostgreSQL's defaults, except for less memory, no fsync and shorter waits in replication, so that many labs can
-    /// share a machine. Dynamic shared memory is in the data directory, so that a killed server leaves none behind.
+    /// PostgreSQL's defaults, except for less memory, no fsync and a standby that connects again at once, so that many
+    /// labs can share a machine. Dynamic shared memory is in the data directory, so that a killed server leaves none
+    /// behind.
     /// </summary>
     static string Settings(LabInstance instance) =>
         $"""
@@ -184,9 +185,6 @@ internal static class ServerConfiguration
             huge_pages = off
             jit = off
             fsync = off
-            wal_sender_timeout = 10s
-            wal_receiver_timeout = 10s
-            wal_receiver_status_interval = 1s
             wal_retrieve_retry_interval = 100ms
             include = '{UpstreamFile}'
             log_line_prefix = '%m [%p] '
