@@ -161,14 +161,22 @@ internal sealed class EventScript(StackRun run, EventResult result)
 
     async Task LoseCommitsAsync()
     {
-        await Hosts.CutAsync(Primary, Standbys);
         // The longer lag leaves Primacy time to record it, so that there are rows to recover.
-        await DelayAsync(result.Event.Kind is EventKind.LossyChain ? Stack.Options.TimeoutSeconds : 1);
+        await LagAsync(result.Event.Kind is EventKind.LossyChain ? Stack.Options.TimeoutSeconds : 1);
         await run.CrashAsync(Primary);
         var successor = await FailOverAsync();
         await WaitForServiceAsync(successor);
         await Hosts.HealAsync(Primary, Standbys);
         await ReturnAsStandbyAsync(successor);
+    }
+
+    async Task LagAsync(double seconds)
+    {
+        await Hosts.CutAsync(Primary, Standbys);
+        await DelayAsync(seconds / 2);
+        if (Stack.Options.LosesAcrossSegments)
+            await Stack.QueryAsync(Primary, "SELECT pg_switch_wal()::text");
+        await DelayAsync(seconds / 2);
     }
 
     async Task CrashWithoutLossAsync()
@@ -196,9 +204,13 @@ internal sealed class EventScript(StackRun run, EventResult result)
 
     async Task ReturnAsync()
     {
+        if (Stack.Options.LosesAcrossSegments)
+            await LagAsync(Stack.Options.TimeoutSeconds);
         await run.CrashAsync(Primary);
         var successor = await FailOverAsync();
         await WaitForServiceAsync(successor);
+        if (Stack.Options.LosesAcrossSegments)
+            await Hosts.HealAsync(Primary, Standbys);
         if (result.Event.Kind is EventKind.LateReturn)
             await Stack.RecycleWalAsync(successor.Node);
         run.Note($"{Primary} returns");

@@ -17,6 +17,9 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
     /// <summary>From this seed on, clients pass the default limit on lost transactions within seconds.</summary>
     public const int FirstSeedWithTraffic = 300_000;
 
+    /// <summary>From this seed on, no server keeps extra WAL, and losses cross the end of a segment.</summary>
+    public const int FirstSeedWithRecycling = 400_000;
+
     public static Scenario Draw(int seed)
     {
         // Neighbouring seeds of Random give similar sequences.
@@ -30,6 +33,8 @@ internal sealed record Scenario(StackOptions Options, params StackEvent[] Events
         }
         if (seed >= FirstSeedWithTraffic)
             options = WithTraffic(options, random);
+        if (seed >= FirstSeedWithRecycling)
+            options = options with { KeepsWal = false, LosesAcrossSegments = true };
         var possible = Enum.GetValues<EventKind>().Where(kind => IsPossible(kind, options)).ToArray();
         var harmful = Array.FindAll(possible, kind => !new StackEvent(kind).IsHarmless);
         var fault = possible.Contains(LossyChain) && random.Next(3) == 0 ? LossyChain : Pick(random, harmful);

@@ -16,8 +16,11 @@ internal sealed record StackOptions(PeerKind Manager)
     /// <summary>True if commits wait for one standby.</summary>
     public bool IsSynchronous { get; init; }
 
-    /// <summary>True sets <c>wal_keep_size</c>, as the manual advises.</summary>
+    /// <summary>True sets <c>wal_keep_size</c>, which the manual advises for rewinds.</summary>
     public bool KeepsWal { get; init; }
+
+    /// <summary>True if a primary that fails has ended a segment which its standbys lack.</summary>
+    public bool LosesAcrossSegments { get; init; }
 
     /// <summary>True sets <c>archive_mode</c>, with a command that stores nothing.</summary>
     public bool Archives { get; init; }
@@ -53,6 +56,7 @@ internal sealed record StackOptions(PeerKind Manager)
     public override string ToString() =>
         $"{Manager}, {Nodes} members{(IsSynchronous ? ", synchronous" : "")}{(KeepsWal ? ", keeps WAL" : "")}, "
         + (HasSites ? "at two sites, " : "")
+        + (LosesAcrossSegments ? "loses across segments, " : "")
         + (HasHooks ? "with hooks, " : "")
         + $"database {Database}, rejoin {Rejoin} up to {MaxLostTransactions}; {RoutedClient}; {DirectClient}";
 }
