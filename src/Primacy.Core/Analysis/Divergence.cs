@@ -34,6 +34,9 @@ internal sealed record Divergence(
     /// <summary>Transactions that the newer primary committed after the exact fork; null if not counted.</summary>
     public TransactionCounts? NewerWrote { get; init; }
 
+    /// <inheritdoc cref="WalComparison.OlderTransactionIds"/>
+    public long? OlderTransactionIds { get; init; }
+
     /// <summary>True if the transactions of both branches were counted, or there are none.</summary>
     public bool IsCounted =>
         IsExact && (OlderWrote is not null || OlderBytes == 0) && (NewerWrote is not null || NewerBytes == 0);
@@ -108,6 +111,7 @@ internal static class Divergences
             IsNested = fork.IsNested,
             OlderWrote = Counted(fork, fork.Wal?.OneWrote),
             NewerWrote = Counted(fork, fork.Wal?.OtherWrote),
+            OlderTransactionIds = fork.Wal?.OlderTransactionIds,
         };
     }
 

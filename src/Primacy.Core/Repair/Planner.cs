@@ -25,7 +25,11 @@ internal static class Planner
             if (!repairCase.IsOperatorDecision)
                 refusals.AddRange(dissent.Select(one => one with { Remedy = remedy ?? one.Remedy }));
         }
-        if (actions.BranchRecording is not ActionAvailability.Possible && !OnlyBlocksWrites(repairCase, actions) && !OnlyStops(repairCase, actions))
+        if (
+            actions.BranchRecording is not ActionAvailability.Possible
+            && !OnlyBlocksWrites(repairCase, actions)
+            && !OnlyStops(repairCase, actions)
+        )
             refusals.Add(BranchNotKept(repairCase, actions.BranchRecording));
         if (fences.Count == 0)
             refusals.Add(NoFence(repairCase, actions));

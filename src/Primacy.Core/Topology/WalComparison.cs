@@ -32,6 +32,12 @@ internal sealed record WalComparison
     /// </summary>
     public bool IsForkRecycled { get; init; }
 
+    /// <summary>
+    /// The number of transaction IDs that the older server has used since the fork, if its count begins later. That is
+    /// about the most commits that it can have. Null if it is unknown.
+    /// </summary>
+    public long? OlderTransactionIds { get; init; }
+
     public Lsn? From { get; init; }
 
     public Lsn? To { get; init; }

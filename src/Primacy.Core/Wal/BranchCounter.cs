@@ -17,6 +17,12 @@ internal sealed class BranchCounter(Lsn fork, ulong segmentBytes, Bookkeeping? b
     /// <summary>The count; null until the fork is reached.</summary>
     public TransactionCounts? Counts => _branch?.Counts;
 
+    /// <summary>Returns how far its transaction IDs are beyond the first of another branch; null if unknown.</summary>
+    public long? CountIdsSince(BranchCounter other) =>
+        (_branch?.LastId, other._branch?.FirstId) is ({ } last, { } first)
+            ? Math.Max(0, (int)(last - first) + 1L)
+            : null;
+
     /// <summary>Counts the records that the reader has. Returns false if this WAL cannot belong to that fork.</summary>
     public bool Advance()
     {

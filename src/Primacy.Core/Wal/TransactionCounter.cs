@@ -60,6 +60,16 @@ internal sealed class TransactionCounter
     /// <summary>True if the start of all following transactions is known.</summary>
     public bool HasBaseline => _baseline.Next is { };
 
+    /// <summary>The ID of the first transaction that has committed; null if none has.</summary>
+    public uint? FirstId { get; private set; }
+
+    /// <summary>The ID of the last transaction that has committed, or else a checkpoint's next one; null for neither.</summary>
+    public uint? LastId
+    {
+        get => field ?? _baseline.Next;
+        private set;
+    }
+
     public TransactionCounts Counts =>
         new(From, To, _commits, _clientCommits, _firstAt, _lastAt)
         {
@@ -155,6 +165,7 @@ internal sealed class TransactionCounter
         if (!end.IsCommit)
             return;
         _commits++;
+        (FirstId, LastId) = (FirstId ?? end.TransactionId, end.TransactionId);
         if (!isClientCommit)
             return;
         _clientCommits++;

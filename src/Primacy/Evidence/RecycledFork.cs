@@ -65,6 +65,12 @@ internal sealed class RecycledFork(Lsn fork, bool isOneOlder, ulong segmentBytes
                 Fork = fork,
                 OneWrote = isOneOlder ? counts : _newer?.Counts,
                 OtherWrote = isOneOlder ? _newer?.Counts : counts,
+                // Both servers have given out the same IDs after the fork.
+                OlderTransactionIds = counts.From > fork && _newer is not null ? _older.CountIdsSince(_newer) : null,
+                UnknownReason =
+                    counts.From > fork
+                        ? $"{(isOneOlder ? comparison.One : comparison.Other)} has removed WAL after the fork"
+                        : comparison.UnknownReason,
             }
             : comparison with
             {

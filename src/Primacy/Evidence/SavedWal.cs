@@ -27,19 +27,17 @@ internal sealed record SavedWal(Dictionary<Lsn, string> Own, ulong SegmentBytes)
     {
         var segments = new Dictionary<Lsn, string>(Own);
         server.Recording = new(segments, SegmentBytes);
-        try
+        foreach (var seam in ListSeams())
         {
-            foreach (var seam in ListSeams())
+            try
             {
                 while (seam.NeedsLaterWal() && await server.ReadIntoAsync(seam.Later, cancellation)) { }
-                await server.StopStreamAsync();
-                if (!seam.TryAddTo(segments))
-                    break;
+                seam.AddIfContinued(segments);
             }
-        }
-        catch (ServerErrorException fault) when (ReplicationErrors.IsWalRemoved(fault))
-        {
-            // The WAL in between is gone, so nothing shows that the two parts belong together.
+            catch (ServerErrorException fault) when (ReplicationErrors.IsWalRemoved(fault))
+            {
+                // The WAL in between is gone, so nothing shows that the two parts belong together.
+            }
             await server.StopStreamAsync();
         }
         return segments;
@@ -53,8 +51,7 @@ internal sealed record SavedWal(Dictionary<Lsn, string> Own, ulong SegmentBytes)
         foreach (var seam in ListSeams())
         {
             while (seam.NeedsLaterWal() && later.TryReadInto(seam.Later, WalSeam.NoEnd)) { }
-            if (!seam.TryAddTo(segments))
-                break;
+            seam.AddIfContinued(segments);
         }
         return segments;
     }

@@ -50,11 +50,10 @@ internal sealed class WalSeam
     }
 
     /// <summary>Adds the complete segments of the earlier postmaster if the later WAL continues them.</summary>
-    public bool TryAddTo(Dictionary<Lsn, string> segments)
+    public void AddIfContinued(Dictionary<Lsn, string> segments)
     {
         foreach (var (start, path) in IsContinued ? _complete : [])
             segments.TryAdd(start, path);
-        return IsContinued;
     }
 
     bool TryReadSaved() =>

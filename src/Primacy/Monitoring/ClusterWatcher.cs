@@ -41,7 +41,14 @@ internal sealed partial class ClusterWatcher(
 
     async Task WatchAsync(ProbeHandover handover, CancellationToken cancellation)
     {
-        await using var observer = new ClusterObserver(cluster, admission, time, handover, new(logger, cluster.Name), findSavedWal)
+        await using var observer = new ClusterObserver(
+            cluster,
+            admission,
+            time,
+            handover,
+            new(logger, cluster.Name),
+            findSavedWal
+        )
         {
             FindSites = system => sites?.Find(cluster.Name, system, journal.Branches),
         };

@@ -106,6 +106,7 @@ internal static class ViewChangeDetector
             To = null,
             OneWrote = null,
             OtherWrote = null,
+            OlderTransactionIds = null,
         };
 
     static DivergedMember IgnoreVolatile(DivergedMember member) =>

@@ -61,7 +61,8 @@ internal sealed record StoredDivergence(
     ForkProof Proof = ForkProof.None,
     bool IsNested = false,
     StoredTransactionCounts? OlderWrote = null,
-    StoredTransactionCounts? NewerWrote = null
+    StoredTransactionCounts? NewerWrote = null,
+    long? OlderTransactionIds = null
 );
 
 internal sealed record StoredEvidenceItem(string? Instance, string Text);

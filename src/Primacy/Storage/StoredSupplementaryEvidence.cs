@@ -86,6 +86,8 @@ internal sealed record StoredWalComparison
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsForkRecycled { get; init; }
 
+    public long? OlderTransactionIds { get; init; }
+
     public string? Fork { get; init; }
 
     public string? From { get; init; }

@@ -274,6 +274,20 @@ public sealed class PlannerTests
     }
 
     [Fact]
+    public void Plan_WithoutTheWalAtTheFork_FencesButKeepsTheData()
+    {
+        var gone = new ActionAvailability.Impossible("The WAL is gone.", "Rejoin it by hand.") { IsWalRemoved = true };
+        var stop = new AvailableFence("command", FenceEffect.EndsServer, Records);
+
+        Assert.Equal(["fence sql", "count-rows ", "verify "], StepsOf(Sql, stop, Pod));
+        Assert.Equal(["count-rows ", "fence command", "verify "], StepsOf(stop, Pod));
+        Assert.StartsWith("branch-not-kept: ", Assert.Single(Refused(gone, Pod)), StringComparison.Ordinal);
+
+        IEnumerable<string> StepsOf(params AvailableFence[] fences) =>
+            Plan(Written(2, 0x200), gone, fences).Steps.Select(step => $"{step.Slug} {step.Method}");
+    }
+
+    [Fact]
     public void Refusal_codes_have_unique_slugs() =>
         Assert.Equal(
             "nothing-to-mend unreachable undecidable not-a-primary partners-disagree last-primary "

@@ -8,7 +8,7 @@ namespace Primacy.Analysis.Splits;
 /// </summary>
 internal static class ClientWork
 {
-    /// <summary>The least work that counts as much: in transactions or, if they cannot be counted, in WAL.</summary>
+    /// <summary>The least work that counts as much: in transactions or, if nothing shows their number, in WAL.</summary>
     const long MuchCommitsMin = 100;
     const ulong MuchBytesMin = 16 << 20;
 
@@ -22,15 +22,17 @@ internal static class ClientWork
     /// <summary>Checks whether a primary lacks much of the other's work, and has little of its own.</summary>
     public static bool LacksMuch(Divergence pair, InstanceId primary)
     {
+        var (older, newer) = (
+            pair.OlderWrote?.ClientCommits ?? pair.OlderTransactionIds,
+            pair.NewerWrote?.ClientCommits
+        );
         var (own, ownBytes, lacked, lackedBytes) =
             primary == pair.Newer
-                ? (pair.NewerWrote, pair.NewerBytes, pair.OlderWrote, pair.OlderBytes)
-                : (pair.OlderWrote, pair.OlderBytes, pair.NewerWrote, pair.NewerBytes);
-        var isMuch = lacked is null ? lackedBytes >= MuchBytesMin : lacked.ClientCommits >= MuchCommitsMin;
+                ? (newer, pair.NewerBytes, older, pair.OlderBytes)
+                : (older, pair.OlderBytes, newer, pair.NewerBytes);
+        var isMuch = lacked is null ? lackedBytes >= MuchBytesMin : lacked >= MuchCommitsMin;
         var isLittle =
-            own is null || lacked is null
-                ? ownBytes * LittleRatio < lackedBytes
-                : own.ClientCommits * LittleRatio < lacked.ClientCommits;
+            own is null || lacked is null ? ownBytes * LittleRatio < lackedBytes : own * LittleRatio < lacked;
         return isMuch && isLittle;
     }
 

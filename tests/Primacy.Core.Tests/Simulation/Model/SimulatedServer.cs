@@ -126,6 +126,9 @@ sealed class SimulatedServer
     /// <summary>Start of the oldest WAL that it still has.</summary>
     public ulong WalFrom { get; set; }
 
+    /// <summary>Start of the segment that it writes; 0 until it has ended one.</summary>
+    public ulong SegmentStart { get; set; }
+
     /// <summary>Time at which its data directory was copied, by its own clock; 0 if it never was.</summary>
     public long CopiedAtMilliseconds { get; private set; }
 
@@ -194,6 +197,9 @@ sealed class SimulatedServer
         return true;
     }
 
+    /// <summary>Skips the rest of its segment, as archive_timeout makes it do.</summary>
+    public void SwitchSegment() => SegmentStart = Lsn += (ulong)_scheduler.Random.Next(1, 8 << 20) & ~7UL;
+
     public int CountCommitsNotIn(SimulatedServer other) =>
         Branch
             .Commits(WalBranch.CommonEnd(Branch, Lsn, other.Branch, other.Lsn) ?? 0, Lsn)
@@ -237,6 +243,8 @@ sealed class SimulatedServer
         if (!IsPrimaryOnDisk)
             return;
         RecoveryEnd = afterCrash ? Lsn : null;
+        // With the default wal_keep_size, the checkpoint of a crash recovery or a shutdown removes earlier segments.
+        WalFrom = Math.Max(WalFrom, SegmentStart);
         Lsn += 0x70;
     }
 
@@ -246,7 +254,7 @@ sealed class SimulatedServer
         (Branch, Lsn, System, WalFrom) = (source.Branch, source.Lsn, source.System, source.Lsn);
         (Mode, IsPrimaryOnDisk, Upstream, Leftover) = (ServerMode.Down, false, source, source.Leftover);
         (IsFrozen, IsLinkCut, RepliesLostSince) = (false, false, null);
-        CopiedAtMilliseconds = ClockMilliseconds;
+        (CopiedAtMilliseconds, SegmentStart) = (ClockMilliseconds, 0);
         _historiesWritten.Clear();
         _historiesWritten[Branch.Timeline] = ClockMilliseconds;
     }

@@ -64,7 +64,6 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
             && successor.Parent == one.Branch
             && one.Leftover is null
             && other.Leftover is null
-            && one.WalFrom <= fork
             && fork <= one.Lsn
             && fork < from
         )
@@ -73,7 +72,12 @@ sealed class SimulatedWalReader(SimulatedCluster cluster)
                 IsForkRecycled = true,
                 Relation = WalRelation.Forked,
                 Fork = new(fork),
-                OneWrote = Count(one, fork),
+                OneWrote = Count(one, Math.Max(fork, one.WalFrom)),
+                OtherWrote = other.WalFrom <= fork ? Count(other, fork) : null,
+                OlderTransactionIds =
+                    one.WalFrom > fork && other.WalFrom <= fork && Count(other, fork).Commits > 0
+                        ? Count(one, fork).Commits
+                        : null,
                 UnknownReason = "the WAL of the promotion has been removed",
             };
         return from >= to

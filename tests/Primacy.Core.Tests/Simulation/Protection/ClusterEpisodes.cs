@@ -56,6 +56,8 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
         var isOutdated = _scheduler.Chance(0.1);
         for (var commits = isOutdated ? 3000 : 0; commits > 0; commits--)
             old.TryCommit();
+        if (lag > 1000 && _scheduler.Chance(0.6))
+            At(0, lag - 1000, $"{old.Name} ends a segment", old.SwitchSegment);
         At(lag, lag + 1, $"{old.Name} crashes", () => old.Mode = ServerMode.Down);
         At(lag + 500, lag + 3000, $"{next.Name} is promoted", () => FailOver(old, next));
         var back = lag + _scheduler.Random.Next(5000, 12_000);
@@ -117,6 +119,8 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
         (old.IsUnreachable, Episode.IsBusy, Episode.Incumbent) = (true, true, old);
         At(1000, 3000, $"{next.Name} is promoted", next.Promote);
         At(3000, 4000, "a heartbeat", () => next.TryCommit());
+        if (_scheduler.Chance(0.5))
+            At(3000, 6000, $"{old.Name} ends a segment", old.SwitchSegment);
         if (_scheduler.Chance(0.7))
             At(6000, 9000, $"{old.Name} restarts", () => Restart(old, 500));
         At(9000, 14_000, $"{old.Name} is reachable", () => old.IsUnreachable = false);
@@ -157,7 +161,7 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
         {
             if (server != kept && !(server.CanStream && server.Upstream == kept))
                 cluster.Rebuild(server, kept);
-            (server.Fence, server.WalFrom) = (SimulatedFence.None, 0);
+            (server.Fence, server.WalFrom, server.SegmentStart) = (SimulatedFence.None, 0, 0);
         }
     }
 

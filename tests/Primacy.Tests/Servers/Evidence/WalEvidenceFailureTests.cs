@@ -16,7 +16,7 @@ public sealed class WalEvidenceFailureTests
 
     [Theory]
     [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
-    public async Task Compare_WalOfForkRemoved_AreApart(int? major)
+    public async Task Compare_WalOfForkRemoved_HasTheForkOfTheHistoryAndTheEndOfTheBranch(int? major)
     {
         await using var servers = await WalEvidenceLab.StartAsync(major);
         await servers.SplitAsync(2);
@@ -26,6 +26,42 @@ public sealed class WalEvidenceFailureTests
         await servers.RunAsync(1, "INSERT INTO t VALUES (1)");
 
         var comparison = await servers.CompareAsync(1, 2, fork);
+
+        Assert.Equal(
+            (WalRelation.Forked, fork, true),
+            (comparison.Relation, comparison.Fork, comparison.IsForkRecycled)
+        );
+        Assert.True(comparison.OneWrote is { ClientCommits: >= 1, From: var start } && start > fork);
+        Assert.Null(comparison.OtherWrote);
+    }
+
+    [Fact]
+    public async Task Compare_OnlyTheOldPrimaryHasRemovedItsWal_CountsItsTransactionIds()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.SplitAsync(2);
+        await servers.RunAsync(2, "INSERT INTO t VALUES (2)");
+        await servers.RunAsync(1, [.. Enumerable.Repeat("INSERT INTO t VALUES (1)", 200)]);
+        await RemoveWalAsync(servers, 1);
+
+        var comparison = await servers.CompareAsync(1, 2, await servers.ForkByHistoryAsync(2));
+
+        Assert.InRange(comparison.OlderTransactionIds ?? 0, 200, 220);
+        Assert.Equal((0, 1), (comparison.OneWrote?.ClientCommits, comparison.OtherWrote?.ClientCommits));
+    }
+
+    [Theory]
+    [MemberData(nameof(PostgresVersions.Newest), MemberType = typeof(PostgresVersions))]
+    public async Task Compare_WalOfTwinPromotionsRemoved_AreApart(int? major)
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(major, instances: 3);
+        await servers.SplitAsync(2, 3);
+        var fork = await servers.ForkByHistoryAsync(2);
+        await RemoveWalAsync(servers, 2);
+        await RemoveWalAsync(servers, 3);
+        await servers.RunAsync(2, "INSERT INTO t VALUES (1)");
+
+        var comparison = await servers.CompareAsync(2, 3, fork);
 
         Assert.Equal(WalRelation.Apart, comparison.Relation);
         Assert.True(comparison.Fork > fork);
