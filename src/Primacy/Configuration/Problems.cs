@@ -10,6 +10,8 @@ internal sealed class Problems
     readonly List<ConfigurationError> _notes = [];
     readonly HashSet<string> _checked = [];
 
+    public PossibleSecrets Secrets { get; } = new();
+
     public bool Any => _errors.Count > 0;
 
     /// <summary>The errors by line and column. Sources are in the order of their first error.</summary>
@@ -47,9 +49,12 @@ internal sealed class Problems
     public bool IsUnchecked(string subject) => _checked.Add(subject);
 
     /// <summary>Adds a problem once: defaults are read again for each cluster.</summary>
-    static void Add(List<ConfigurationError> all, SourceLocation at, string message, string? unreadable = null)
+    void Add(List<ConfigurationError> all, SourceLocation at, string message, string? unreadable = null)
     {
-        var error = new ConfigurationError(at.Source, at.Line, at.Column, message) { UnreadableFile = unreadable };
+        var error = new ConfigurationError(at.Source, at.Line, at.Column, Secrets.RemoveFrom(message, at))
+        {
+            UnreadableFile = unreadable,
+        };
         if (!all.Contains(error))
             all.Add(error);
     }

@@ -49,6 +49,7 @@ internal sealed class ConnectionLayer
     /// <param name="isFromExporter">True to accept all settings of the server, as postgres_exporter does.</param>
     public void Add(Setting name, Setting value, Problems problems, bool isFromExporter = false)
     {
+        problems.Secrets.Check(value);
         if (name.Value is "requiressl")
             Set("sslmode", value with { Value = value.Value is ['1', ..] ? "require" : "prefer" });
         else if (LibpqKeywords.Find(name.Value) is { } keyword)
@@ -66,6 +67,13 @@ internal sealed class ConnectionLayer
     {
         var layer = new ConnectionLayer();
         var parameters = ConnectionStringParser.Parse(text.Value, out var error);
+        // After a password with a space, or within one of a URI, an unknown word may be a part of that password.
+        var isUri = ConnectionStringParser.IsUri(text.Value);
+        var suspects = isUri
+            ? parameters.Where(one => one.KeywordAt < text.Value.LastIndexOf('@'))
+            : parameters.SkipWhile(one => one.Keyword is not ("password" or "sslpassword"));
+        foreach (var word in suspects.Select(one => one.Keyword).Where(word => LibpqKeywords.Suggest(word) is ""))
+            problems.Secrets.AddRest(new(word, text.At));
         // "options" first, since settings of the server are appended to it.
         foreach (var parameter in parameters.OrderBy(parameter => parameter.Keyword is not "options"))
             layer.Add(

@@ -46,7 +46,7 @@ internal static class ServerAddressReader
             return [];
         }
         foreach (var invalid in addresses.Where(a => a.Length > 0 && !IPAddress.TryParse(a, out _)))
-            problems.Add(address!.At, $"hostaddr must be an IP address, got '{invalid}'");
+            problems.Add(address!.At, $"hostaddr must be an IP address, got '{PossibleSecrets.ShowPart(invalid)}'");
         // libpq would add the local socket, which is hardly ever a member.
         if (hosts is [_, .., ""] && addresses.Length == 0)
             problems.Add(host!.At, "the list of hosts ends with a comma: remove it, or the space after it");
@@ -152,7 +152,8 @@ internal static class ServerAddressReader
             [_, ..]
                 when host.All(c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_')
                     || IPAddress.TryParse(host, out _) => null,
-            _ => $"invalid host '{host}': use a single host name, IP address or socket directory",
+            _ => $"invalid host '{PossibleSecrets.ShowPart(host)}': "
+                + "use a single host name, IP address or socket directory",
         };
 
     static string DefaultHost(ProcessEnvironment environment) =>

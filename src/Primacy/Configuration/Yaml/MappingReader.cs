@@ -226,9 +226,11 @@ internal sealed class MappingReader
     /// <summary>Reports keys that were never read, here and in nested mappings.</summary>
     public void ReportUnknownKeys()
     {
-        foreach (var (key, _) in Entries.Where(entry => !_known.Contains(entry.Key.Value)))
+        foreach (var (key, value) in Entries.Where(entry => !_known.Contains(entry.Key.Value)))
         {
             var hint = Spelling.Suggest(key.Value, _known);
+            if (hint.Length == 0 && IsEmpty(value))
+                hint = " It has no value: put a space after each colon, and quote a value that contains a comma.";
             if (_isLenient)
                 Problems.Warn(key.At, $"ignored unknown key '{key.Value}'.{hint}");
             else if (hint.Length > 0)

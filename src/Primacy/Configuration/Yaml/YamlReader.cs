@@ -138,7 +138,7 @@ internal sealed class YamlReader(string source, string file, Problems problems, 
         if (_parser.TryConsume<AnchorAlias>(out var alias))
         {
             if (!_anchors.TryGetValue(alias.Value, out var anchored))
-                throw Fault(alias, $"undefined anchor '{alias.Value}'");
+                throw Fault(alias, "undefined anchor: quote a value that starts with '*'");
             _size += anchored.Size;
             _repeated += anchored.Size;
             return _repeated <= RepeatedMax
@@ -169,17 +169,25 @@ internal sealed class YamlReader(string source, string file, Problems problems, 
         {
             var entries = new List<KeyValuePair<YamlNode.Text, YamlNode>>();
             while (!_parser.TryConsume<MappingEnd>(out _))
-                entries.Add(new(ReadKey(), ReadItem()));
+                entries.Add(ReadEntry());
             return (new YamlNode.Mapping(entries, At(mapping.Start)), mapping.Anchor);
         }
         var scalar = _parser.Consume<Scalar>();
         return (ToText(scalar), scalar.Anchor);
     }
 
-    YamlNode.Text ReadKey() =>
-        _parser.TryConsume<Scalar>(out var key)
-            ? ToText(key)
-            : throw Fault(_parser.Current!, "a key must be a single value");
+    KeyValuePair<YamlNode.Text, YamlNode> ReadEntry()
+    {
+        if (!_parser.TryConsume<Scalar>(out var scalar))
+            throw Fault(_parser.Current!, "a key must be a single value");
+        var (key, value) = (ToText(scalar), ReadItem());
+        // Between braces, a comma ends a value, and its rest becomes a key.
+        var followsComma = file.AsSpan(0, (int)scalar.Start.Index) is [.., ','];
+        var hasColon = file.AsSpan((int)scalar.End.Index).TrimStart() is [':', ..];
+        if (key.IsPlain && (followsComma || !hasColon))
+            problems.Secrets.AddRest(key.ToSetting());
+        return new(key, hasColon ? value : value with { At = key.At });
+    }
 
     /// <summary>Positions within a value are exact only on a single line without escapes.</summary>
     YamlNode.Text ToText(Scalar scalar)
@@ -193,6 +201,7 @@ internal sealed class YamlReader(string source, string file, Problems problems, 
             && scalar.End.Index - scalar.Start.Index == scalar.Value.Length + quotes;
         var value = scalar is { Style: ScalarStyle.Plain, Value: "~" or "null" } ? "" : scalar.Value;
         var start = At(scalar.Start, isExact);
+        problems.Secrets.Check(new(value, start));
         return new YamlNode.Text(value, isExact ? start.Offset(quotes / 2) : start)
         {
             IsPlain = scalar.Style is ScalarStyle.Plain,
