@@ -42,8 +42,9 @@ internal static class JournalServices
             return losses;
         });
         services.AddSingleton<IDeliveryStore>(journal.Deliveries);
-        services.AddSingleton<IncidentHistory>(journal.Incidents);
-        services.AddSingleton<IncidentLookup>(journal.Incident);
+        services.AddSingleton<CurrentIncidents>();
+        services.AddSingleton<IncidentHistory>(provider => provider.GetRequiredService<CurrentIncidents>().List);
+        services.AddSingleton<IncidentLookup>(provider => provider.GetRequiredService<CurrentIncidents>().Find);
         services.AddSingleton<IMuteStore>(journal.Mutes);
         services.AddSingleton<IRepairStore>(journal.Repairs);
         services.AddSingleton<IDivergenceStore>(journal.Divergences);

@@ -54,6 +54,12 @@ internal sealed class IncidentRoutes(
     public static RequestException NotFound(string key) =>
         new(404, $"There is no incident '{key}'. /api/v1/incidents?all=true lists all stored incidents.");
 
+    /// <summary>Returns the error for an incident that the journal lacks, and that may be open nevertheless.</summary>
+    public RequestException NotStored(string key) =>
+        incidents(key) is { } open
+            ? new(503, $"The journal could not store this incident, so it has no timeline yet. {open.Verdict.Summary}")
+            : NotFound(key);
+
     IReadOnlyList<IncidentReport> List(ApiRequest request)
     {
         var all = request.Query("all");

@@ -26,7 +26,7 @@ internal sealed class PostmortemRoutes(TimelineBuilder timelines, ClusterLookup 
     {
         var key = context.Route("id");
         return await timelines.BuildAsync(key, clusters.PolicyOf, context.RequestAborted)
-            ?? throw IncidentRoutes.NotFound(key);
+            ?? throw incidents.NotStored(key);
     }
 
     async Task<IncidentTimelineReport> JsonAsync(HttpContext context)

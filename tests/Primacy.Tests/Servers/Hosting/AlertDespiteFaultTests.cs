@@ -13,6 +13,7 @@ using Primacy.Monitoring;
 using Primacy.Notifications.Pipeline;
 using Primacy.Storage;
 using Primacy.Tests.Notifications;
+using Primacy.Timelines;
 using Primacy.Topology;
 using Xunit;
 
@@ -121,6 +122,30 @@ public sealed class AlertDespiteFaultTests(AlertDespiteFaultTests.Split split)
                 && one.JournalError is null == (fault == "cut short"),
             "the state of the journal is shown"
         );
+    }
+
+    [Fact]
+    public async Task Journal_ReadableButFull_ListsTheFiringIncident()
+    {
+        using (var journal = SqliteJournal.Open(State, TimeProvider.System))
+        {
+            journal.File.Write(connection =>
+                connection.Execute(
+                    "CREATE TRIGGER no_space BEFORE INSERT ON incident BEGIN SELECT RAISE(FAIL, 'full'); END"
+                )
+            );
+        }
+        await using var host = await TestService.StartAsync(ConfigurationFile);
+        await AlertArrivesAsync();
+        await Eventually.Holds(() => host.Feed.Newest.GetValueOrDefault("orders")?.FindSplit() is not null, "it fires");
+
+        var history = host.Services.GetRequiredService<Primacy.Web.Api.IncidentHistory>();
+
+        Assert.Empty(host.Services.GetRequiredService<SqliteJournal>().Incidents(includeResolved: true, 10));
+        var split = Assert.Single(history(new(IncidentState.Firing, "orders"), 10), one => one.IsFiringSplit);
+        Assert.DoesNotContain(history(new(IncidentState.All), 10, split.Key), one => one.Key == split.Key);
+        Assert.Empty(history(new(IncidentState.Open, "other"), 10));
+        Assert.NotNull(host.Services.GetRequiredService<Primacy.Notifications.Muting.IncidentLookup>()(split.Key));
     }
 
     [Fact]
