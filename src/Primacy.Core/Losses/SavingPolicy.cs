@@ -2,12 +2,11 @@ namespace Primacy.Losses;
 
 /// <summary>What the service saves of a cluster, as its mode and the settings of 'splits' decide together.</summary>
 /// <param name="HasBudget">False if 'maxMiB' is 0.</param>
-/// <param name="ExportRows">The setting 'exportRows'; null if it is left to the mode.</param>
-internal sealed record SavingPolicy(bool HasBudget, bool? ExportRows, bool IsProtected, bool AllowsCatchUp)
+/// <param name="ReadsRows">
+/// True if Primacy's role has to read all tables. The export after a fence needs no budget.
+/// </param>
+internal sealed record SavingPolicy(bool HasBudget, bool ReadsRows, bool IsProtected, bool AllowsCatchUp)
 {
-    /// <summary>True if Primacy's role has to read all tables. The export after a fence needs no budget.</summary>
-    public bool ReadsRows => ExportRows ?? IsProtected;
-
     /// <summary>True if the rows of splits, recordings and hooks are written to the state directory.</summary>
     public bool SavesRows => HasBudget && ReadsRows;
 

@@ -168,8 +168,8 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfCheck(),
             .. OfMembers(),
             .. OfPatroni(),
-            .. OfAutomation(),
             .. OfRows(),
+            .. OfAutomation(),
             .. OfHooks(),
             .. OfSenders(),
             .. OfGuard(),
@@ -292,15 +292,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     IEnumerable<ProtectionGap> OfAutomation()
     {
         if (!facts.Context.Rules.IsAutomatic)
-            return
-            [
-                new(
-                    "mode",
-                    facts.SavesRows
-                        ? "A fence waits for an approval. To fence at once, set 'repair: protect'."
-                        : "A fence waits for an approval, and lost rows are not saved. For both, set 'repair: protect'."
-                ),
-            ];
+            return [new("mode", "A fence waits for an approval. To fence at once, set 'repair: protect'.")];
         var fence = facts.Context.Rules.FenceFor(SplitKind.PassedOver) ?? RepairAction.Fence;
         return RepairGate.Check(fence, RepairAuthority.Automation, facts.Context, View).Select(ToGap);
     }
@@ -321,7 +313,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         };
 
     IEnumerable<ProtectionGap> OfRows() =>
-        facts.SavesRows ? [] : [new("export", "Lost rows are not saved. Set 'exportRows: true' under 'splits'.")];
+        facts.SavesRows
+            ? []
+            : [new("export", "Lost rows are not saved. Under 'splits', remove 'exportRows: false' or 'maxMiB: 0'.")];
 
     IEnumerable<ProtectionGap> OfHooks() =>
         facts

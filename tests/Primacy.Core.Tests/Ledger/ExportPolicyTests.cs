@@ -8,19 +8,19 @@ namespace Primacy.Ledger;
 /// <summary>What is saved of a cluster, and when its servers are exported.</summary>
 public sealed class ExportPolicyTests
 {
-    static SavingPolicy Protected => new(HasBudget: true, ExportRows: null, IsProtected: true, AllowsCatchUp: false);
+    static SavingPolicy Protected => new(HasBudget: true, ReadsRows: true, IsProtected: true, AllowsCatchUp: false);
 
     static SavedCopy[] Counted => [Side("a", 3), Side("b", 7)];
 
     [Theory]
-    [InlineData(true, null, true, false, "reads saves continuous records")]
+    [InlineData(true, true, true, false, "reads saves continuous records")]
     [InlineData(true, true, false, false, "reads saves records")]
     [InlineData(true, false, true, false, "")]
-    [InlineData(true, null, false, true, "records")]
-    [InlineData(false, null, true, true, "reads")]
+    [InlineData(true, false, false, true, "records")]
+    [InlineData(false, true, true, true, "reads")]
     public void SavingPolicy_FollowsFromTheFourSettings(
         bool hasBudget,
-        bool? rows,
+        bool rows,
         bool protect,
         bool catchUp,
         string expected
@@ -52,7 +52,7 @@ public sealed class ExportPolicyTests
             )
         );
         Assert.False(ExportPolicy.IsDueInSplit(Protected, Counted, [Counted], []));
-        Assert.False(ExportPolicy.IsDueInSplit(Protected with { ExportRows = false }, Counted, [], []));
+        Assert.False(ExportPolicy.IsDueInSplit(Protected with { ReadsRows = false }, Counted, [], []));
     }
 
     [Theory]

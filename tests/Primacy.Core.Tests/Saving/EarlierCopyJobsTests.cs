@@ -66,7 +66,7 @@ public sealed class EarlierCopyJobsTests
                 _cluster.View,
                 _cluster.Branches,
                 _cluster.Ledger,
-                new(true, null, true, false),
+                new(true, true, true, false),
                 _clock
             );
             var step = SavingStateMachine.Step(_state, facts);

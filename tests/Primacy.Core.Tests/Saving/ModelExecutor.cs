@@ -20,7 +20,7 @@ sealed class ModelExecutor(SavingHistory history)
     public void Step(ClusterStep poll)
     {
         var clock = Service.Now - PollingSequence.Noon;
-        var facts = new SavingFacts(Service.View, Service.Branches, Service.Ledger, new(true, null, true, false), clock)
+        var facts = new SavingFacts(Service.View, Service.Branches, Service.Ledger, new(true, true, true, false), clock)
         {
             Split = poll.State.Incidents.FirstOrDefault(one => one.IsFiringSplit),
         };

@@ -17,7 +17,7 @@ public sealed class RecordingPolicyTests
         cluster.Poll("a primary tl=1 lsn=0/5400", "b standby of=a", "c standby of=a");
         cluster.Poll("a primary tl=1 lsn=0/5900", "b refused", "c refused");
         var view = cluster.View;
-        var facts = new SavingFacts(view, cluster.Branches, cluster.Ledger, new(true, null, true, false), default);
+        var facts = new SavingFacts(view, cluster.Branches, cluster.Ledger, new(true, true, true, false), default);
         var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", default)
         {
             System = view.System,

@@ -138,7 +138,7 @@ public sealed class RevertJobsTests
                 _cluster.View,
                 _cluster.Branches,
                 _cluster.Ledger,
-                new(true, null, true, false),
+                new(true, true, true, false),
                 _clock
             );
             _state = SavingStateMachine.Step(_state, facts with { Sides = _sides }).State;

@@ -79,7 +79,7 @@ public sealed class ServerJobsTests
                 view,
                 _cluster.Branches,
                 _cluster.Ledger,
-                new(HasBudget: true, ExportRows: null, IsProtected: true, AllowsCatchUp: false),
+                new(HasBudget: true, ReadsRows: true, IsProtected: true, AllowsCatchUp: false),
                 _clock
             );
             _state = SavingStateMachine.Step(_state, facts with { IsComplete = isComplete }).State;

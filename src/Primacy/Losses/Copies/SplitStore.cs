@@ -16,14 +16,14 @@ internal sealed record SplitOptions
     /// <summary>The disk space for all clusters together; 0 saves nothing.</summary>
     public long BytesMax { get; init; } = 2L << 30;
 
-    /// <summary>True if the changed rows are saved in addition to WAL; null to save them under protect.</summary>
+    /// <summary>True if the changed rows are saved in addition to WAL; null to save them except in observe.</summary>
     public bool? ExportsRows { get; init; }
 
     /// <param name="cluster">Null if it is no longer monitored.</param>
     public SavingPolicy PolicyOf(ClusterOptions? cluster) =>
         new(
             BytesMax > 0,
-            ExportsRows,
+            ExportsRows ?? cluster?.Repair >= RepairMode.Propose,
             cluster?.Repair is RepairMode.Protect,
             cluster?.RepairOptions.AllowsCatchUp is true
         );

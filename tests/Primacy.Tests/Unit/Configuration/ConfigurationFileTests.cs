@@ -107,6 +107,24 @@ public sealed class ConfigurationFileTests : IDisposable
         Assert.Equal(SslMode.Disable, options.Clusters[2].Instances[0].Connection.SslMode);
     }
 
+    [Theory]
+    [InlineData("observe", "{}", false)]
+    [InlineData("propose", "{}", true)]
+    [InlineData("protect", "{}", true)]
+    [InlineData("propose", "{ exportRows: false }", false)]
+    public void Load_Mode_SavesRowsUnlessDeclined_AndLeavesNoGap(string mode, string splits, bool savesRows)
+    {
+        var options = Valid(
+            $$"""
+            splits: {{splits}}
+            clusters: [{ name: a, host: db1, repair: {{mode}} }]
+            """
+        );
+
+        Assert.Equal(savesRows, options.Splits.PolicyOf(options.Clusters[0]).SavesRows);
+        Assert.Equal(0, options.Clusters[0].RepairOptions.SequenceGap);
+    }
+
     [Fact]
     public void Load_For_AcceptsOneDurationOrDurationsByVerdict()
     {
