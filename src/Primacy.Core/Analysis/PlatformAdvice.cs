@@ -71,14 +71,19 @@ internal static class PlatformAdvice
         };
 
     /// <summary>Returns how a fenced primary becomes a standby of the kept one.</summary>
-    public static string Rejoin(ClusterPlatform platform, InstanceId loser, Instance keep)
+    /// <param name="login">The result of <see cref="RejoinLogin.Of"/>.</param>
+    public static string Rejoin(ClusterPlatform platform, InstanceId loser, Instance keep, IReadOnlyList<string> login)
     {
-        // The pg_hba.conf of repmgr's manual admits only this login between the members.
-        var login = platform is ClusterPlatform.Repmgr ? "user=repmgr dbname=repmgr" : "user=postgres";
+        var conninfo = string.Join(
+            ' ',
+            [$"host={keep.Host}", $"port={keep.Port.ToString(CultureInfo.InvariantCulture)}", .. login]
+        );
         var rejoin =
             "as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
-            + $"'host={keep.Host} port={keep.Port.ToString(CultureInfo.InvariantCulture)} {login}'. It stops {loser}, keeps "
-            + $"its changes, and makes it a standby of {keep.Id}.";
+            + $"'{conninfo.Replace("'", @"'\''", StringComparison.Ordinal)}'. It stops {loser}, keeps "
+            + $"its changes, and makes it a standby of {keep.Id}."
+            + (login.Any(one => one.Contains('/')) ? " If a file has another path on that host, use that path." : "")
+            + (login.Contains(RejoinLogin.UnknownUser) ? " Take USER and DATABASE from repmgr.conf's conninfo." : "");
         return platform switch
         {
             ClusterPlatform.Patroni =>
@@ -88,8 +93,7 @@ internal static class PlatformAdvice
                 $"Patroni makes {loser} a standby of {keep.Id}, unless it is paused or hangs. End a pause with "
                     + $"'patronictl resume' in a pod. If it hangs, delete the pod {loser} once its rows are saved, but keep its volume.",
             // The command refuses a server that repmgrd watches.
-            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} Then start repmgrd. "
-                + "If the conninfo in repmgr.conf has another user or dbname, use those.",
+            ClusterPlatform.Repmgr => $"On the host of {loser}, stop repmgrd, and run {rejoin} Then start repmgrd.",
             ClusterPlatform.Pods =>
                 $"{OnceSaved(loser)} make it a standby of {keep.Id} in the way that its operator or "
                     + "chart documents. Until then, keep its volume.",

@@ -54,7 +54,7 @@ internal static class GuardDescription
         var primary = view.Primaries is [var only] ? only.Id.Name : "the new primary";
         var log = $"Read the guard's message in the system log of {member}";
         var rejoin = view.Primaries is [var kept]
-            ? PlatformAdvice.Rejoin(view.Platform, member, kept.Instance)
+            ? PlatformAdvice.Rejoin(view.Platform, member, kept.Instance, RejoinLogin.Of(view, member, kept.Instance))
             : "Restore one primary first.";
         return reason switch
         {

@@ -348,7 +348,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
             return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
         if (repairCase.LockManager is { } manager)
             return $"{manager} rewinds {loser} and makes it a standby of {keep.Instance}. If it hangs there, delete that pod.";
-        return PlatformAdvice.Rejoin(repairCase.Platform, loser, keep.ToInstance());
+        return PlatformAdvice.Rejoin(repairCase.Platform, loser, keep.ToInstance(), repairCase.Login);
     }
 
     /// <summary>Lists everything that an approval covers.</summary>

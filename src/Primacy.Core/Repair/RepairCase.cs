@@ -61,6 +61,9 @@ internal sealed record RepairCase
 
     public ClusterPlatform Platform { get; init; }
 
+    /// <inheritdoc cref="RejoinLogin"/>
+    public EquatableArray<string> Login { get; init; }
+
     /// <summary>The manager whose lock in Kubernetes the primary to keep holds; null if it holds none.</summary>
     public string? LockManager { get; init; }
 
@@ -115,4 +118,6 @@ internal sealed record RepairTarget(
 )
 {
     public Instance ToInstance() => new(Instance, Host, Port);
+
+    public bool IsAt(Instance declared) => (Instance, Host, Port) == (declared.Id, declared.Host, declared.Port);
 }

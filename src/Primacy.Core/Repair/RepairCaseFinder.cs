@@ -78,6 +78,7 @@ internal static class RepairCaseFinder
                 Pods = pods,
                 IsUnderPatroni = ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni),
                 Platform = view.Platform,
+                Login = RejoinLogin.Of(view, loser.Id, kept.Instance),
                 LockManager = view.FindLockManager(kept.Id),
                 NeedsRouterMove = DissentingMembers.RoutersElsewhere(view, kept.Id).Any(router => router.CanBeMoved),
                 Votes = [.. split.Split!.Votes.Select(Sentence)],

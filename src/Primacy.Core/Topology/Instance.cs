@@ -3,7 +3,14 @@ namespace Primacy.Topology;
 /// <summary>A PostgreSQL server that is declared as a member of a cluster.</summary>
 /// <param name="Host">Host name, address or socket directory.</param>
 /// <param name="Port">TCP port, or the number in the socket's name.</param>
-internal sealed record Instance(InstanceId Id, string Host, int Port);
+internal sealed record Instance(InstanceId Id, string Host, int Port)
+{
+    /// <summary>
+    /// The parameters of libpq with which Primacy verifies it, such as "sslmode=verify-full". Every advised connection
+    /// string contains them. They are not stored.
+    /// </summary>
+    public EquatableArray<string> Security { get; init; }
+}
 
 /// <summary>Display name of an instance: its address, or the name given in the configuration.</summary>
 internal readonly record struct InstanceId(string Name)

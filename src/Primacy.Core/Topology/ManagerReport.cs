@@ -114,6 +114,9 @@ internal sealed record ReportedMember(string Name, string? Host, int? Port, Serv
 
     /// <summary>True if it is to get no reading clients.</summary>
     public bool IsUnbalanced { get; init; }
+
+    /// <summary>The parameters in repmgr's record, such as "user=repmgr", without address and password.</summary>
+    public EquatableArray<string> Login { get; init; }
 }
 
 /// <summary>The settings of an HA manager that decide how a failover ends.</summary>

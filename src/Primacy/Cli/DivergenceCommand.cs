@@ -216,7 +216,10 @@ internal static class DivergenceCommand
             var divergence = await new Exporter(path, call.Time).ExportAsync(source, call.Cancellation);
             var rows = divergence.IsComplete ? "changed rows" : "rows that could be read";
             call.Report($"the {rows} are in {Path.GetFullPath(path)}");
-            new MergeHint().Print(call.Error, path);
+            new MergeHint { Security = string.Join(' ', cluster.Instances[0].Instance.Security) }.Print(
+                call.Error,
+                path
+            );
             return RowComparisonReport.From(name, null, divergence);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

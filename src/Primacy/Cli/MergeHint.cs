@@ -13,6 +13,9 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
     /// <summary>The open losses whose most complete export is not on the service's host.</summary>
     IReadOnlyList<LossReport> Rescued { get; init; } = [];
 
+    /// <summary>The parameters that verify the cluster's servers; null or empty if there are none.</summary>
+    public string? Security { get; init; }
+
     /// <summary>True if the directory has all that a service has saved.</summary>
     public bool IsDownload { get; init; }
 
@@ -30,6 +33,7 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
         return new(primary is null ? null : (primary.Host, primary.Port), kept)
         {
             IsDownload = true,
+            Security = (primary ?? (cluster.Instances is [var first, ..] ? first : null))?.Security,
             Rescued = [.. losses?.Where(loss => loss.Cluster == name && loss.ExportHost is not null) ?? []],
         };
 
@@ -52,7 +56,7 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
             from copy in advised
             group copy by copy.Directory into export
             select $"primacy recover --from {ConsoleOutput.ShellQuoted(export.Key)}{SelectSide(export, all)} "
-                + $"--primary {ConsoleOutput.ShellQuoted(conninfo)}";
+                + $"--primary {ConsoleOutput.ShellQuoted($"{conninfo} {Security}".TrimEnd())}";
         new ConsoleOutput(error).Commands("To get the rows back:", [.. recoveries]);
     }
 

@@ -174,30 +174,33 @@ internal static class RejoinCommand
             StopCommand = call.GetValue(Stop),
             StartCommand = call.GetValue(Start),
         };
-        if (primary is not null && options is { StopCommand: null, StartCommand: null, DataDirectory: not "" })
-            options = options with { ManagerCommands = await FindManagerCommandsAsync(options, call.Cancellation) };
+        if (primary is not null && options.DataDirectory is not "")
+            options = await AddManagerSettingsAsync(options, call.Cancellation);
         return await RunAsync(call, options, primary);
     }
 
-    /// <summary>Under systemd, repmgr needs these settings, and the owner of the server may run them.</summary>
-    static async Task<(string Stop, string Start)?> FindManagerCommandsAsync(
-        RejoinOptions options,
-        CancellationToken cancellation
-    )
+    /// <summary>Under systemd, repmgr needs these commands, and the owner of the server may run them.</summary>
+    static async Task<RejoinOptions> AddManagerSettingsAsync(RejoinOptions options, CancellationToken cancellation)
     {
         try
         {
             var member = await new MemberSearch(cancellation).FindAsync(options.DataDirectory, configFile: null);
-            return
-                member.Manager is HaManagers.Repmgr
-                && member.GetSetting("service_stop_command") is { } stop
-                && member.GetSetting("service_start_command") is { } start
-                ? (stop, start)
-                : null;
+            if (member.Manager is not HaManagers.Repmgr)
+                return options;
+            return options with
+            {
+                ManagerConninfo = member.GetSetting("conninfo"),
+                ManagerCommands =
+                    options is { StopCommand: null, StartCommand: null }
+                    && member.GetSetting("service_stop_command") is { } stop
+                    && member.GetSetting("service_start_command") is { } start
+                        ? (stop, start)
+                        : null,
+            };
         }
         catch (Exception fault) when (fault is HookException or IOException or UnauthorizedAccessException)
         {
-            return null;
+            return options;
         }
     }
 

@@ -86,7 +86,10 @@ internal static class RescueCommand
                 call.Cancellation
             );
             if (!result.IsEmpty)
-                new MergeHint((primary.ServerName, primary.Port)).Print(call.Error, path);
+                new MergeHint((primary.ServerName, primary.Port))
+                {
+                    Security = string.Join(' ', ConnectionSecurity.Of(primary)),
+                }.Print(call.Error, path);
             await report.SendAsync(result, path);
             return result.Gaps.Count == 0 ? ExitCodes.Success : ExitCodes.Incomplete;
         }

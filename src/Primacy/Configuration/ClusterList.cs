@@ -103,5 +103,11 @@ internal static class ClusterMembers
         host.Contains(':', StringComparison.Ordinal) && !host.StartsWith('/') ? $"[{host}]" : host;
 
     static InstanceOptions Member(ServerAddress server, ConnectionSettings settings) =>
-        new(new Instance(new InstanceId(NameOf(server)), server.Host, server.Port), server.ApplyTo(settings));
+        new(
+            new Instance(new InstanceId(NameOf(server)), server.Host, server.Port)
+            {
+                Security = ConnectionSecurity.Of(settings),
+            },
+            server.ApplyTo(settings)
+        );
 }

@@ -79,7 +79,10 @@ internal static class DiscoveredClusterOptions
             Instances =
             [
                 .. cluster.Instances.Select(instance => new InstanceOptions(
-                    new Instance(new InstanceId(instance.Name), Host(cluster.Key, instance), instance.Port),
+                    new Instance(new InstanceId(instance.Name), Host(cluster.Key, instance), instance.Port)
+                    {
+                        Security = ConnectionSecurity.Of(connection),
+                    },
                     connection with
                     {
                         Host = Host(cluster.Key, instance),

@@ -95,6 +95,22 @@ internal sealed class KeptPrimary(ConnectionSettings settings, Action<string> re
                 server.Password ?? PassFile.Find(server) ?? PassFile.Find(server with { Database = "replication" }),
         };
 
+    /// <summary>Returns the primary_conninfo from before its promotion; null if the login may not read it.</summary>
+    public static async Task<string?> ReadFormerConninfoAsync(ConnectionSettings server, CancellationToken cancellation)
+    {
+        // Unlike SHOW, this causes no error in the server's log for a role without the privilege.
+        const string Sql = "SELECT max(setting) FROM pg_settings WHERE name = 'primary_conninfo'";
+        try
+        {
+            await using var connection = await PostgresConnection.OpenAsync(LoginOf(server), Timeout, cancellation);
+            return (await connection.QueryRowAsync(Sql))[0];
+        }
+        catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
+        {
+            return null;
+        }
+    }
+
     /// <summary>Checks that it is a primary that admits this host as a standby, and reads its identity.</summary>
     /// <param name="local">The server on this host, which must be another one.</param>
     /// <exception cref="RejoinException">It is not a primary, or the server on this host itself.</exception>

@@ -37,6 +37,9 @@ internal sealed record RejoinOptions
 
     /// <summary>The commands with which repmgr stops and starts the server, which replace pg_ctl; or null.</summary>
     public (string Stop, string Start)? ManagerCommands { get; init; }
+
+    /// <summary>The conninfo in repmgr.conf; null if there is none.</summary>
+    public string? ManagerConninfo { get; init; }
 }
 
 /// <summary>The part of a server's own rows that no export has.</summary>

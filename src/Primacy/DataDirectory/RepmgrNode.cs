@@ -19,6 +19,9 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
     /// <summary>The application_name by which repmgr recognises the standby.</summary>
     public string Name => own.Name;
 
+    /// <summary>The conninfo of its record.</summary>
+    public string Address => own.Address;
+
     /// <summary>Returns null if repmgr does not manage the server, or if its record cannot be read.</summary>
     public static async Task<RepmgrNode?> FindAsync(
         LocalServer local,

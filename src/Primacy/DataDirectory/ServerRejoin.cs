@@ -179,10 +179,17 @@ internal sealed class ServerRejoin(
         if (!_local.IsRunning)
             (await SharedFiles.ReadAsync(_local, cancellation)).RefuseKnownUsers();
         var control = await _local.ReadControlDataAsync(cancellation);
-        _repmgr = await RepmgrNode.FindAsync(_local, primary, report, cancellation);
+        primary = await SecureAsync(primary, cancellation);
         primary = primary with { ApplicationName = await FindApplicationNameAsync(primary, cancellation) };
-        var forLibpq = _local.Major >= 16 ? primary : primary with { RequireAuth = AuthenticationMethods.All };
-        if (forLibpq != primary)
+        var forLibpq =
+            _local.Major >= 16
+                ? primary
+                : primary with
+                {
+                    RequireAuth = AuthenticationMethods.All,
+                    RequiresClientCertificate = false,
+                };
+        if (forLibpq.RequireAuth != primary.RequireAuth)
             report(
                 $"PostgreSQL {_local.Major} has no require_auth: its programs and the standby accept every login method."
             );
@@ -195,6 +202,39 @@ internal sealed class ServerRejoin(
                     + $"primary {_primary.System}"
             );
         report($"The server in {Data} is of the same cluster as the primary {Source}.");
+    }
+
+    /// <summary>
+    /// Makes the connection as strict as the members' replication has been so far, and finds repmgr's record.
+    /// The settings on this host come first, because reading the others needs a login.
+    /// </summary>
+    async Task<ConnectionSettings> SecureAsync(ConnectionSettings primary, CancellationToken cancellation)
+    {
+        Require(await _local.ReadSettingAsync("primary_conninfo", cancellation), "this server's primary_conninfo");
+        Require(options.ManagerConninfo, "the conninfo in repmgr.conf");
+        // The first primary of a cluster has never had a primary_conninfo, but its successor has.
+        Require(await KeptPrimary.ReadFormerConninfoAsync(primary, cancellation), "the primary's primary_conninfo");
+        _repmgr = await RepmgrNode.FindAsync(_local, primary, report, cancellation);
+        if (Require(_repmgr?.Address, "the conninfo in repmgr.nodes"))
+            _repmgr = await RepmgrNode.FindAsync(_local, primary, report, cancellation);
+        return primary;
+
+        bool Require(string? conninfo, string source)
+        {
+            var before = primary;
+            try
+            {
+                primary = primary.Require(conninfo ?? "", Data);
+            }
+            catch (ConnectionFailureException fault)
+            {
+                throw new RejoinException($"according to {source}, {fault.Message}");
+            }
+            var added = ConnectionSecurity.Of(primary).Except(ConnectionSecurity.Of(before)).ToArray();
+            if (added.Length > 0)
+                report($"The connection takes {string.Join(' ', added)} from {source}.");
+            return added.Length > 0;
+        }
     }
 
     /// <summary>

@@ -69,10 +69,10 @@ internal sealed class RepmgrClient(
         }
     }
 
-    static ReportedMember ReadMember(string?[] row)
+    ReportedMember ReadMember(string?[] row)
     {
         var (type, isActive) = (row[1] ?? "", row[2] == "t");
-        // The conninfo may contain a password, so only host and port are used.
+        // The conninfo may contain a password, so only selected parameters are used.
         var conninfo = row[3] ?? "";
         var host = Conninfo.Find(conninfo, "host") ?? Conninfo.Find(conninfo, "hostaddr");
         return new ReportedMember(
@@ -84,7 +84,21 @@ internal sealed class RepmgrClient(
         )
         {
             Priority = int.TryParse(row[4], CultureInfo.InvariantCulture, out var priority) ? priority : null,
+            Login = ReadLogin(conninfo),
         };
+    }
+
+    /// <summary>A record without a user means the server's owner, as in the advised command.</summary>
+    EquatableArray<string> ReadLogin(string conninfo)
+    {
+        var own =
+            from keyword in (string[])["user", "dbname", "passfile", "sslcert", "sslkey"]
+            let value = Conninfo.Find(conninfo, keyword) ?? (keyword is "dbname" ? Settings.Database : null)
+            where value is not null
+            select $"{keyword}={Conninfo.Quote(value)}";
+        return conninfo.Contains("://", StringComparison.Ordinal) && Conninfo.Find(conninfo, "dbname") is null
+            ? []
+            : [.. own.Concat(ConnectionSecurity.Of(conninfo)).Select(one => UntrustedText.Sanitize(one))];
     }
 
     /// <summary>

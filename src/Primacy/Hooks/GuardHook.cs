@@ -25,6 +25,9 @@ internal sealed class GuardHook(string[] program) : IHook
         "ssl_min_protocol_version",
         "channel_binding",
         "require_auth",
+        "requirepeer",
+        "sslcertmode",
+        "gssencmode",
     ];
 
     public string Name => "guard";

@@ -24,7 +24,7 @@ internal sealed class SiteServerLookup(IServerLookup own) : IServerLookup
         );
 
     public ConnectionSettings? FindConnection(RepairTarget target) =>
-        FindInstance(target.Cluster, target.Instance) is { } found && found.Instance == target.ToInstance()
+        FindInstance(target.Cluster, target.Instance) is { } found && target.IsAt(found.Instance)
             ? found.Connection
             : null;
 }

@@ -45,14 +45,15 @@ internal static class Conninfo
                 ("sslmode", NameOf(settings.SslMode)),
                 ("channel_binding", settings.ChannelBinding is ChannelBinding.Require ? "require" : null),
                 ("require_auth", NameOf(settings.RequireAuth)),
-                ("sslrootcert", settings.SslRootCert),
-                ("sslcrl", File.Exists(settings.SslCrl) ? settings.SslCrl : null),
-                ("sslcrldir", settings.SslCrlDir),
+                ("sslrootcert", settings.SslRootCert is "system" ? "system" : FullPath(settings.SslRootCert)),
+                ("sslcrl", File.Exists(settings.SslCrl) ? FullPath(settings.SslCrl) : null),
+                ("sslcrldir", FullPath(settings.SslCrlDir)),
                 ("ssl_min_protocol_version", settings.SslProtocols is SslProtocols.Tls13 ? "TLSv1.3" : null),
                 ("ssl_max_protocol_version", settings.SslProtocols is SslProtocols.Tls12 ? "TLSv1.2" : null),
                 ("requirepeer", settings.RequirePeer),
-                ("sslcert", settings.SslCert),
-                ("sslkey", settings.SslKey),
+                ("sslcertmode", settings.RequiresClientCertificate ? "require" : null),
+                ("sslcert", FullPath(settings.SslCert)),
+                ("sslkey", FullPath(settings.SslKey)),
                 ("application_name", settings.ApplicationName),
             }
                 .Where(parameter => parameter.Value is not null)
@@ -64,6 +65,9 @@ internal static class Conninfo
         value.Length > 0 && value.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':' or ',')
             ? value
             : $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "\\'", StringComparison.Ordinal)}'";
+
+    /// <summary>A standby would look for a relative path in its data directory.</summary>
+    static string? FullPath(string? path) => path is null ? null : Path.GetFullPath(path);
 
     static string? NameOf(AuthenticationMethods methods) =>
         methods is AuthenticationMethods.All

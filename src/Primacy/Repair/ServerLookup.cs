@@ -95,7 +95,7 @@ internal sealed class ServerLookup(WatchedClusters clusters, IPodDiscovery? disc
     /// Returns the connection settings of a server; null if it is no longer monitored at its address.
     /// </summary>
     public ConnectionSettings? FindConnection(RepairTarget target) =>
-        FindInstance(target.Cluster, target.Instance) is { } found && found.Instance == target.ToInstance()
+        FindInstance(target.Cluster, target.Instance) is { } found && target.IsAt(found.Instance)
             ? found.Connection
             : null;
 

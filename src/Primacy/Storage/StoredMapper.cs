@@ -194,6 +194,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ReportedMember.Priority))]
     [MapperIgnoreTarget(nameof(ReportedMember.IsSynchronous))]
     [MapperIgnoreTarget(nameof(ReportedMember.IsUnbalanced))]
+    [MapperIgnoreTarget(nameof(ReportedMember.Login))]
     private static partial ReportedMember ToMember(StoredReportedMember stored);
 
     private static partial StoredDivergedMember ToStored(DivergedMember diverged);

@@ -44,9 +44,13 @@ internal sealed class PrimaryFinder(
         var servers = ServerAddressReader.Read(layers, problems);
         if (problems.Any)
             throw new RecoveryException(string.Join("; ", problems.Errors));
-        if (service is not null && !IsHostGiven(call))
+        string? reported = null;
+        if (service is not null && IsHostGiven(call))
+            reported = (await service.ReadClusterAsync()).Instances is [var first, ..] ? first.Security : null;
+        else if (service is not null)
         {
             var member = await service.FindPrimaryAsync();
+            reported = member.Security;
             if (
                 layers.FindExplicit("user") is null
                 && await TryConfiguredAsync(service.LeadingSite, member.Name) is { } known
@@ -61,15 +65,13 @@ internal sealed class PrimaryFinder(
         List<PrimaryLogin> found = [];
         foreach (var server in servers)
         {
-            var logins = users
-                .Where(user => user.Length > 0)
-                .Distinct()
-                .Select(user => server.ApplyTo(own) with { User = user });
+            var settings = Secure(server, own, reported, layers.Find("sslrootcert")?.Value);
+            var logins = users.Where(user => user.Length > 0).Distinct().Select(user => settings with { User = user });
             var name = server.Name ?? $"{server.Host}:{server.Port}";
             if (await TryAsync(name, [.. logins], dialog.MayAskPassword) is { } login)
                 found.Add(login);
             else
-                _others.Add((name, server.ApplyTo(own)));
+                _others.Add((name, settings));
         }
         return found switch
         {
@@ -82,6 +84,30 @@ internal sealed class PrimaryFinder(
                 $"{found[0].Name} and {found[1].Name} are both primaries: name only the one to keep in --primary"
             ),
         };
+    }
+
+    /// <summary>
+    /// Makes a login as strict as that of the service. The configuration applies as well, because the service may be
+    /// down.
+    /// </summary>
+    ConnectionSettings Secure(ServerAddress server, ConnectionSettings own, string? reported, string? ownRoot)
+    {
+        var name = service?.LeadingSite ?? call.GetValue(RecoverOptions.Cluster);
+        var declared =
+            from cluster in configured?.Clusters ?? []
+            from member in cluster.Instances
+            where cluster.Name == name || (member.Instance.Host, member.Instance.Port) == (server.Host, server.Port)
+            select string.Join(' ', member.Instance.Security);
+        try
+        {
+            return declared
+                .Append(reported ?? "")
+                .Aggregate(server.ApplyTo(own), (login, required) => login.Require(required, ownRoot: ownRoot));
+        }
+        catch (ConnectionFailureException fault)
+        {
+            throw new RecoveryException($"{fault.Message} (--primary)", fault);
+        }
     }
 
     /// <summary>Throws after a failover or a split, which can happen while the operator is asked.</summary>

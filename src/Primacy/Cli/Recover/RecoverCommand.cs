@@ -42,6 +42,7 @@ internal sealed class RecoverCommand(
         """
         A merge needs a superuser. PGUSER, PGPASSWORD, ~/.pgpass and so on work as with psql. If they name
         no user, your own name is tried, and then postgres. A terminal asks for a missing password.
+        The login verifies the server at least as strictly as the settings of CLUSTER do.
         """
     );
 

@@ -11,6 +11,9 @@ internal sealed record InstanceReport
 
     public required int Port { get; init; }
 
+    /// <summary>The parameters of libpq that verify the server, "sslmode=verify-full …"; null for none.</summary>
+    public string? Security { get; init; }
+
     /// <summary>primary, standby, failed, or unknown before the first probe has ended.</summary>
     public required string State { get; init; }
 
@@ -78,6 +81,7 @@ internal sealed record InstanceReport
             Name = member.Id.Name,
             Host = member.Instance.Host,
             Port = member.Instance.Port,
+            Security = member.Instance.Security.Count > 0 ? string.Join(' ', member.Instance.Security) : null,
             State = member.State?.Role.Word ?? (member.Newest is null ? "unknown" : "failed"),
             Failure = member.Newest?.Failure?.Slug,
             Detail = member.State is null ? member.NoAnswerReason : null,

@@ -61,7 +61,8 @@ public sealed class GuardHookTests
         var advice = PlatformAdvice.Rejoin(
             ClusterPlatform.Repmgr,
             new("db1"),
-            new(new("db2"), hosts.Address("db2"), 5432)
+            new(new("db2"), hosts.Address("db2"), 5432),
+            ["user=repmgr", "dbname=repmgr"]
         );
         var options = advice.Split("primacy rejoin -D DIR ")[1].Split(". ")[0];
         await hosts.RunAsync(

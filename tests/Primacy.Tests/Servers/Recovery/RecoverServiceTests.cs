@@ -86,6 +86,33 @@ public sealed class RecoverServiceTests
     }
 
     [Fact]
+    public async Task Recover_PrimaryFailsACheckOfTheCluster_DoesNotLogInAsSuperuser()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        var (lab, primary) = (servers.Lab, servers.Lab.Instances[0]);
+        var file = Path.Combine(primary.DataDirectory, "pg_hba.conf");
+        var rules = await File.ReadAllTextAsync(file, Cancellation);
+        // Like a server that only pretends to be the primary, it does not prove that it knows the password.
+        await File.WriteAllTextAsync(file, $"host all dba samenet trust\n{rules}", Cancellation);
+        await servers.RunAsync(1, "CREATE USER dba SUPERUSER", "SELECT pg_reload_conf()");
+        await using var service = await ConfiguredRepairService.StartAsync(
+            lab.Instances.Select(one => one.Port),
+            lab.Password,
+            "mode: propose",
+            "connection: require_auth=scram-sha-256"
+        );
+        await Eventually.Holds(() => service.Primaries is ["node-1"], "the primary is known");
+        var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";
+        string[] cluster = ["orders", "--url", $"{service.Address}", "--token-file", token];
+        string[] named = ["--primary", $"host=127.0.0.1 port={primary.Port}"];
+        var terminal = new Terminal(new() { ["PGUSER"] = "dba" });
+
+        string[][] ways = [cluster, [.. cluster, .. named], [.. named, "--config", service.ConfigFile]];
+        foreach (var way in ways)
+            Expect(await terminal.RecoverAsync([.. way, "--undo", "--yes"]), 1, "As dba on", "require_auth");
+    }
+
+    [Fact]
     public async Task Recover_PrimaryRequestsClearText_GetsThePasswordOnlyIfTheUserNamesOrAllowsIt()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
