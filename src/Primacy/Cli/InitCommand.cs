@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Primacy.Configuration;
 using Primacy.Configuration.Setup;
+using Primacy.Monitoring;
 using Primacy.Notifications.Http;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -21,7 +22,7 @@ internal sealed class InitCommand(CommandCall call)
     static readonly Option<string?> Sequences = Text(
         "--sequences",
         "WHEN",
-        "Move sequences ahead: gap (default with protect), repair (default otherwise) or no."
+        "Move sequences ahead: gap (default), repair or no."
     );
 
     const string Examples = """
@@ -43,7 +44,7 @@ internal sealed class InitCommand(CommandCall call)
     const string SequenceQuestion = """
         A new primary may give new rows the same IDs that lost rows have. Those lost rows get other IDs
         when you recover them. To avoid that, Primacy can make sequences skip numbers. When should it?
-          gap      after every failover: most lost rows keep their IDs, but the numbers jump
+          gap      after every failover: most lost rows keep their IDs, but the numbers jump (default)
           repair   only after it has stopped a second primary
           no       never
         Your choice
@@ -87,7 +88,9 @@ internal sealed class InitCommand(CommandCall call)
             throw new SetupException("one connection string is required, in quotes: 'host=db1 user=postgres'");
         if (call.Load(new() { Connections = [conninfo] }) is not { Clusters: [var given] })
             return false;
-        ConnectionSettings[] logins = [.. given.Instances.Select(one => one.Connection)];
+        var files = LocateFiles();
+        if (Secure(given, files) is not { } logins)
+            return false;
         if (await AskPasswordAsync(logins[0]) is { } password)
             logins = [.. logins.Select(one => one with { Password = password })];
         var survey = await ClusterSurvey.RunAsync(logins, call.Cancellation);
@@ -101,7 +104,7 @@ internal sealed class InitCommand(CommandCall call)
         _screen.Sentences("If a standby is missing here, run this command again when that standby streams.");
         foreach (var limit in LimitedExtensions.Describe(survey.Primary["libraries"] ?? ""))
             _screen.Paragraph(limit);
-        var files = await WriteFilesAsync(survey);
+        await WriteFilesAsync(files, survey);
         if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return false;
         var cluster =
@@ -127,6 +130,8 @@ internal sealed class InitCommand(CommandCall call)
         foreach (var path in secrets.OfType<string>())
             await files.CreateAsync(path);
 
+        if (cluster.Repair is not RepairMode.Observe)
+            _screen.Paragraph(DescribeGap(cluster.RepairOptions));
         var script = new SetupScript(survey.Primary);
         var readsRows = options.Splits.PolicyOf(cluster).ReadsRows;
         await script.PrepareAsync(cluster, readsRows, call.Cancellation);
@@ -147,12 +152,41 @@ internal sealed class InitCommand(CommandCall call)
         return isReady;
     }
 
-    async Task<SetupFiles> WriteFilesAsync(ClusterSurvey survey)
+    /// <summary>Makes the superuser's logins as strict as those of an existing file; null if that is invalid.</summary>
+    ConnectionSettings[]? Secure(ClusterOptions given, SetupFiles files)
     {
-        var (environment, name) = (call.Services.Environment, call.GetValue(Name) ?? "main");
+        var source = new ConfigurationSource(new() { ConfigFile = files.Configuration }, call.Services.Environment);
+        var loaded = File.Exists(files.Configuration) ? source.Load() : null;
+        if (loaded is LoadedConfiguration.Invalid)
+        {
+            ConfigurationMessages.Print(loaded, call.Error);
+            return null;
+        }
+        var required =
+            from cluster in (loaded as LoadedConfiguration.Valid)?.Options.Clusters ?? []
+            from member in cluster.Instances
+            where
+                given.Instances.Any(one =>
+                    (one.Instance.Host, one.Instance.Port) == (member.Instance.Host, member.Instance.Port)
+                )
+            select string.Join(' ', member.Instance.Security);
+        return
+        [
+            .. given.Instances.Select(one => required.Aggregate(one.Connection, (login, next) => login.Require(next))),
+        ];
+    }
+
+    SetupFiles LocateFiles()
+    {
+        var environment = call.Services.Environment;
         var usual = environment.IsRoot ? "/etc/primacy" : Path.Combine(environment.HomeDirectory, ".config/primacy");
         var directory = Path.GetFullPath(call.GetValue(Dir) ?? usual);
-        var files = new SetupFiles(directory, environment.IsRoot, line => _screen.Sentences(line));
+        return new(directory, environment.IsRoot, line => _screen.Sentences(line));
+    }
+
+    async Task WriteFilesAsync(SetupFiles files, ClusterSurvey survey)
+    {
+        var name = call.GetValue(Name) ?? "main";
         if (File.Exists(files.Configuration))
         {
             _isRepeated = true;
@@ -160,7 +194,7 @@ internal sealed class InitCommand(CommandCall call)
                 $"Kept {files.Configuration}, and ignored the options for a new file. For other choices, edit it, or "
                     + "remove it and run this again."
             );
-            return files;
+            return;
         }
         if (ClusterNames.FindError(name) is { } error)
             throw new SetupException($"--name: {error}");
@@ -175,26 +209,24 @@ internal sealed class InitCommand(CommandCall call)
         var rows = await ChooseAsync(Rows, "May Primacy read all tables? It needs that to save lost rows.", answers);
         var sequences = await ChooseSequencesAsync(mode);
         await files.WriteAsync(survey, name, HttpUrl.Parse(webhook), mode, rows is "yes", sequences);
-        return files;
     }
 
-    /// <summary>Scripts that set the other options work without this one.</summary>
-    async Task<string> ChooseSequencesAsync(string mode)
-    {
-        if (mode is "observe" && call.GetValue(Sequences) is "gap")
-            throw new SetupException("--sequences gap requires --repair propose or protect");
-        string[] choices = mode is "protect" ? ["gap", "repair", "no"] : ["repair", "gap", "no"];
-        var choice =
-            call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
-                ? choices[0]
-                : await ChooseAsync(Sequences, SequenceQuestion, choices);
-        if (choice is "gap")
-            _screen.Paragraph(
-                "After a failover, each sequence skips 10,000 to 1,000,000 numbers, so that lost rows keep their IDs. "
-                    + "To prevent that, set sequenceGap to 0 in the file."
-            );
-        return choice;
-    }
+    /// <summary>
+    /// Scripts that set the other options work without this one. The mode observe moves no sequence, so there the
+    /// answer only applies after a change of the mode.
+    /// </summary>
+    async Task<string> ChooseSequencesAsync(string mode) =>
+        call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
+            ? "gap"
+            : await ChooseAsync(Sequences, SequenceQuestion, "gap", "repair", "no");
+
+    static string DescribeGap(RepairOptions options) =>
+        options.SequenceGap == 0
+            ? "Sequences get no gap after a failover, so lost rows may come back with other IDs. To avoid that, set "
+                + "'sequenceGap: auto' under 'repair' in the file, and run this again."
+            : "After a failover, each sequence skips "
+                + (options.FitsGapToUse ? "10,000 to 1,000,000" : $"up to {options.SequenceGap}")
+                + " numbers, so that lost rows keep their IDs. To prevent that, set sequenceGap to 0 in the file.";
 
     async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)
     {

@@ -32,7 +32,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             from key in (string[])["sslmode", "sslrootcert"]
             let value = Conninfo.Find(Conninfo.Write(primary.Login), key)
             where value is not (null or "prefer")
-            select $"\n    {key}: {Quote(File.Exists(value) ? Path.GetFullPath(value) : value)}";
+            select $"\n    {key}: {Quote(value)}";
         var members = survey.Members.Select(one => $"\n      - {EntryOf(survey, one)}");
         var urls = survey.Members.Select(one => Quote($"{new UriBuilder("http", one.Host, 8008)}")).Distinct();
         var managers =
@@ -56,7 +56,9 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
                 repair:
                   mode: {{mode}}   # observe, propose or protect
                   moveSequences: {{(sequences is "no" ? "false" : "true")}}   # beyond the loser's, in a repair
-                  sequenceGap: {{(sequences is "gap" ? "auto" : "0")}}   # numbers to skip after a failover, or auto
+                  sequenceGap: {{(
+                sequences is "gap" ? "auto" : "0"
+            )}}   # numbers to skip after a failover, or auto; not in the mode observe
                   user: primacy_repair
                   passwordFile: {{name}}-repair.password{{(primary["has_patroni"] is "t" ? "" : Rejoin(primary))}}
             """;
@@ -114,11 +116,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
     {
         string[] parameters =
         [
-            .. from key in (string[])
-                ["require_auth", "channel_binding", "sslcrl", "sslcrldir", "ssl_min_protocol_version"]
-            let value = Conninfo.Find(Conninfo.Write(login), key)
-            where value is not null
-            select $"{key}={Conninfo.Quote(key is "sslcrl" or "sslcrldir" ? Path.GetFullPath(value) : value)}",
+            .. ConnectionSecurity.Of(login).Where(one => one.Split('=')[0] is not ("sslmode" or "sslrootcert")),
         ];
         return parameters is [] ? "" : $"\n    connection: {Quote(string.Join(' ', parameters))}";
     }
@@ -128,7 +126,13 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
     {
         const string Ssh = """[ssh, -oBatchMode=yes, -oServerAliveInterval=10, "postgres@{host}", """;
         var user = Conninfo.Quote(primary.Standbys is [[.., { } role], ..] ? role : "postgres");
-        var source = $"host={{primaryHost}} port={{primaryPort}} user={user}";
+        // repmgr passes the string to libpq, which has require_auth only since version 16.
+        var lacksRequireAuth = primary["repmgr"] is not null && string.CompareOrdinal(primary["version"], "16") < 0;
+        var login = lacksRequireAuth ? primary.Login with { RequireAuth = AuthenticationMethods.All } : primary.Login;
+        var source = string.Join(
+            ' ',
+            ["host={primaryHost} port={primaryPort}", $"user={user}", .. ConnectionSecurity.Of(login)]
+        );
         var line = primary["repmgr"] is { } database
             ? $"repmgr node rejoin --force-rewind -d {Shell($"{source} dbname={Conninfo.Quote(database)}")}"
             : $"primacy rejoin --no-copy -D {Shell(primary["directory"]!)} --primary {Shell(source)}";

@@ -134,6 +134,40 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         }
     }
 
+    [Theory]
+    [InlineData("observe")]
+    [InlineData("propose")]
+    public async Task Init_AfterAChangeOfTheMode_HasTheGapUnlessItWasDeclined(string first)
+    {
+        await InitAsync(Primary, null, "--yes", "--repair", first);
+        await EditAsync($"mode: {first}", "mode: protect");
+
+        var run = await InitAsync(Primary, null, "--yes", "--repair", "protect");
+
+        Assert.Contains("After a failover, each sequence skips", run.Out, StringComparison.Ordinal);
+        await EditAsync("sequenceGap: auto", "sequenceGap: 0");
+        var declined = ReadFiles();
+        run = await InitAsync(Primary, null, "--yes", "--repair", "protect");
+        Assert.Contains("Sequences get no gap", run.Out, StringComparison.Ordinal);
+        Assert.Equal(declined, ReadFiles());
+    }
+
+    [Fact]
+    public async Task Init_FileThatRequiresTls_DoesNotLogInWithoutIt()
+    {
+        await InitAsync(Primary, null, "--yes");
+        await EditAsync("user: primacy\n", "user: primacy\n    sslmode: require\n");
+
+        var run = await InitAsync(Primary, null, "--yes", "--apply");
+
+        Assert.Contains("TLS", run.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "primacy",
+            await _lab.QueryScalarAsync<string>(1, Roles, Cancellation),
+            StringComparison.Ordinal
+        );
+    }
+
     [Fact]
     public async Task Init_StandbyOfAnotherSiteInTheFile_IsNotAdded()
     {
@@ -314,6 +348,13 @@ public sealed partial class InitCommandTests : IAsyncLifetime
 
     Dictionary<string, string> ReadFiles() =>
         Directory.GetFiles(_files.Path).ToDictionary(one => one, File.ReadAllText);
+
+    Task EditAsync(string before, string after) =>
+        File.WriteAllTextAsync(
+            _files["primacy.yaml"],
+            ReadFiles()[_files["primacy.yaml"]].Replace(before, after, StringComparison.Ordinal),
+            Cancellation
+        );
 
     async Task ChangeRulesAsync(int number, Func<string, string> change)
     {
