@@ -313,9 +313,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         };
 
     IEnumerable<ProtectionGap> OfRows() =>
-        facts.SavesRows
-            ? []
-            : [new("export", "Lost rows are not saved. Under 'splits', remove 'exportRows: false' or 'maxMiB: 0'.")];
+        facts.SavesRows ? [] : [new("export", "Lost rows are not saved. Set 'exportRows: true' under 'splits'.")];
 
     IEnumerable<ProtectionGap> OfHooks() =>
         facts
