@@ -64,10 +64,10 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     [Fact]
     public async Task Rescue_ByModeAndRights_StatesWhetherTheServiceWouldSaveCommits()
     {
-        await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: propose");
+        await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: observe");
         await service.PlanShowsAsync("set 'exportRows: true'", "--readiness");
 
-        service.Configure("mode: protect");
+        service.Configure("mode: propose");
         await service.PlanShowsAsync("The service records commits", "--readiness");
         Assert.DoesNotMatch("ok +rescue", (await service.PlanAsync("--readiness")).Out);
 
