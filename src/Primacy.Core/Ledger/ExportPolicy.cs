@@ -1,4 +1,5 @@
 using Primacy.Losses;
+using Primacy.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Ledger;
@@ -50,10 +51,30 @@ internal static class ExportPolicy
     public static bool IsRepeated(int attempts, bool isComplete) => !isComplete && attempts < AttemptsMax;
 
     /// <summary>Returns what may have more of a loss than its exports, and so is exported for a download.</summary>
-    public static (InstanceId[] Members, string? Wal) FindSources(Loss loss, ClusterView view) =>
-        (
+    /// <param name="saved">The copies in the state directory.</param>
+    public static (InstanceId[] Members, string? Wal) FindSources(
+        Loss loss,
+        ClusterView view,
+        IEnumerable<SavedCopy> saved
+    )
+    {
+        var hasFailed = CopyPolicy.FindBest(saved.Where(one => one.IsOf(loss))) is { } best && HasFailed(best);
+        return (
             [.. loss.Copies.Holders.Where(one => loss.Copies.IsReadable && view[one] is { State: not null })],
-            loss.FindUnexportedWal() is { Replica: null } wal ? wal.Path : null
+            (hasFailed ? loss.Copies.Recording : loss.FindUnexportedWal()) is { Replica: null } wal ? wal.Path : null
+        );
+    }
+
+    /// <summary>An export counts its commits in the WAL, also if the queries for their rows have failed.</summary>
+    static bool HasFailed(SavedCopy export) =>
+        !(export.Applicable >= export.Commits)
+        && export.Gaps.Any(gap =>
+            gap.Kind
+                is GapKind.UnreadDatabase
+                    or GapKind.PartlyReadDatabase
+                    or GapKind.UnreadTable
+                    or GapKind.PartlyReadTable
+                    or GapKind.MissingRows
         );
 
     static bool HasAllOf(SavedCopy export, SavedCopy side) =>

@@ -119,9 +119,15 @@ internal static class CopyPolicy
     public static bool IsNeeded(IEnumerable<SavedCopy> copies, IEnumerable<Loss> losses) =>
         losses.Any(loss => AwaitsMerge(loss) && copies.Any(copy => copy.IsOf(loss) || copy.HasStartOf(loss)));
 
-    /// <summary>Checks whether an open loss has commits in this WAL that none of its exports has.</summary>
+    /// <summary>Checks whether an open loss has commits or rows in this WAL that none of its exports has.</summary>
     public static bool IsOnlyCopy(IEnumerable<SavedCopy> wal, IEnumerable<Loss> losses) =>
-        IsNeeded(wal, losses.Where(loss => loss.LocalExport is null || loss.FindUnexportedWal() is not null));
+        IsNeeded(
+            wal,
+            losses.Where(loss =>
+                loss.LocalExport is null or { HasAllRows: false, Gaps.Count: > 0 }
+                || loss.FindUnexportedWal() is not null
+            )
+        );
 
     /// <summary>Checks that the primary has every lost side of one export.</summary>
     public static bool IsMerged(IEnumerable<SavedCopy> sides, IEnumerable<Loss> losses)

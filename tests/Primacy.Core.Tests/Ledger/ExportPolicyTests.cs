@@ -103,6 +103,27 @@ public sealed class ExportPolicyTests
         bool isDue
     ) => Assert.Equal(isDue, ExportPolicy.IsDueAfterFence(commits, exported, hasFailed));
 
+    [Theory]
+    [InlineData("PartlyReadDatabase", 0, "wal")]
+    [InlineData("UnreadDatabase", 3, "wal")]
+    [InlineData("UnreadDatabase", 5, null)]
+    [InlineData("UnloggedTable", 4, null)]
+    public void SavedWal_IsDecoded_IfTheQueriesOfAnExportHaveFailed(string gap, long applicable, string? wal)
+    {
+        var export = new SavedCopy(CopyKind.Export, new("a"), "rows", new(0x5000))
+        {
+            Commits = 5,
+            Applicable = applicable,
+            Gaps = [new(Enum.Parse<GapKind>(gap), "shop", "It failed.")],
+        };
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)).WithCount(5, isExact: true) with
+        {
+            Copies = new() { Exports = [export.ToExport()], Recording = new(null, "wal", null) },
+        };
+
+        Assert.Equal(wal, ExportPolicy.FindSources(loss, Repair.ProtectedSplits.Both.View, [export]).Wal);
+    }
+
     static SavedCopy Side(string name, long commits) =>
         new(CopyKind.Export, new(name), "", default) { Commits = commits };
 }

@@ -105,13 +105,13 @@ internal sealed class SavedData(
             var saved = catalog.Synchronize(cluster);
             if (FindLoss() is not { } loss)
                 return false;
-            var recording = ExportPolicy.FindSources(loss, snapshot.View).Wal;
+            var sources = ExportPolicy.FindSources(loss, snapshot.View, saved);
             await using var earlier =
-                recording is not null && BranchDirectory.ReadManifest(recording) is { } manifest
+                sources.Wal is { } recording && BranchDirectory.ReadManifest(recording) is { } manifest
                     ? findEarlier(manifest, recording)
                     : null;
             BranchStorageException? shortage = null;
-            foreach (var (number, open) in ListSources(loss, snapshot.View, earlier, cancellation).Index())
+            foreach (var (number, open) in ListSources(loss, sources, snapshot.View, earlier, cancellation).Index())
             {
                 var exporter = Exporter.OutsideBudget(Path.Combine(work, $"{number}"), stateDirectory, time);
                 // If it fails, the client gets the saved export or the WAL, and the loss stays open for the rest.
@@ -241,6 +241,7 @@ internal sealed class SavedData(
     /// <summary>Returns functions, because a recording may turn out to be damaged when it is opened.</summary>
     IEnumerable<Func<ExportSource>> ListSources(
         Loss loss,
+        (InstanceId[] Members, string? Wal) sources,
         ClusterView view,
         IEarlierWal? earlier,
         CancellationToken cancellation
@@ -248,7 +249,7 @@ internal sealed class SavedData(
     {
         if (FindServers(view, view.Primaries is [var only] ? [only.Id] : [loss.Kept]) is not [var primary])
             yield break;
-        var (members, wal) = ExportPolicy.FindSources(loss, view);
+        var (members, wal) = sources;
         foreach (var holder in FindServers(view, members))
             yield return () => new ServerSource(reader, [holder]) { Kept = primary, View = view };
         if (wal is not null)
