@@ -261,6 +261,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         file.Logged = (first, Math.Min(low, value), Math.Max(high, value), count + 1);
         if (id != 0)
             _open.GetOrAdd(id).AddDrawn(file);
+        else
+            file.HasCommittedDraw = true;
     }
 
     void AddStorage(in WalRecord record)
@@ -367,6 +369,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
         if (transaction.DrewIn is { } database)
         {
             DrawingDatabases.Add(database);
+            foreach (var sequence in transaction.Drawn!)
+                sequence.HasCommittedDraw = true;
             if (transaction.Rows.IsEmpty)
                 BareDraws.UnionWith(transaction.Drawn!.Select(file => file.Id));
         }

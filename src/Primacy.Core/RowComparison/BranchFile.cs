@@ -46,6 +46,9 @@ internal sealed class BranchFile(RelationFile id)
     /// <summary>The values that a sequence has logged since the fork; null if there are none.</summary>
     public (long First, long Low, long High, long Count)? Logged { get; set; }
 
+    /// <summary>True if a committed transaction has logged such a value, or one that had no ID yet.</summary>
+    public bool HasCommittedDraw { get; set; }
+
     /// <summary>Number of rows that the transaction wrote that created the file.</summary>
     public int InitialRows { get; set; }
 

@@ -138,6 +138,7 @@ internal static class ProbeFailureClassifier
                 "a file of the server is missing or unreadable, perhaps its data directory is damaged or was removed",
             SqlStates.DataCorrupted or SqlStates.IndexCorrupted => "its data is damaged",
             SqlStates.DiskFull => "its disk is full",
+            _ when error.IsLockTableFull => ServerErrorException.FullLockTable,
             SqlStates.OutOfMemory => "it is out of memory",
             SqlStates.ConfigFileError => "its configuration files contain an error",
             _ => null,

@@ -4,7 +4,15 @@ namespace Primacy.Postgres;
 
 internal sealed class ServerErrorException(string sqlState, string messageText) : Exception
 {
+    public const string FullLockTable =
+        "its table of locks is full: end the transactions that hold many locks, or raise max_locks_per_transaction";
+
     public string SqlState => sqlState;
+
+    /// <summary>True for "out of shared memory" from a lock. Only the setting in its hint tells it apart.</summary>
+    public bool IsLockTableFull =>
+        sqlState is SqlStates.OutOfMemory
+        && Hint?.Contains("max_locks_per_transaction", StringComparison.Ordinal) is true;
 
     /// <summary>The server's message alone, which may be localized.</summary>
     public string MessageText => messageText;

@@ -115,8 +115,8 @@ internal sealed class DivergenceBuilder(
         {
             var text = sides is [_]
                 ? $"Database {name} was not exported completely: {ConnectionErrors.Describe(e)}."
-                : $"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}. "
-                    + "Try again when both servers answer.";
+                : $"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}."
+                    + (e is ServerErrorException { Severity: "ERROR" } ? "" : " Try again when both servers answer.");
             _gaps.Add(new(GapKind.PartlyReadDatabase, name, text));
         }
     }

@@ -45,7 +45,7 @@ internal sealed class RecordedDatabase(
         await side.Wal.RecogniseJobLogsAsync(side.Session, side.Database);
         // A merge gives a sequence another file. Its first one has its OID.
         var sequences =
-            from sequence in await side.Session.ReadSequencesAsync()
+            from sequence in await side.Session.ListSequencesAsync()
             from file in (uint[])[sequence.File, sequence.Oid]
             join logged in survey.Sequences on (side.Database.Oid, file) equals (logged.Key.Database, logged.Key.Number)
             where !survey.Created.Contains(logged.Key)

@@ -185,12 +185,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 .OrderByDescending(held => from.Log.Transactions[held.Key].HasUnknownStart)
                 .GroupBy(held => from.Log.FindGroup(held.Key), (group, held) => Line(group, held.First().Value))
         );
-        Copy(
-            "merge_sequences (name, value)",
-            sequences
-                .Where(sequence => sequence.IsReadable)
-                .Select(sequence => Line(SqlText.QuoteName(sequence.Schema, sequence.Name), sequence.Value))
-        );
+        Copy("merge_sequences (name, value, is_logged, is_committed)", ListSequences(database, sequences));
         WriteLine(MergeSql.Read("Run"));
         WriteLine(MergeSql.Read("Report"));
         WriteLine($"\\if :dry_run\nROLLBACK;\n\\else\n{MergeSql.Read("Commit")}\\endif");
@@ -250,6 +245,25 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 + $"{SqlText.ArrayOf(added, "text")});"
         );
         WriteLine("CALL check_target();");
+    }
+
+    /// <summary>Without all WAL since the fork, each sequence may have been used.</summary>
+    IEnumerable<string> ListSequences(CatalogDatabase database, IEnumerable<SequenceState> sequences)
+    {
+        var isUnknown = !from.Wal.HasAllCommits;
+        var logged = from
+            .Wal.Changes.Files.Values.Where(file => file.Id.Database == database.Oid && file.Logged is not null)
+            .ToLookup(file => file.Id.Number);
+        return sequences
+            .Where(one => one.IsReadable)
+            .Select(one =>
+                Line(
+                    SqlText.QuoteName(one.Schema, one.Name),
+                    one.Value,
+                    isUnknown || logged.Contains(one.File),
+                    isUnknown || logged[one.File].Any(file => file.HasCommittedDraw)
+                )
+            );
     }
 
     IEnumerable<string> ListDraws(CatalogDatabase database, IEnumerable<SequenceState> sequences)

@@ -78,7 +78,7 @@ internal sealed class BranchReader(ComparedServer server, int sizeMax, bool logs
     {
         if (Changes.BareDraws.Any(one => one.Database == database.Oid))
             _sequencesOfJobLogs.UnionWith(
-                from sequence in await session.ReadSequencesAsync()
+                from sequence in await session.ListSequencesAsync()
                 where JobLogs.IsSequence(sequence.Schema, sequence.Name)
                 select (database.Oid, sequence.File)
             );

@@ -139,7 +139,7 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
                     GapKind.UnreadSequences,
                     session.Name,
                     $"{hidden} sequences in database {session.Name} were not compared, because Primacy's role may not read "
-                        + "them. Grant it pg_read_all_data, or SELECT on these sequences.",
+                        + "them. Grant it pg_read_all_data, or SELECT on these sequences and USAGE on their schemas.",
                     hidden
                 )
             );

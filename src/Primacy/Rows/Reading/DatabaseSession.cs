@@ -1,3 +1,4 @@
+using System.Globalization;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.Topology;
@@ -37,6 +38,8 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
           JOIN (VALUES ('restrict_nonsystem_relation_kind', 'view, foreign-table'),
                        ('transaction_timeout', '0')) AS own (name, value) USING (name);
         """;
+
+    const string EndReading = "ROLLBACK TO reading; RELEASE reading";
 
     const string SnapshotSql = """
         SELECT pg_current_snapshot()::text,
@@ -105,13 +108,15 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
         """;
 
     const string SequencesSql = """
-        SELECT n.nspname::text, c.relname::text, s.readable, CASE WHEN s.readable THEN pg_sequence_last_value(c.oid) END,
+        SELECT n.nspname::text, c.relname::text,
+               has_sequence_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'),
                c.relfilenode::int8, c.oid::int8
-          FROM pg_class AS c
-          JOIN pg_namespace AS n ON n.oid = c.relnamespace
-          CROSS JOIN LATERAL (SELECT has_sequence_privilege(c.oid, 'SELECT, USAGE') AS readable) AS s
+          FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
          WHERE c.relkind = 'S' AND c.relpersistence = 'p'
         """;
+
+    /// <summary>A server has room for few locks, and a long UNION is slow to plan.</summary>
+    const int SequencesPerQuery = 50;
 
     /// <summary>Rows have only the lower half of an ID. The status of a very old transaction is null.</summary>
     const string CommittedSql = """
@@ -122,6 +127,9 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
 
     /// <summary>The end of the WAL that contains everything in the snapshot.</summary>
     Lsn _snapshotLsn;
+
+    List<SequenceState>? _sequences;
+    List<SequenceState>? _sequencesWithValues;
 
     public required uint Oid { get; init; }
 
@@ -225,17 +233,69 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     /// <summary>Checks for commits that are in the WAL, but not visible until a synchronous standby has them.</summary>
     public async Task<bool> HasWaitingCommitsAsync() => await ReadAsync(WaitingSql).AnyAsync();
 
-    public ValueTask<List<SequenceState>> ReadSequencesAsync() =>
-        ReadAsync(SequencesSql)
+    /// <summary>Returns the sequences without their values, which takes no locks.</summary>
+    public async Task<IReadOnlyList<SequenceState>> ListSequencesAsync() =>
+        _sequences ??= await ReadAsync(SequencesSql)
             .Select(row => new SequenceState(
                 row.GetString(0),
                 row.GetString(1),
                 row.GetBoolean(2),
-                row.IsNull(3) ? null : row.GetInt64(3),
-                (uint)row.GetInt64(4),
-                (uint)row.GetInt64(5)
+                Value: null,
+                (uint)row.GetInt64(3),
+                (uint)row.GetInt64(4)
             ))
             .ToListAsync();
+
+    /// <summary>Returns the sequences with values that are at least as new as the snapshot.</summary>
+    /// <param name="isTrial">True to return the first batch only: each value costs the server a page.</param>
+    public async Task<IReadOnlyList<SequenceState>> ReadSequencesAsync(bool isTrial = false)
+    {
+        if (_sequencesWithValues is { } known)
+            return known;
+        var all = await ListSequencesAsync();
+        var batches = all.Where(one => one.IsReadable).Chunk(SequencesPerQuery);
+        if (isTrial)
+            return await ReadValuesAsync(batches.FirstOrDefault([]));
+        List<SequenceState> read = [.. all.Where(one => !one.IsReadable)];
+        foreach (var batch in batches)
+            read.AddRange(await ReadValuesAsync(batch));
+        return _sequencesWithValues = read;
+    }
+
+    /// <summary>
+    /// Reads sequences like tables, whose locks end with a savepoint. Those of pg_sequence_last_value would last until
+    /// the end of the transaction. A sequence that was dropped or renamed since the snapshot is left out.
+    /// </summary>
+    async Task<SequenceState[]> ReadValuesAsync(SequenceState[] sequences)
+    {
+        if (sequences is [])
+            return [];
+        var queries = sequences.Select(
+            (one, index) =>
+                $"SELECT {index}, CASE WHEN is_called THEN last_value END "
+                + $"FROM {SqlText.QuoteName(one.Schema, one.Name)}"
+        );
+        try
+        {
+            var sql = $"SAVEPOINT reading; {string.Join(" UNION ALL ", queries)}; {EndReading}";
+            return
+            [
+                .. from row in (await connection.QueryAsync(sql)).Rows
+                select sequences[int.Parse(row[0]!, CultureInfo.InvariantCulture)] with
+                {
+                    Value = row[1] is { } value ? long.Parse(value, CultureInfo.InvariantCulture) : null,
+                },
+            ];
+        }
+        catch (ServerErrorException error) when (error.SqlState is SqlStates.UndefinedTable)
+        {
+            await EndTableAsync();
+            var half = sequences.Length / 2;
+            return half == 0
+                ? []
+                : [.. await ReadValuesAsync(sequences[..half]), .. await ReadValuesAsync(sequences[half..])];
+        }
+    }
 
     /// <summary>
     /// Runs a query whose result may be of any size. Types write their values as text themselves: a cast could call a
@@ -263,6 +323,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                 "42703" => "a column does not exist",
                 "55P03" => "the table is locked",
                 SqlStates.QueryCanceled => "a query was cancelled, or has exceeded its time limit",
+                _ when error.IsLockTableFull => ServerErrorException.FullLockTable,
                 var state => $"the server reports error {state}",
             };
         }
@@ -282,7 +343,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     /// Releases the lock of a table, for which its clients might wait, and makes the transaction usable again after a
     /// query has failed.
     /// </summary>
-    Task<QueryResult> EndTableAsync() => connection.QueryAsync("ROLLBACK TO reading; RELEASE reading");
+    Task<QueryResult> EndTableAsync() => connection.QueryAsync(EndReading);
 
     /// <summary>Commits, although nothing was written: on a fenced server, a rollback looks like a failing client.</summary>
     public async ValueTask DisposeAsync()
@@ -309,6 +370,6 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
 }
 
 /// <summary>A sequence of a database.</summary>
-/// <param name="Value">Its last value; null if it was never used, or if Primacy's role may not read it.</param>
+/// <param name="Value">Its last value; null if it was never used, or was not read.</param>
 /// <param name="File">The number of its file.</param>
 internal sealed record SequenceState(string Schema, string Name, bool IsReadable, long? Value, uint File, uint Oid);

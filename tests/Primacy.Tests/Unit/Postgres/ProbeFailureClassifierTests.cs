@@ -83,6 +83,17 @@ public sealed class ProbeFailureClassifierTests
         Assert.StartsWith($"{message}; {explanation}", failure.Detail, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void Classify_FullLockTable_NamesItInsteadOfTheMemory()
+    {
+        var error = new ServerErrorException("53200", "out of shared memory")
+        {
+            Hint = "You might need to increase max_locks_per_transaction.",
+        };
+
+        Assert.StartsWith("out of shared memory; its table of locks", Classify(error).Detail, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(SocketError.ConnectionRefused, nameof(ProbeFailure.Refused))]
     [InlineData(SocketError.HostUnreachable, nameof(ProbeFailure.Unreachable))]

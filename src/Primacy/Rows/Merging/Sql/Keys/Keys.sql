@@ -6,12 +6,34 @@ CREATE TEMP TABLE merge_renumbered (r int);
 -- The last value of each sequence on this server, before and after the merge.
 CREATE TEMP TABLE merge_counters (seq regclass, step int8, low int8, high int8, before numeric, after numeric);
 
--- Leaves the sequences alone that give no new keys, and have already passed the loser's value.
+-- Returns the tables whose columns a sequence fills: by ownership, by a default, or because it is named after them.
+CREATE FUNCTION tables_of(seq regclass) RETURNS SETOF oid STABLE LANGUAGE sql AS $$
+    SELECT refobjid FROM pg_depend WHERE (classid, objid) = ('pg_class'::regclass, seq) AND refobjsubid > 0
+    UNION ALL
+    SELECT (SELECT adrelid FROM pg_attrdef WHERE oid = objid) FROM pg_depend
+     WHERE (refclassid, refobjid, classid) = ('pg_class'::regclass, seq, 'pg_attrdef'::regclass)
+    UNION ALL
+    SELECT t.oid FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
+     WHERE s.oid = seq AND t.relname = substring(s.relname, '^(.*?)(?:_id)?_seq$')::name
+$$;
+
+-- Leaves the sequences alone that give no new keys, and that the lost work has not moved beyond this server's value.
+--
+-- Reading that value locks a sequence until the commit, and a server has room for few locks. So it is not read if the
+-- loser has not logged the sequence. Nor is it read if only rollbacks have, as for a gap, and no table of the sequence
+-- has changed. A record covers the next 32 numbers, so any other logged sequence may have been used.
 CREATE PROCEDURE select_sequences() LANGUAGE sql AS $$
-    DELETE FROM merge_sequences WHERE seq IS NULL;
-    DELETE FROM merge_sequences USING pg_sequence
-     WHERE seqrelid = seq AND seq NOT IN (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable)
-       AND (value IS NULL OR (value::numeric - pg_sequence_last_value(seq)) * seqincrement <= 0);
+    WITH needed AS (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable)
+    DELETE FROM merge_sequences
+     WHERE CASE WHEN seq IS NULL THEN true
+                WHEN seq IN (TABLE needed) THEN false
+                WHEN value IS NULL OR NOT is_logged THEN true
+                WHEN CASE WHEN NOT is_committed THEN (
+                         SELECT bool_and(own NOT IN (SELECT unnest(ancestors)::oid FROM merge_tables
+                                                      WHERE rel IS NOT NULL)) FROM tables_of(seq) AS own) END THEN true
+                ELSE (SELECT (value::numeric - pg_sequence_last_value(seq)) * seqincrement <= 0
+                        FROM pg_sequence WHERE seqrelid = seq) END;
+    ANALYZE merge_sequences;
 $$;
 
 CREATE FUNCTION advance(seq regclass, value numeric) RETURNS void LANGUAGE sql AS $$

@@ -105,5 +105,6 @@ CREATE PROCEDURE read_catalog() LANGUAGE sql AS $$
     ANALYZE merge_indexes, merge_foreign_keys;
     UPDATE merge_incomplete SET root = root_of(to_regclass(name));
     UPDATE merge_sequences SET seq = (SELECT seqrelid FROM pg_sequence WHERE seqrelid = to_regclass(name));
+    ANALYZE merge_sequences;
     CALL find_serials();
 $$;

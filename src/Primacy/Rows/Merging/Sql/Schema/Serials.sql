@@ -14,13 +14,16 @@ SELECT t.staged, t.rel, t.root, c.name AS col, rest, is_primary AND rest = '{}' 
    AND c.type = ANY ('{int2,int4,int8,numeric}'::regtype[]);
 
 -- Sequences that the loser has used, and that belong to no column. "reach" is the end of the block of its last value.
-CREATE TEMP VIEW merge_free_sequences AS
+CREATE TEMP VIEW catalog_free_sequences AS
 SELECT seq, relname AS name, relnamespace AS schema, seqincrement AS step, value::numeric + seqincrement - 1 AS reach
   FROM merge_sequences JOIN pg_sequence ON seqrelid = seq JOIN pg_class ON oid = seq
  WHERE value IS NOT NULL AND seqincrement > 0 AND NOT seqcycle
    AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid) = ('pg_class'::regclass, seq) AND refobjsubid > 0)
    AND NOT EXISTS (SELECT FROM pg_depend WHERE (refclassid, refobjid) = ('pg_class'::regclass, seq)
                       AND classid = 'pg_attrdef'::regclass);
+
+CREATE TEMP TABLE merge_free_sequences (LIKE catalog_free_sequences);
+CREATE INDEX ON merge_free_sequences (schema);
 
 -- Keys that the client may draw from one of these sequences. Only a person knows whether it does.
 CREATE TEMP TABLE merge_supposed_serials (
@@ -64,7 +67,10 @@ CREATE FUNCTION are_all_keys_from(s merge_serials, low numeric) RETURNS bool STR
 $$;
 
 -- A default can name any sequence, also one that the table's owner may not use.
+-- A schema with a namesake of the table is that of another tenant, whose sequences its clients do not use.
 CREATE PROCEDURE find_serials() LANGUAGE sql AS $$
+    INSERT INTO merge_free_sequences TABLE catalog_free_sequences;
+    ANALYZE merge_free_sequences;
     WITH found AS MATERIALIZED (SELECT k.*, sequence_of(k) AS seq FROM merge_integer_keys AS k)
     INSERT INTO merge_serials
     SELECT DISTINCT ON (staged, col) staged, root, col, seq, rest FROM found JOIN pg_class ON oid IN (rel, root)
@@ -74,8 +80,10 @@ CREATE PROCEDURE find_serials() LANGUAGE sql AS $$
     UPDATE merge_serials AS s SET is_drawn = false FROM pg_sequence JOIN merge_sequences AS l ON l.seq = seqrelid
      WHERE seqrelid = s.seq AND seqincrement > 0 AND are_all_keys_from(s, l.value::numeric + seqincrement);
     INSERT INTO merge_supposed_serials
-    SELECT staged, root, col, seq, step, reach FROM merge_integer_keys, merge_free_sequences
-     WHERE is_from_client AND (staged, col) NOT IN (SELECT staged, col FROM merge_serials)
+    SELECT staged, root, col, seq, step, reach
+      FROM merge_integer_keys JOIN pg_class AS t ON t.oid = root, merge_free_sequences
+     WHERE NOT EXISTS (SELECT FROM pg_class WHERE (relname, relnamespace) = (t.relname, schema) AND oid <> t.oid)
+       AND is_from_client AND (staged, col) NOT IN (SELECT staged, col FROM merge_serials)
        AND (root, col) NOT IN (SELECT root, col FROM merge_decisions WHERE verb IN ('sequence', 'reference'));
 $$;
 
