@@ -50,18 +50,6 @@ SELECT current_database() = :'home' AS is_home, to_regrole('primacy_repair') IS 
             GRANT EXECUTE ON FUNCTION pg_reload_conf() TO primacy_repair;
         \endif
     \endif
-    WITH sequences AS (SELECT relnamespace, relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'),
-    owners AS (SELECT relowner FROM sequences UNION SELECT datdba FROM pg_database WHERE datname = current_database())
-    SELECT statement || ' TO ' || grantee || ';'
-      FROM (VALUES ('SELECT', 'primacy'), ('USAGE', 'primacy_repair')) AS roles (privilege, grantee),
-           unnest(ARRAY[
-               (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database())
-                 WHERE NOT has_database_privilege('public', current_database(), 'CONNECT')),
-               (SELECT 'GRANT ' || privilege || ' ON ALL SEQUENCES IN SCHEMA '
-                       || string_agg(DISTINCT relnamespace::regnamespace::text, ', ') FROM sequences),
-               (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(DISTINCT relowner::regrole::text, ', ')
-                       || ' GRANT ' || privilege || ' ON SEQUENCES' FROM owners)]) AS statement
-     WHERE statement IS NOT NULL \gexec
     CREATE SCHEMA IF NOT EXISTS primacy_sequences;
     CREATE OR REPLACE FUNCTION primacy_sequences.skip(oid, int8) RETURNS int8 LANGUAGE plpgsql STRICT SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$BEGIN IF $2 NOT BETWEEN 1 AND 10000000 OR has_sequence_privilege(session_user, $1, 'USAGE') IS NOT TRUE THEN RAISE insufficient_privilege; END IF; BEGIN PERFORM pg_sequence_last_value($1); DISCARD SEQUENCES; UPDATE pg_sequence SET seqcache = $2 WHERE seqrelid = $1; PERFORM nextval($1); RAISE SQLSTATE 'PRGAP'; EXCEPTION WHEN SQLSTATE 'PRGAP' THEN DISCARD SEQUENCES; END; RETURN pg_sequence_last_value($1); END$$;
     REVOKE ALL ON FUNCTION primacy_sequences.skip(oid, int8) FROM PUBLIC;
@@ -69,3 +57,21 @@ SELECT current_database() = :'home' AS is_home, to_regrole('primacy_repair') IS 
     GRANT EXECUTE ON FUNCTION primacy_sequences.skip(oid, int8) TO primacy_repair;
 \endif
 COMMIT;
+\if :repairs
+    WITH owners AS (SELECT relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'
+                    UNION SELECT datdba FROM pg_database WHERE datname = current_database())
+    SELECT statement || ';'
+      FROM (VALUES ('SELECT', 'primacy'), ('USAGE', 'primacy_repair')) AS roles (privilege, grantee),
+           unnest(ARRAY[
+               (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database()) || ' TO ' || grantee
+                 WHERE NOT has_database_privilege('public', current_database(), 'CONNECT')),
+               'DO ' || quote_literal(format(
+                   'DECLARE names text; part int8; BEGIN FOR part, names IN SELECT n / 1000, string_agg(name, $$, $$) '
+                   'FROM (SELECT oid::regclass::text, row_number() OVER () FROM pg_class WHERE relkind = $$S$$ '
+                   'AND relpersistence = $$p$$) AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; '
+                   'END IF; EXECUTE $$GRANT %s ON SEQUENCE $$ || names || $$ TO $$ || %L; END LOOP; END',
+                   privilege, grantee)),
+               (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(relowner::regrole::text, ', ')
+                       || ' GRANT ' || privilege || ' ON SEQUENCES TO ' || grantee FROM owners)]) AS statement
+     WHERE statement IS NOT NULL \gexec
+\endif

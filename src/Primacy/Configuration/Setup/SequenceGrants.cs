@@ -12,25 +12,34 @@ internal static class SequenceGrants
 {
     const string DatabasesSql = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1";
 
+    /// <summary>The most sequences of a database that are named as getting no gap.</summary>
+    const int NamedMax = 20;
+
     /// <summary>
     /// Returns a query for the statements of one database. Later sequences are expected from the owners of the database
-    /// and of today's sequences.
+    /// and of today's sequences. ON ALL SEQUENCES IN SCHEMA would read all of pg_class for each schema. A GRANT by
+    /// name locks its sequences from PostgreSQL 18 on, so there is a commit after each thousand.
     /// </summary>
     public static string QueryFor(string reader, string mover) =>
         $"""
-            WITH sequences AS (SELECT relnamespace, relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'),
-            owners AS (SELECT relowner FROM sequences UNION SELECT datdba FROM pg_database WHERE datname = current_database())
-            SELECT statement || ' TO ' || grantee || ';'
+            WITH owners AS (SELECT relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'
+                            UNION SELECT datdba FROM pg_database WHERE datname = current_database())
+            SELECT statement || ';'
               FROM (VALUES ('SELECT', {SqlText.QuoteLiteral(reader)}), ('USAGE', {SqlText.QuoteLiteral(
                 mover
             )})) AS roles (privilege, grantee),
                    unnest(ARRAY[
-                       (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database())
+                       (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database()) || ' TO ' || grantee
                          WHERE NOT has_database_privilege('public', current_database(), 'CONNECT')),
-                       (SELECT 'GRANT ' || privilege || ' ON ALL SEQUENCES IN SCHEMA '
-                               || string_agg(DISTINCT relnamespace::regnamespace::text, ', ') FROM sequences),
-                       (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(DISTINCT relowner::regrole::text, ', ')
-                               || ' GRANT ' || privilege || ' ON SEQUENCES' FROM owners)]) AS statement
+                       'DO ' || quote_literal(format(
+                           'DECLARE names text; part int8; BEGIN FOR part, names IN '
+                           'SELECT n / 1000, string_agg(name, $$, $$) FROM (SELECT oid::regclass::text, '
+                           'row_number() OVER () FROM pg_class WHERE relkind = $$S$$ AND relpersistence = $$p$$) '
+                           'AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; END IF; '
+                           'EXECUTE $$GRANT %s ON SEQUENCE $$ || names || $$ TO $$ || %L; END LOOP; END',
+                           privilege, grantee)),
+                       (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(relowner::regrole::text, ', ')
+                               || ' GRANT ' || privilege || ' ON SEQUENCES TO ' || grantee FROM owners)]) AS statement
              WHERE statement IS NOT NULL
             """;
 
@@ -87,10 +96,16 @@ internal static class SequenceGrants
     /// <summary>Names the sequences that get no gap, so that their keys can still clash.</summary>
     static async Task<IEnumerable<string>> ListSkippedAsync(ConnectionSettings login, CancellationToken cancellation)
     {
-        await using var session = await PostgresConnection.OpenAsync(login, SurveyedServer.Timeout, cancellation);
-        return from sequence in await SequenceCatalog.ReadAsync(session)
+        await using var session = await PostgresConnection.OpenAsync(login, SetupScript.Timeout, cancellation);
+        List<string> lines =
+        [
+            .. from sequence in await SequenceCatalog.ReadAsync(session)
             let reason = SequenceMove.FindReasonAgainstGap(sequence)
             where reason is not null
-            select $"The sequence {sequence.Name} gets no gap at a promotion: {reason}.";
+            select $"The sequence {sequence.Name} gets no gap at a promotion: {reason}.",
+        ];
+        return lines.Count > NamedMax
+            ? [.. lines.Take(NamedMax), $"{lines.Count - NamedMax} further sequences get no gap."]
+            : lines;
     }
 }

@@ -25,11 +25,17 @@ internal sealed class SetupScript(SurveyedServer primary)
     /// </summary>
     public const string SafeSession = "SET ROLE NONE; SET search_path = pg_catalog, pg_temp;";
 
+    /// <summary>The limit of a statement, which may have to visit tens of thousands of sequences.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
+
     readonly List<(string Database, string Sql)> _statements = [];
+
+    /// <summary>The statements about sequences follow the others one by one, because they may commit.</summary>
+    List<(string Database, string Sql)> _ofSequences = [];
 
     /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
     public IEnumerable<string> Lines =>
-        from one in _statements.GroupBy(one => one.Database, one => one.Sql)
+        from one in _statements.Concat(_ofSequences).GroupBy(one => one.Database, one => one.Sql)
         let connect = $@"\connect -reuse-previous=on {QuoteIdentifier($"dbname={Conninfo.Quote(one.Key)}")}"
         from line in one.Prepend(SafeSession).Prepend(connect)
         select line;
@@ -63,7 +69,7 @@ internal sealed class SetupScript(SurveyedServer primary)
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
         if (cluster.RepairLogin is { } repair)
             await AddRoleAsync(repair.ApplyTo(own), name => name == own.Database);
-        _statements.AddRange(await SequenceGrants.ListAsync(primary.Login, cluster, cancellation));
+        _ofSequences = await SequenceGrants.ListAsync(primary.Login, cluster, cancellation);
         foreach (var statement in RolePrivileges.ForRepairs(role, Major))
             Add(statement);
 
@@ -94,13 +100,19 @@ internal sealed class SetupScript(SurveyedServer primary)
         }
     }
 
-    /// <summary>Runs a transaction for each database, and gives the standbys time to replay them.</summary>
+    /// <summary>Runs the statements of each database, and gives the standbys time to replay them.</summary>
     public async Task ApplyAsync(TimeProvider time, CancellationToken cancellation)
     {
         foreach (var group in _statements.GroupBy(one => one.Database, one => one.Sql))
         {
             await using var own = await OpenAsync(group.Key, cancellation);
             await own.QueryAsync(string.Join('\n', group));
+        }
+        foreach (var group in _ofSequences.GroupBy(one => one.Database, one => one.Sql))
+        {
+            await using var own = await OpenAsync(group.Key, cancellation);
+            foreach (var statement in group)
+                await own.QueryAsync(statement);
         }
         await using var session = await OpenAsync(primary.Login.Database, cancellation);
         var end = QuoteLiteral((await session.QueryRowAsync("SELECT pg_current_wal_lsn()"))[0]);
@@ -110,5 +122,5 @@ internal sealed class SetupScript(SurveyedServer primary)
     }
 
     Task<PostgresConnection> OpenAsync(string database, CancellationToken cancellation) =>
-        PostgresConnection.OpenAsync(primary.Login with { Database = database }, SurveyedServer.Timeout, cancellation);
+        PostgresConnection.OpenAsync(primary.Login with { Database = database }, Timeout, cancellation);
 }

@@ -38,11 +38,11 @@ public sealed class PrivilegesFileTests
                 "repairs",
                 [
                     .. If("is_home", ByVersion(Repair, major => RolePrivileges.ForRepairs(Repair, major))),
-                    .. $@"{SequenceGrants.QueryFor(Monitor, Repair)} \gexec".Split('\n'),
                     .. SequenceJump.Create(Repair),
                 ]
             ),
             "COMMIT;",
+            .. If("repairs", $@"{SequenceGrants.QueryFor(Monitor, Repair)} \gexec".Split('\n')),
         ];
 
         Golden.VerifyFile($"{Repository.Root}/deploy/integrations/privileges.sql", string.Join('\n', lines));
