@@ -1,39 +1,56 @@
 -- Skips 100,000 numbers of each sequence, or fewer where its columns leave less room. Run it with psql in each database
--- of a new primary, as the role for repairs. The rollback keeps the gap. See docs/guides/sequences.md.
-BEGIN;
-SET LOCAL search_path = pg_catalog;
-SET LOCAL lock_timeout = '5s';
-WITH RECURSIVE filled (seq, attrelid, attnum) AS (
-    SELECT objid, refobjid, refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND refclassid = classid
-    UNION SELECT refobjid, adrelid, adnum FROM pg_depend JOIN pg_attrdef ON oid = objid AND classid = 'pg_attrdef'::regclass
-    UNION SELECT s.oid, indrelid, indkey[0] FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
-      JOIN pg_index ON indrelid = t.oid AND indisprimary AND indnkeyatts = 1
-     WHERE s.relkind = 'S' AND t.relname = substring(s.relname, '^(.*?)(?:_id)?_seq$')
-       AND s.oid NOT IN (SELECT objid FROM pg_depend WHERE refobjsubid > 0)
-    UNION SELECT seq, conrelid, conkey[array_position(confkey, attnum::int2)]
-      FROM filled JOIN pg_constraint ON confrelid = attrelid AND attnum = ANY (confkey)
-), checks AS (
-    SELECT attrelid, attnum, m[1] IS DISTINCT FROM quote_ident(attname) AS is_complex,
-           CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END AS high,
-           CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END AS low
-      FROM filled JOIN pg_attribute USING (attrelid, attnum)
-      JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
-           unnest(string_to_array(translate(pg_get_expr(conbin, conrelid), '()''', ''), ' AND ')) AS term,
-           regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
-), limits AS (
-    SELECT seq, min(CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS largest, min(high) AS high, max(low) AS low,
-           bool_or(atttypid <> ALL ('{int2,int4,int8}'::regtype[]) OR is_complex
-               OR (attrelid, attname) IN (SELECT pg_partition_root(partrelid), attname FROM pg_partitioned_table
-                   JOIN pg_depend ON objid = partrelid AND deptype = 'i' AND partstrat <> 'h'
-                   JOIN pg_attribute ON attrelid = objid AND attnum = objsubid)) AS stays
-      FROM filled JOIN pg_attribute USING (attrelid, attnum) LEFT JOIN checks USING (attrelid, attnum) GROUP BY seq
-), gaps AS (
-    SELECT seqrelid, least(greatest(1, abs(100000 / seqincrement)),
-           div(CASE WHEN seqincrement > 0 THEN least(seqmax, largest, high) ELSE greatest(seqmin, -largest, low) END
-           - coalesce(pg_sequence_last_value(seqrelid), nextval(seqrelid))::numeric, seqincrement * 100.0))::int AS gap
-      FROM pg_sequence JOIN pg_class ON oid = seqrelid LEFT JOIN limits ON seq = seqrelid
-     WHERE stays IS NOT TRUE AND NOT seqcycle AND relpersistence = 'p' AND has_sequence_privilege(seqrelid, 'USAGE')
-       AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e')
-)
-SELECT count(nextval(seqrelid)) FROM (SELECT seqrelid, generate_series(1, gap) FROM gaps) AS numbers;
-ROLLBACK;
+-- of a new primary, as the role for repairs, and outside of a transaction. See docs/guides/sequences.md.
+-- Each rollback keeps the gap, and releases the lock of its sequence.
+DO $gap$
+DECLARE
+    one record;
+BEGIN
+    SET LOCAL search_path = pg_catalog;
+    SET LOCAL lock_timeout = '5s';
+    SET LOCAL jit = off;
+    FOR one IN
+        WITH RECURSIVE defaults AS (
+            SELECT seqrelid, adrelid, adnum, adbin FROM pg_sequence
+              JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = seqrelid
+              JOIN pg_attrdef ON classid = 'pg_attrdef'::regclass AND oid = objid
+        ), filled (seq, attrelid, attnum) AS (
+            SELECT objid, refobjid, refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND refclassid = classid
+            UNION SELECT seqrelid, adrelid, adnum FROM defaults
+            UNION SELECT s.oid, attrelid, attnum FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
+              JOIN pg_index ON indrelid = t.oid AND indisprimary AND indnkeyatts = 1
+              JOIN pg_attribute ON attrelid = t.oid AND attnum = indkey[0] AND NOT atthasdef AND attidentity = ''
+             WHERE s.relkind = 'S' AND t.relname = substring(s.relname, '^(.*?)(?:_id)?_seq$')
+               AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = s.tableoid AND objid = s.oid AND refobjsubid > 0)
+            UNION SELECT seq, conrelid, conkey[array_position(confkey, attnum::int2)]
+              FROM filled JOIN pg_constraint ON confrelid = attrelid AND attnum = ANY (confkey)
+        ), checks AS (
+            SELECT attrelid, attnum, m[1] IS DISTINCT FROM quote_ident(attname) AS is_complex,
+                   CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END AS high,
+                   CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END AS low
+              FROM filled JOIN pg_attribute USING (attrelid, attnum)
+              JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
+                   unnest(string_to_array(translate(pg_get_expr(conbin, conrelid), '()''', ''), ' AND ')) AS term,
+                   regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
+        ), limits AS (
+            SELECT seq, min(CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS largest, min(high) AS high, max(low) AS low,
+                   bool_or(atttypid <> ALL ('{int2,int4,int8}'::regtype[]) OR is_complex
+                       OR (attrelid, attname) IN (SELECT pg_partition_root(partrelid), attname FROM pg_partitioned_table
+                           JOIN pg_depend ON objid = partrelid AND deptype = 'i' AND partstrat <> 'h'
+                           JOIN pg_attribute ON attrelid = objid AND attnum = objsubid)) AS stays
+              FROM filled JOIN pg_attribute USING (attrelid, attnum) LEFT JOIN checks USING (attrelid, attnum) GROUP BY seq
+        )
+        SELECT seqrelid AS seq, seqincrement AS step,
+               CASE WHEN seqincrement > 0 THEN least(seqmax, largest, high) ELSE greatest(seqmin, -largest, low) END AS bound
+          FROM pg_sequence JOIN pg_class AS c ON oid = seqrelid JOIN limits ON seq = seqrelid
+         WHERE stays IS NOT TRUE AND NOT seqcycle AND relpersistence = 'p' AND has_sequence_privilege(seqrelid, 'USAGE')
+           AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+           AND NOT EXISTS (SELECT FROM defaults WHERE seqrelid = c.oid
+                              AND pg_get_expr(adbin, 0) !~ '^[(]?nextval[(]''([^'']|'''')*''::regclass[)]([)]::[a-z]+)?$')
+    LOOP
+        SET LOCAL search_path = pg_catalog;
+        SET LOCAL lock_timeout = '5s';
+        PERFORM count(nextval(one.seq)) FROM generate_series(1, least(greatest(1, abs(100000 / one.step)), div(
+            one.bound - coalesce(pg_sequence_last_value(one.seq), nextval(one.seq))::numeric, one.step * 100.0))::int);
+        ROLLBACK;
+    END LOOP;
+END $gap$;

@@ -27,6 +27,9 @@ internal sealed record RepairEffect(
     /// <summary>The pods of pgpool that it inspects or deletes.</summary>
     public EquatableArray<string> Pods { get; init; }
 
+    /// <summary>The gap that it continues; null for a first attempt.</summary>
+    public GapProgress? Gap { get; init; }
+
     /// <summary>True if it sets, keeps or lifts a fence directly. A server gets one such change at a time.</summary>
     public bool IsChangeOfFence =>
         Plan is null
@@ -109,6 +112,9 @@ internal sealed record EffectResult(RepairEffect Effect, EffectStatus Status, st
 {
     /// <summary>The findings of <see cref="RepairAction.InspectRouter"/>.</summary>
     public EquatableArray<RouterInspection> Inspections { get; init; }
+
+    /// <summary>The progress of <see cref="RepairAction.LeaveGap"/>; null if it is unknown.</summary>
+    public GapProgress? Gap { get; init; }
 }
 
 /// <summary>The ways in which an effect ends.</summary>

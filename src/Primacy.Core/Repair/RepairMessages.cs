@@ -72,6 +72,7 @@ internal static class RepairMessages
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
+            RepairAction.LeaveGap when !isDone => MissedGap(result),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
             _ => null,
         };
@@ -201,6 +202,22 @@ internal static class RepairMessages
                 RepairPhase.ByHand
             )
             : new(RouterAction, result.Text);
+    }
+
+    static RepairLogEntry MissedGap(EffectResult result)
+    {
+        var server = result.Effect.Server;
+        var retry = SequenceGaps.CanContinue(result)
+            ? $"Correct the cause: Primacy tries again until {SequenceGaps.RetryTime.TotalMinutes:F0} minutes after "
+                + "the promotion. "
+            : "";
+        return new(
+            SequencesAction,
+            $"The gap in the sequences of {server.Instance} is incomplete, so new rows may get the IDs of lost ones. "
+                + result.Text,
+            $"{retry}Merge any lost rows soon: primacy recover {server.Cluster}",
+            RepairPhase.ByHand
+        );
     }
 
     static RepairLogEntry Ordered(EffectResult result, StandingOrder? order)

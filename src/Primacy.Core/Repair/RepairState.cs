@@ -19,6 +19,13 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
 
     public RouterReplacement Routers { get; init; } = new();
 
+    /// <summary>Checks for a gap in sequences that has failed, and is tried again.</summary>
+    public bool RetriesGap(ClusterView view, RepairOptions options) =>
+        Servers.Any(one =>
+            one.Last(RepairAction.LeaveGap) is { } last
+            && SequenceGaps.IsWanted(view, one.Server.Instance, options, last)
+        );
+
     /// <summary>
     /// Returns the member whose fence may show already, but is not verified yet; null if there is none.
     /// </summary>

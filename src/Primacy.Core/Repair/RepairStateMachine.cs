@@ -15,9 +15,6 @@ internal sealed partial class RepairStateMachine
 
     static readonly TimeSpan ExportPause = TimeSpan.FromSeconds(20);
 
-    /// <summary>A gap in sequences that comes later than this after a promotion prevents no clash any more.</summary>
-    static readonly TimeSpan GapTime = TimeSpan.FromMinutes(1);
-
     /// <summary>Longer than the age of the details of a probe, which show the effect of a change.</summary>
     static readonly TimeSpan UnseenTime = TimeSpan.FromSeconds(6);
 
@@ -57,15 +54,10 @@ internal sealed partial class RepairStateMachine
             one.State is { } state
             && (
                 FenceRelease.IsOwned(state)
-                || NeedsGap(view, one, options)
+                || SequenceGaps.IsWanted(view, one.Id, options, last: null)
                 || view.Evidence.ManagerReports.Any(report => RouterCorrection.HasMissedFailover(view, report, one))
             )
         );
-
-    static bool NeedsGap(ClusterView view, Member member, RepairOptions options) =>
-        options.SequenceGap > 0
-        && member.LastKnown is { Role: ServerRole.Primary, RoleChanged: true } known
-        && (view.At - known.RoleSince).Duration() < GapTime;
 
     RepairStep Step()
     {
@@ -124,9 +116,10 @@ internal sealed partial class RepairStateMachine
         var authority = AuthorityOver(member);
         switch (phase)
         {
-            case LoserPhase.Open when NeedsGap(View, member, Context.Options):
-                if (Find(server).Last(RepairAction.LeaveGap) is null)
-                    Begin(new(RepairAction.LeaveGap, RepairAuthority.Automation, server));
+            case LoserPhase.Open:
+                var last = Find(server).Last(RepairAction.LeaveGap);
+                if (SequenceGaps.IsWanted(View, member.Id, Context.Options, last))
+                    Begin(new(RepairAction.LeaveGap, RepairAuthority.Automation, server) { Gap = last?.Result.Gap });
                 break;
             case LoserPhase.Lifting when FenceRelease.FindReason(View, member.Id, Context) is { } reason:
                 Begin(new(RepairAction.Lift, authority, server) { Reason = reason });
@@ -325,7 +318,7 @@ internal sealed partial class RepairStateMachine
         if (
             isBusy
             || (effect.Keep is { } keep && MayBeFenced(keep))
-            || (_now - last?.EndedAt)?.Duration() < PauseAfter(effect.Action)
+            || (_now - last?.EndedAt)?.Duration() < PauseAfter(effect.Action, last?.Failures ?? 0)
             || RepairGate.Check(effect, Context, View).Any()
         )
             return false;
@@ -344,13 +337,14 @@ internal sealed partial class RepairStateMachine
         || FindChange(server.Instance) is not null
         || (_now - Find(server).LastFence?.EndedAt)?.Duration() < UnseenTime;
 
-    static TimeSpan PauseAfter(RepairAction action) =>
+    static TimeSpan PauseAfter(RepairAction action, int failures) =>
         action switch
         {
             RepairAction.Hold => TimeSpan.FromMilliseconds(50),
             RepairAction.Export => TimeSpan.Zero,
             RepairAction.InspectRouter => TimeSpan.FromSeconds(1),
             RepairAction.Lift => UnseenTime,
+            RepairAction.LeaveGap => SequenceGaps.PauseAfter(failures),
             _ => TimeSpan.FromSeconds(2),
         };
 
@@ -379,11 +373,13 @@ internal sealed partial class RepairStateMachine
             _routers = _routers.After(result, Context.Pods, _now);
         var server = Find(effect.Server);
         var last = server.Last(effect.Action);
-        // pgpool rejects a request while it handles another one.
-        var isTolerated =
-            effect.Action is RepairAction.MoveRouter
-                ? last is null or { Status: EffectStatus.Done }
-                : last is null && IsFailedLiftOfStandby(result);
+        var isTolerated = effect.Action switch
+        {
+            // pgpool rejects a request while it handles another one.
+            RepairAction.MoveRouter => last is null or { Status: EffectStatus.Done },
+            RepairAction.LeaveGap => SequenceGaps.IsTolerated(result, View),
+            _ => last is null && IsFailedLiftOfStandby(result),
+        };
         var notified = last is { IsTolerated: false } ? last.Result : null;
         if (RepairMessages.Outcome(result, notified, View, Context.Order) is { } entry)
             _entries.Add(isTolerated ? entry with { Next = null } : entry);

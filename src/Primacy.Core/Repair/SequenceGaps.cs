@@ -1,14 +1,53 @@
+using System.Collections.Immutable;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-/// <summary>The size of a gap in a sequence, and the promotions that need none.</summary>
+/// <summary>The size of a gap in a sequence, its attempts, and the promotions that need none.</summary>
 internal static class SequenceGaps
 {
     public const long Largest = 1_000_000;
 
     /// <summary>A young table can get more rows during a split than it has got before.</summary>
     const long SmallestFitted = 10_000;
+
+    /// <summary>The time after a promotion in which a gap that has failed is tried again.</summary>
+    /// <remarks>A late gap still protects the keys that clients have not reached yet, as in quiet tables.</remarks>
+    public static TimeSpan RetryTime { get; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>A service that starts later than this after a promotion must expect that the gap was left.</summary>
+    static readonly TimeSpan StartTime = TimeSpan.FromMinutes(1);
+
+    /// <summary>Logins and locks often fail for some seconds around a promotion, which needs no person.</summary>
+    static readonly TimeSpan ToleratedTime = TimeSpan.FromSeconds(20);
+
+    static readonly TimeSpan PauseStep = TimeSpan.FromSeconds(2);
+    static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(30);
+
+    /// <summary>Checks whether a member needs a first or a further attempt.</summary>
+    /// <param name="last">The last attempt on its postmaster; null if there was none.</param>
+    public static bool IsWanted(ClusterView view, InstanceId member, RepairOptions options, Attempt? last) =>
+        options.SequenceGap > 0
+        && (
+            last is null
+                ? FindAge(view, member) < StartTime
+                : CanContinue(last.Result) && FindAge(view, member) < RetryTime
+        );
+
+    public static TimeSpan PauseAfter(int failures) => new(Math.Min(failures * PauseStep.Ticks, PauseMax.Ticks));
+
+    /// <summary>Checks for a failure that is not notified, because the next attempt may still be early.</summary>
+    public static bool IsTolerated(EffectResult result, ClusterView view) =>
+        CanContinue(result) && FindAge(view, result.Effect.Server.Instance) < ToleratedTime;
+
+    /// <summary>Without the progress of a failed attempt, another one could move a sequence twice.</summary>
+    public static bool CanContinue(EffectResult result) => result is { Status: EffectStatus.Failed, Gap: not null };
+
+    /// <summary>Returns the time since the promotion of a member; null if none was seen.</summary>
+    static TimeSpan? FindAge(ClusterView view, InstanceId member) =>
+        view[member]?.LastKnown is { Role: ServerRole.Primary, RoleChanged: true } known
+            ? (view.At - known.RoleSince).Duration()
+            : null;
 
     /// <param name="used">The distance that the sequence has come from its start.</param>
     public static long SizeOf(RepairOptions options, long used) =>
@@ -25,4 +64,26 @@ internal static class SequenceGaps
         )
             ? fork
             : null;
+}
+
+/// <summary>The work of the earlier attempts at the gap of one promotion.</summary>
+/// <param name="Finished">The databases that need no further attempt.</param>
+/// <param name="Ends">
+/// The last number of each planned gap, by database and OID. It is noted before the draw, whose result may get lost.
+/// </param>
+internal sealed record GapProgress(
+    EquatableArray<string> Finished,
+    ImmutableDictionary<(string Database, long Sequence), long> Ends
+)
+{
+    public GapProgress()
+        : this([], ImmutableDictionary<(string, long), long>.Empty) { }
+
+    /// <summary>Returns the numbers to take from a sequence, so that all attempts together leave one gap.</summary>
+    /// <param name="last">The last number that it has given out.</param>
+    /// <param name="whole">The numbers of a whole gap.</param>
+    public long CountMissing((string Database, long Oid) sequence, long last, long increment, long whole) =>
+        Ends.TryGetValue(sequence, out var end)
+            ? (long)Int128.Clamp(((Int128)end - last) / increment, 0, whole)
+            : whole;
 }

@@ -101,8 +101,8 @@ internal sealed partial class RepairLog(
         LogWritten(cluster, entry.Action, entry.Text);
         if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
             feed.Report(cluster, new(new(fenced), time.GetUtcNow()));
-        if (incident is not null && entry.Next is { } next)
-            notifier.Notify(cluster, incident, new(entry.Report, next, entry.Phase, entry.Subject), entry.IsDelayed);
+        if (entry.Next is { } next && notifier.SelectIncident(snapshot) is { } notified)
+            notifier.Notify(cluster, notified, new(entry.Report, next, entry.Phase, entry.Subject), entry.IsDelayed);
     }
 
     /// <summary>Records the result of an export once, however many steps wait for it.</summary>

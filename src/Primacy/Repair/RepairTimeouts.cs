@@ -11,6 +11,9 @@ internal sealed record RepairTimeouts
     /// <summary>For an observation that started after the step.</summary>
     public TimeSpan Observation { get; init; } = TimeSpan.FromSeconds(10);
 
+    /// <summary>For a check of readiness to read the tables or sequences of all databases.</summary>
+    public TimeSpan Catalog { get; init; } = TimeSpan.FromSeconds(20);
+
     /// <summary>For the count of transactions to reach the position at which writes were blocked.</summary>
     public TimeSpan Count { get; init; } = TimeSpan.FromSeconds(40);
 

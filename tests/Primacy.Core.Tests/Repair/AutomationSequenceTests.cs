@@ -18,6 +18,7 @@ public sealed class AutomationSequenceTests
     };
     RepairState _state = RepairState.Initial;
     DateTimeOffset _now = Noon;
+    GapProgress? _gap = new();
 
     static SplitCluster Closed => Returned.With(Fenced(Returned.Members[0]));
 
@@ -143,6 +144,67 @@ public sealed class AutomationSequenceTests
         Assert.Equal(isLeft ? [LeaveGap] : [], Poll(promoted, 20));
     }
 
+    [Fact]
+    public void Gap_ThatFailsBriefly_IsContinuedUntilItIsLeft_WithoutANotification()
+    {
+        var promoted = PromoteWithFailingGap();
+        Assert.Equal([LeaveGap, LeaveGap], Poll(promoted, 4));
+        Assert.Same(_gap, Assert.Single(_state.Pending).Gap);
+
+        Poll(promoted, 1);
+        _endings.Clear();
+
+        Assert.Equal([LeaveGap], Poll(promoted, 700));
+        Assert.DoesNotContain(_log, entry => entry.Next is not null);
+    }
+
+    [Fact]
+    public void Gap_ThatKeepsFailing_IsNotifiedOnce_AndTriedForTenMinutes()
+    {
+        var promoted = PromoteWithFailingGap();
+
+        Poll(promoted, 40);
+        Assert.Single(_log, entry => entry.Next is not null);
+        Poll(promoted, 500);
+        Assert.True(_state.RetriesGap(promoted.PolledAt(_now).View, _context.Options));
+        Assert.NotEmpty(Poll(promoted, 60));
+
+        Assert.Empty(Poll(promoted, 100));
+        Assert.False(_state.RetriesGap(promoted.PolledAt(_now).View, _context.Options));
+        Assert.Single(_log, entry => entry.Next is not null);
+    }
+
+    [Fact]
+    public void Gap_WhoseProgressIsUnknown_IsNotifiedInsteadOfRepeated()
+    {
+        _gap = null;
+
+        Assert.Equal([LeaveGap], Poll(PromoteWithFailingGap(), 100));
+        Assert.Single(_log, entry => entry.Next is not null);
+    }
+
+    [Theory]
+    [InlineData(1, 40, 1, 1000)]
+    [InlineData(1, 140, 1, 900)]
+    [InlineData(1, 1040, 1, 0)]
+    [InlineData(1, 5000, 1, 0)]
+    [InlineData(1, long.MinValue, 1, 1000)]
+    [InlineData(1, 1140, -5, 20)]
+    [InlineData(2, 5000, 1, 1000)]
+    public void Gap_ThatWasPlannedBefore_GetsOnlyItsMissingNumbers(long oid, long last, long increment, long missing)
+    {
+        var progress = new GapProgress([], new GapProgress().Ends.Add(("shop", 1), 1040));
+
+        Assert.Equal(missing, progress.CountMissing(("shop", oid), last, increment, whole: 1000));
+    }
+
+    SplitCluster PromoteWithFailingGap()
+    {
+        _context = Protect with { Options = new() { SequenceGap = 1000 } };
+        _endings[LeaveGap] = EffectStatus.Failed;
+        return Both.With(Silent("a", ProbeFailure.Refused));
+    }
+
     /// <summary>Returns the effects that begin, except for holding a fence. Each ends before the next poll.</summary>
     List<RepairAction> Poll(SplitCluster cluster, int seconds, bool isDelivered = true)
     {
@@ -157,8 +219,12 @@ public sealed class AutomationSequenceTests
                 [
                     .. _state.Pending.Select(one => new EffectResult(
                         one,
-                        _endings.GetValueOrDefault(one.Action, EffectStatus.Done)
-                    )),
+                        _endings.GetValueOrDefault(one.Action, EffectStatus.Done),
+                        one.Action is LeaveGap ? "Its outcome." : ""
+                    )
+                    {
+                        Gap = one.Action is LeaveGap ? _gap : null,
+                    }),
                 ],
                 IsAnnouncementDelivered = isDelivered,
             };

@@ -3,6 +3,7 @@ using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
+using Primacy.Repair.Sequences;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Automation;
@@ -80,17 +81,16 @@ internal sealed partial class EffectExecutor(
                 effect,
                 await mover.MoveBeyondAsync(keep, server, objection, stop)
             ),
-            (RepairAction.LeaveGap, _, { } mover) => ResultOf(
-                effect,
-                await mover.LeaveGapAsync(
-                    server,
-                    SequenceGaps.FindForkOfSwitchover(view, server.Instance),
-                    objection,
-                    stop
-                )
-            ),
+            (RepairAction.LeaveGap, _, { } mover) => await LeaveGapAsync(mover),
             _ => throw new System.Diagnostics.UnreachableException(),
         };
+
+        async Task<EffectResult> LeaveGapAsync(SequenceMover mover)
+        {
+            var fork = SequenceGaps.FindForkOfSwitchover(view, server.Instance);
+            var (result, progress) = await mover.LeaveGapAsync(server, fork, effect.Gap ?? new(), objection, stop);
+            return ResultOf(effect, result) with { Gap = progress };
+        }
     }
 
     bool Start(RepairPlan plan, ObjectionCheck objection)

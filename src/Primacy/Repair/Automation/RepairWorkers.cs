@@ -182,6 +182,8 @@ internal sealed partial class RepairWorkers(
             cluster.Repair is not RepairMode.Observe
             && (
                 snapshot.FindSplit() is not null
+                || _workers.GetValueOrDefault(cluster.Name)?.State.RetriesGap(snapshot.View, cluster.RepairOptions)
+                    is true
                 || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions, lookup.FindPodStates(cluster.Name))
             )
         );

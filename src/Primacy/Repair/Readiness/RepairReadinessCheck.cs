@@ -140,7 +140,8 @@ internal sealed class RepairReadinessCheck(
         var gaps = fence.FindGapsAsync(target, cancellation);
         var settings = CheckSettingsAsync(target, view.Members.Count, cancellation);
         var commands = runsCommands ? RunCommandsAsync() : Task.CompletedTask;
-        var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Observation, time, cancellation);
+        var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Catalog, time, cancellation);
+        var sequences = login is [] ? CheckGapAsync(target, cancellation) : Task.FromResult<RepairRequirement[]>([]);
         var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
         var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
         // Only there does a repair wait for the rows of its loser.
@@ -156,6 +157,7 @@ internal sealed class RepairReadinessCheck(
                 .. await gaps,
                 .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
                 .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !awaitsRows }),
+                .. await sequences,
                 .. await routing,
                 .. CheckManager(view, member, mode),
                 .. await settings,
@@ -196,6 +198,22 @@ internal sealed class RepairReadinessCheck(
         var managers = lookup.ManagersOf(view.Cluster).Listed | ManagerStatement.FindEvident(view);
         var isPod = lookup.FindPod(member) is not null;
         return [new RescueOutlook(SavesRows(view.Cluster), managers, isPod, hooks?.Rewind).Judge(others)];
+    }
+
+    async Task<RepairRequirement[]> CheckGapAsync(RepairTarget member, CancellationToken cancellation)
+    {
+        const string Name = "gap";
+        var isWanted =
+            lookup.OptionsOf(member.Cluster).SequenceGap > 0 && lookup.ModeOf(member.Cluster) is not RepairMode.Observe;
+        if (!isWanted || actions.Tools.Sequences is not { } mover)
+            return [];
+        using var deadline = new Deadline(timeouts.Catalog, time, cancellation);
+        return await mover.TryGapAsync(member, deadline.Token) switch
+        {
+            [] => [new(Name, true, "Primacy can leave a gap in the sequences after a failover.")],
+            _ when deadline.HasExpired => [Advice(Name, "The sequences could not be checked in time.")],
+            var omissions => [new(Name, false, string.Join(" ", omissions))],
+        };
     }
 
     RepairRequirement[] CheckSpace() =>

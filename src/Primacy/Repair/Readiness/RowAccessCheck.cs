@@ -1,5 +1,6 @@
 using System.Net;
 using Primacy.Postgres;
+using Primacy.Rows.Reading;
 
 namespace Primacy.Repair.Readiness;
 
@@ -50,10 +51,17 @@ internal static class RowAccessCheck
             foreach (var database in databases)
             {
                 current = database[0]!;
-                var own = settings with { Database = current };
-                await using var session = await PostgresConnection.OpenAsync(own, timeout, deadline.Token);
-                if ((await session.QueryAsync(TableSql)).Rows is [var table])
-                    return Missing($"{table[0]} in {current} cannot be read. Run on the primary{Remedy(table, role)}");
+                await using var session = await DatabaseSession.OpenAsync(
+                    settings,
+                    oid: 0,
+                    current,
+                    timeout,
+                    time,
+                    reserved: null,
+                    deadline.Token
+                );
+                if (await FindObstacleAsync(session, role) is { } obstacle)
+                    return Missing(obstacle);
             }
             var scope =
                 databases is [[.., var all], ..] && all != $"{databases.Count}"
@@ -66,6 +74,20 @@ internal static class RowAccessCheck
             var remedy = HbaLine.For(fault, settings, role) is { } line ? $" Add to its pg_hba.conf: {line}" : "";
             return Missing($"The database {current} cannot be read: {ConnectionErrors.Describe(fault)}.{remedy}");
         }
+    }
+
+    /// <summary>Reads the catalog of a database as an export does, so that it fails where that would.</summary>
+    static async Task<string?> FindObstacleAsync(DatabaseSession session, string role)
+    {
+        if (await session.ReadAsync(TableSql).Select(row => row.ToArray()).FirstOrDefaultAsync() is { } table)
+            return $"{table[0]} in {session.Name} cannot be read. Run on the primary{Remedy(table, role)}";
+        await session.ReadRelationsAsync();
+        await session.ReadSequencesAsync(isTrial: true);
+        return (await session.ListSequencesAsync()).FirstOrDefault(one => !one.IsReadable) is { } hidden
+            ? $"The sequence {hidden.Schema}.{hidden.Name} in {session.Name} cannot be read. Run on the primary, "
+                + $"in that database: GRANT USAGE ON SCHEMA {SqlText.QuoteIdentifier(hidden.Schema)} TO {role}; "
+                + $"GRANT SELECT ON ALL SEQUENCES IN SCHEMA {SqlText.QuoteIdentifier(hidden.Schema)} TO {role};"
+            : null;
     }
 
     static string Remedy(string?[] table, string role) =>

@@ -3,29 +3,55 @@ using Primacy.Postgres;
 namespace Primacy.Repair.Sequences;
 
 /// <summary>The gaps in one database. Clients write already, so the most urgent ones come first.</summary>
-internal sealed class DatabaseGap(string database, SequenceMove move, RepairOptions options)
+/// <param name="earlier">The work of earlier attempts, which is not repeated.</param>
+internal sealed class DatabaseGap(string database, SequenceMove move, RepairOptions options, GapProgress earlier)
 {
     const int BusiestMax = 25;
+
+    /// <summary>The draws that share a round trip. A veto cannot stop those that were sent.</summary>
+    const int DrawsPerTrip = 20;
 
     /// <summary>The draws of each round; null until the sequences are read.</summary>
     ILookup<GapRound, Draw>? _draws;
 
     public string Database => database;
 
+    /// <summary>The entries of <see cref="GapProgress.Ends"/> that this attempt has planned.</summary>
+    public Dictionary<(string Database, long Sequence), long> Ends { get; } = [];
+
+    /// <summary>Plans the gaps, and omits those that could not be left. It changes nothing.</summary>
+    public async Task TryAsync(PostgresConnection session)
+    {
+        foreach (var draw in Plan(await SequenceCatalog.ReadAsync(session, isTrial: true)))
+            move.MayDraw(database, draw.Sequence);
+    }
+
     public bool HasWorkIn(GapRound round) => _draws?.Contains(round) ?? round is GapRound.Busiest;
 
     public async Task RunAsync(PostgresConnection session, GapRound round)
     {
         _draws ??= Plan(await SequenceCatalog.ReadAsync(session)).ToLookup(one => one.Round);
-        foreach (var (_, sequence, planned, isLast) in _draws[round])
+        var isSlow = _draws[round].Any(one => one.Sequence.Method is JumpMethod.Nextval);
+        foreach (var draws in _draws[round].Chunk(isSlow ? 1 : DrawsPerTrip))
         {
-            var count = planned;
             // The position of an unused sequence shows only in its first number.
-            if (sequence.Last is null && await move.DrawAsync(session, database, sequence, 1, false) is { } first)
-                count = CountOf(sequence with { Last = first });
-            await move.DrawAsync(session, database, sequence, count, isLast);
+            var firsts = await DrawAsync(
+                session,
+                draws.Select(one => one with { Count = one.Sequence.Last is null ? 1 : 0, IsLast = false })
+            );
+            await DrawAsync(
+                session,
+                draws.Zip(
+                    firsts,
+                    (one, first) =>
+                        first is null ? one : one with { Count = CountOf(one.Sequence with { Last = first }) }
+                )
+            );
         }
     }
+
+    Task<long?[]> DrawAsync(PostgresConnection session, IEnumerable<Draw> draws) =>
+        Task.WhenAll(draws.Select(one => move.DrawAsync(session, database, one.Sequence, one.Count, one.IsLast)));
 
     /// <param name="sequences">The most used first.</param>
     IEnumerable<Draw> Plan(IEnumerable<SequenceState> sequences)
@@ -52,10 +78,17 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
     long CountOf(SequenceState sequence)
     {
         var increments = Math.Max(1, Math.Abs(SequenceGaps.SizeOf(options, sequence.Used) / sequence.Increment));
-        var count = Math.Min(increments, sequence.CountBetween(sequence.Last ?? sequence.Start, sequence.End) / 100);
-        if (count <= 0)
+        var last = sequence.Last ?? sequence.Start;
+        var whole = Math.Min(increments, sequence.CountBetween(last, sequence.End) / 100);
+        if (whole <= 0)
+        {
             move.Skip(database, sequence, SequenceMove.IsNearlyUsedUp);
-        return count;
+            return 0;
+        }
+        var key = (database, sequence.Oid);
+        if (!earlier.Ends.ContainsKey(key))
+            Ends[key] = last + whole * sequence.Increment;
+        return earlier.CountMissing(key, last, sequence.Increment, whole);
     }
 
     sealed record Draw(GapRound Round, SequenceState Sequence, long Count, bool IsLast);

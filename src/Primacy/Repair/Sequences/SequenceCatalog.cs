@@ -8,73 +8,88 @@ internal static class SequenceCatalog
 {
     /// <summary>
     /// A sequence fills the column that owns it, those whose default calls it, and those with a foreign key to them.
-    /// A client may draw the primary key of the table that a sequence is named after. Checks could run a user's code,
-    /// so they are not evaluated: only their comparisons with numbers are read.
+    /// A client may draw the primary key of the table that a sequence is named after, unless that key has a default.
+    /// Checks could run a user's code, so they are not evaluated: only their comparisons with numbers are read.
     /// Each column of a partition key, also in an expression, has an internal dependency on its table.
+    /// The facts are grouped instead of joined: the planner cannot estimate them, and its nested loops, like a NOT IN
+    /// beyond work_mem, would take quadratic time.
     /// </summary>
     const string Sql = $$"""
-        WITH RECURSIVE filled (seqrelid, attrelid, attnum) AS (
+        WITH RECURSIVE defaults AS (
+            SELECT seqrelid, adrelid, adnum, adbin FROM pg_sequence
+              JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = seqrelid
+              JOIN pg_attrdef ON classid = 'pg_attrdef'::regclass AND oid = objid
+        ), filled (seqrelid, attrelid, attnum) AS (
             SELECT objid, refobjid, refobjsubid FROM pg_depend JOIN pg_sequence ON seqrelid = objid
              WHERE classid = 'pg_class'::regclass AND refclassid = classid
-            UNION SELECT refobjid, adrelid, adnum FROM pg_depend JOIN pg_attrdef ON oid = objid
-             WHERE classid = 'pg_attrdef'::regclass AND refobjid <> adrelid
-            UNION SELECT s.oid, indrelid, indkey[0] FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
+            UNION SELECT seqrelid, adrelid, adnum FROM defaults
+            UNION SELECT s.oid, attrelid, attnum FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
               JOIN pg_index ON indrelid = t.oid AND indisprimary AND indnkeyatts = 1
+              JOIN pg_attribute ON attrelid = t.oid AND attnum = indkey[0] AND NOT atthasdef AND attidentity = ''
              WHERE s.relkind = 'S' AND t.relname = substring(s.relname, '^(.*?)(?:_id)?_seq$')
-               AND s.oid NOT IN (SELECT objid FROM pg_depend WHERE refobjsubid > 0)
+               AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = s.tableoid AND objid = s.oid AND refobjsubid > 0)
             UNION SELECT seqrelid, conrelid, conkey[array_position(confkey, attnum::int2)]
               FROM filled JOIN pg_constraint ON confrelid = attrelid AND attnum = ANY (confkey)
         ), partition_keys AS (
             SELECT pg_partition_root(partrelid)::oid, attname FROM pg_partitioned_table
               JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = partrelid AND deptype = 'i'
               JOIN pg_attribute ON attrelid = objid AND attnum = objsubid WHERE partstrat <> 'h'
-        ), checks AS (
-            SELECT attrelid, attnum, m[1] IS DISTINCT FROM quote_ident(attname) AS is_complex,
-                   CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END AS high,
-                   CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END AS low
+        ), facts (seqrelid, high, low, is_partition_key, is_unknown, is_seen) AS (
+            SELECT seqrelid, NULL::numeric, NULL::numeric, false, false, NULL::bool FROM pg_sequence
+            UNION ALL
+            SELECT seqrelid, largest, -largest, (attrelid, attname) IN (TABLE partition_keys),
+                   atttypid <> ALL ('{int2,int4,int8}'::regtype[]), true
+              FROM filled JOIN pg_attribute USING (attrelid, attnum),
+                   LATERAL (SELECT CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS l (largest)
+            UNION ALL
+            SELECT seqrelid, CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END,
+                   CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END,
+                   false, m[1] IS DISTINCT FROM quote_ident(attname), NULL
               FROM filled JOIN pg_attribute USING (attrelid, attnum)
               JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
                    unnest(string_to_array(translate(pg_get_expr(conbin, conrelid), '()''', ''), ' AND ')) AS term,
                    regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
+            UNION ALL
+            SELECT seqrelid, NULL, NULL, false, false,
+                   pg_get_expr(adbin, 0) ~ '^[(]?nextval[(]''([^'']|'''')*''::regclass[)]([)]::[a-z]+)?$'
+              FROM defaults
         ), limits AS (
-            SELECT seqrelid, min(CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS largest,
-                   min(high) AS high, max(low) AS low,
-                   bool_or((attrelid, attname) IN (TABLE partition_keys)) AS is_partition_key,
-                   bool_or(atttypid <> ALL ('{int2,int4,int8}'::regtype[]) OR is_complex) AS is_unknown
-              FROM filled JOIN pg_attribute USING (attrelid, attnum) LEFT JOIN checks USING (attrelid, attnum)
-             GROUP BY 1
+            SELECT seqrelid, min(high) AS high, max(low) AS low, bool_or(is_partition_key) AS is_partition_key,
+                   bool_or(is_unknown) AS is_unknown, bool_and(is_seen) AS is_seen
+              FROM facts GROUP BY 1
         )
-        SELECT seqrelid, seqrelid::regclass, seqincrement,
-               CASE WHEN seqincrement > 0 THEN least(seqmax, largest, high) ELSE greatest(seqmin, -largest, low) END,
-               has_sequence_privilege(seqrelid, 'SELECT, USAGE'), has_sequence_privilege(seqrelid, 'USAGE, UPDATE'),
-               seqcycle, is_partition_key, is_unknown, seqstart, (SELECT {{SequenceJump.MethodSql}})
-          FROM pg_sequence JOIN pg_class ON oid = seqrelid LEFT JOIN limits USING (seqrelid)
-         WHERE relpersistence = 'p' AND oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e')
+        SELECT seqrelid::int8, seqrelid::regclass::text, seqincrement,
+               CASE WHEN seqincrement > 0 THEN least(seqmax, high) ELSE greatest(seqmin, low) END::text,
+               has_sequence_privilege(seqrelid, 'SELECT, USAGE'), is_usable, seqcycle, is_partition_key IS TRUE,
+               is_unknown, seqstart, (SELECT {{SequenceJump.MethodSql}}), is_seen IS NOT TRUE,
+               CASE WHEN NOT is_usable THEN ({{RevokedSql}}) END IS TRUE
+          FROM limits JOIN pg_sequence USING (seqrelid) JOIN pg_class AS c ON oid = seqrelid,
+               LATERAL (SELECT has_sequence_privilege(seqrelid, 'USAGE, UPDATE')) AS u (is_usable)
+         WHERE relpersistence = 'p'
+           AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
          ORDER BY 1
+        """;
+
+    /// <summary>A sequence with all default grants of its owner, except that to this role, has lost that one.</summary>
+    const string RevokedSql = """
+        SELECT bool_or(rolname = current_user)
+               AND bool_and(rolname = current_user OR grantee IN (SELECT own.grantee FROM aclexplode(relacl) AS own))
+          FROM pg_default_acl, aclexplode(defaclacl) JOIN pg_roles AS r ON r.oid = grantee
+         WHERE (defaclrole, defaclnamespace, defaclobjtype) = (relowner, 0, 'S')
         """;
 
     /// <summary>Reading a sequence locks it until the transaction ends, and a server has room for few locks.</summary>
     const int SequencesPerTransaction = 200;
 
     /// <summary>Returns the sequences of applications, the most used first.</summary>
-    public static async Task<IReadOnlyList<SequenceState>> ReadAsync(PostgresConnection session)
+    /// <param name="isTrial">True to read the values of one batch only: each costs the server a page.</param>
+    public static async Task<IReadOnlyList<SequenceState>> ReadAsync(PostgresConnection session, bool isTrial = false)
     {
-        SequenceState[] sequences =
-        [
-            .. from row in (await session.QueryAsync($"SET LOCAL jit = off; {Sql}")).Rows
-            select new SequenceState(Parse(row[0]), row[1] ?? "", Parse(row[2]), Parse(row[3]))
-            {
-                IsReadable = row[4] is "t",
-                IsUsable = row[5] is "t",
-                Cycles = row[6] is "t",
-                IsPartitionKey = row[7] is "t",
-                HasUnknownRange = row[8] is "t",
-                Start = Parse(row[9]),
-                Method = Enum.Parse<JumpMethod>(row[10] ?? ""),
-            },
-        ];
+        await session.QueryAsync("SET jit = off; SET max_parallel_workers_per_gather = 0");
+        var sequences = await new RowReader(session).ReadAllAsync(Sql).Select(ReadSequence).ToListAsync();
         Dictionary<long, long?> values = [];
-        foreach (var some in sequences.Where(one => one.IsReadable).Chunk(SequencesPerTransaction))
+        var batches = sequences.Where(one => one.IsReadable).Chunk(SequencesPerTransaction);
+        foreach (var some in isTrial ? batches.Take(1) : batches)
         {
             var oids = string.Join(", ", some.Select(one => one.Oid));
             var result = await session.QueryAsync(
@@ -94,20 +109,29 @@ internal static class SequenceCatalog
     /// <summary>
     /// Takes numbers from a sequence, and returns the last one. Unlike setval, nextval cannot move a sequence back
     /// while clients use it. The rollback keeps the effect, waits for no standby, and is not a client's commit.
+    /// One thread may start several draws before the first has ended.
     /// </summary>
     public static async Task<long> DrawAsync(PostgresConnection session, SequenceState sequence, long count)
     {
-        try
-        {
-            var row = await session.QueryRowAsync($"BEGIN; {SequenceJump.SqlFor(sequence, count)}; ROLLBACK");
-            return Parse(row[0]);
-        }
-        catch (ServerErrorException)
-        {
-            await session.QueryAsync("ROLLBACK");
-            throw;
-        }
+        // An error would skip a rollback in the same query.
+        var draw = session.QueryRowAsync($"BEGIN; {SequenceJump.SqlFor(sequence, count)}");
+        await QueryQueue.WhenAllAsync(draw, session.QueryAsync("ROLLBACK"));
+        return Parse((await draw)[0]);
     }
+
+    static SequenceState ReadSequence(ResultRow row) =>
+        new(row.GetInt64(0), row.GetString(1), row.GetInt64(2), Parse(row.GetString(3)))
+        {
+            IsReadable = row.GetBoolean(4),
+            IsUsable = row.GetBoolean(5),
+            Cycles = row.GetBoolean(6),
+            IsPartitionKey = row.GetBoolean(7),
+            HasUnknownRange = row.GetBoolean(8),
+            Start = row.GetInt64(9),
+            Method = Enum.Parse<JumpMethod>(row.GetString(10)),
+            HasUnknownUse = row.GetBoolean(11),
+            IsRevoked = row.GetBoolean(12),
+        };
 
     static long Parse(string? number) => long.Parse(number ?? "", CultureInfo.InvariantCulture);
 }
@@ -130,6 +154,12 @@ internal sealed record SequenceState(long Oid, string Name, long Increment, long
     public bool IsReadable { get; init; }
 
     public bool IsUsable { get; init; }
+
+    /// <summary>True if an operator has revoked its use, which is the way to keep Primacy from moving it.</summary>
+    public bool IsRevoked { get; init; }
+
+    /// <summary>True if it fills no known column, or if a default computes another value from its numbers.</summary>
+    public bool HasUnknownUse { get; init; }
 
     public bool Cycles { get; init; }
 

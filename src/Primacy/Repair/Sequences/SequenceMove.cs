@@ -17,12 +17,23 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
     readonly HashSet<string> _moved = [];
     readonly List<(string Name, string Reason)> _omitted = [];
 
+    /// <summary>The databases in which something was omitted.</summary>
+    readonly HashSet<string?> _unfinished = [];
+
     /// <summary>Sequences that are not suited for a gap. Leaving them out is not a failure.</summary>
     readonly List<(string Name, string Reason)> _skipped = [];
 
     string LacksRight => $"Primacy's role lacks a privilege ({PlatformAdvice.Grant(inPods)})";
 
+    /// <summary>True if nothing is drawn, so that the server need not be a primary.</summary>
+    public bool IsTrial { get; init; }
+
     public bool HasMoved => _moved.Count > 0;
+
+    /// <summary>The omitted sequences, as a list of names for each reason.</summary>
+    public IEnumerable<(string Names, string Reason)> Omissions => Group(_omitted);
+
+    public bool HasFinished(string database) => !_unfinished.Contains(database);
 
     /// <summary>The reason why a crash may still undo the move; null if it cannot.</summary>
     public string? FlushFailure { get; set; }
@@ -33,16 +44,31 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         foreach (var (sequence, other) in own.Join(ofLoser, one => one.Name, one => one.Name, ValueTuple.Create))
         {
             if (!other.IsReadable)
-                Omit(NameOf(database, sequence), LacksRight);
+                Omit(database, sequence, LacksRight);
             else if (other.Last is { } target)
                 await PassAsync(session, database, sequence, target);
         }
     }
 
-    public void Omit(string name, string reason)
+    public void Omit(string? database, string name, string reason)
     {
         lock (_gate)
+        {
             _omitted.Add((name, reason.TrimEnd('.')));
+            _unfinished.Add(database);
+        }
+    }
+
+    void Omit(string database, SequenceState sequence, string reason) =>
+        Omit(database, NameOf(database, sequence), reason);
+
+    /// <summary>Checks whether a sequence may be moved now, and omits it otherwise.</summary>
+    public bool MayDraw(string database, SequenceState sequence)
+    {
+        if ((sequence.IsUsable ? objection() : LacksRight) is not { } reason)
+            return true;
+        Omit(database, sequence, reason);
+        return false;
     }
 
     public void Skip(string database, SequenceState sequence, string reason)
@@ -61,13 +87,14 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
             sentences.Add($"Moved {count} {(count == 1 ? "sequence" : "sequences")} of {primary} {distance}.");
         if (FlushFailure is { } failure)
             sentences.Add($"A crash may undo that, because the flush is not confirmed: {failure.TrimEnd('.')}.");
-        foreach (var names in unmoved.GroupBy(one => one.Reason, one => one.Name))
-        {
-            var more = names.Count() > NamesMax ? $" and {names.Count() - NamesMax} more" : "";
-            sentences.Add($"Did not move {string.Join(", ", names.Take(NamesMax))}{more} on {primary}: {names.Key}.");
-        }
+        sentences.AddRange(Group(unmoved).Select(one => $"Did not move {one.Names} on {primary}: {one.Reason}."));
         return sentences is [] ? null : new(_omitted is [] && FlushFailure is null, string.Join(" ", sentences));
     }
+
+    static IEnumerable<(string Names, string Reason)> Group(IEnumerable<(string Name, string Reason)> sequences) =>
+        from names in sequences.Distinct().GroupBy(one => one.Reason, one => one.Name)
+        let more = names.Count() > NamesMax ? $" and {names.Count() - NamesMax} more" : ""
+        select (string.Join(", ", names.Take(NamesMax)) + more, names.Key);
 
     async Task PassAsync(PostgresConnection session, string database, SequenceState sequence, long target)
     {
@@ -75,16 +102,16 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
             return;
         if (sequence.IsPartitionKey)
         {
-            Omit(NameOf(database, sequence), MayLackPartition);
+            Omit(database, sequence, MayLackPartition);
             return;
         }
         if ((sequence.Last ?? await DrawAsync(session, database, sequence, 1)) is not { } last)
             return;
         var count = sequence.CountBetween(last, target);
         if (count > sequence.CountBetween(last, sequence.End) / 2)
-            Omit(NameOf(database, sequence), "that would take more than half of the remaining numbers");
+            Omit(database, sequence, "that would take more than half of the remaining numbers");
         else if (count > CountMax)
-            Omit(NameOf(database, sequence), $"the other side is more than {CountMax} numbers ahead");
+            Omit(database, sequence, $"the other side is more than {CountMax} numbers ahead");
         else
             await DrawAsync(session, database, sequence, count);
     }
@@ -99,27 +126,21 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         bool isLast = true
     )
     {
-        if (count <= 0)
+        if (count <= 0 || !MayDraw(database, sequence))
             return null;
-        var name = NameOf(database, sequence);
-        if ((sequence.IsUsable ? objection() : LacksRight) is { } reason)
-        {
-            Omit(name, reason);
-            return null;
-        }
         try
         {
             var last = await SequenceCatalog.DrawAsync(session, sequence, count);
             lock (_gate)
             {
                 if (isLast)
-                    _moved.Add(name);
+                    _moved.Add(NameOf(database, sequence));
             }
             return last;
         }
         catch (ServerErrorException refused)
         {
-            Omit(name, refused.MessageText);
+            Omit(database, sequence, refused.MessageText);
             return null;
         }
     }
@@ -130,6 +151,8 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
             { Cycles: true } => "the numbers cycle",
             { IsPartitionKey: true } => MayLackPartition,
             { HasUnknownRange: true } => "a check or the type of a column may reject later numbers",
+            { HasUnknownUse: true } => "Primacy cannot see how the numbers are used",
+            { IsRevoked: true } => "USAGE was revoked from Primacy's role",
             { Last: { } last } when sequence.CountBetween(last, sequence.End) < 100 => IsNearlyUsedUp,
             _ => null,
         };

@@ -39,7 +39,8 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         var move = new SequenceMove(keep.Instance, objection, inPods: lookup.FindPod(keep) is not null);
         foreach (var name in await ListDatabasesAsync(keep, move, deadline.Token))
             await TryAsync(keep, move, (name, $"all sequences of {name}"), one => PassAsync(one, name), deadline.Token);
-        await FlushAsync(keep, move, deadline.Token);
+        if (move.HasMoved)
+            await FlushAsync(keep, move, deadline.Token);
         return move.ToResult($"beyond the numbers that {loser.Instance} gave out");
 
         async Task PassAsync(PostgresConnection session, string database)
@@ -49,25 +50,30 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         }
     }
 
-    /// <summary>Skips the numbers that a former primary may have given out. Each call leaves another gap.</summary>
+    /// <summary>Skips the numbers that a former primary may have given out.</summary>
     /// <param name="fork">The result of <see cref="SequenceGaps.FindForkOfSwitchover"/>.</param>
-    public async Task<StepResult?> LeaveGapAsync(
+    /// <param name="earlier">The progress of the last attempt after the same promotion.</param>
+    public async Task<(StepResult? Result, GapProgress Progress)> LeaveGapAsync(
         RepairTarget primary,
         Lsn? fork,
+        GapProgress earlier,
         ObjectionCheck objection,
         CancellationToken cancellation
     )
     {
         var options = lookup.OptionsOf(primary.Cluster);
         if (options.SequenceGap == 0)
-            return null;
-        using var deadline = new Deadline(TotalTimeout, time, cancellation);
+            return (null, earlier);
+        using var deadline = new Deadline(SequenceGaps.RetryTime, time, cancellation);
         var move = new SequenceMove(primary.Instance, objection, inPods: lookup.FindPod(primary) is not null);
         var isSwitchover = IsSwitchoverAsync(primary, fork, deadline.Token);
-        var databases = await ListDatabasesAsync(primary, move, deadline.Token);
+        var databases = (await ListDatabasesAsync(primary, move, deadline.Token)).Except(earlier.Finished).ToList();
         if (await isSwitchover)
-            return new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown.");
-        DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options))];
+            return (
+                new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown."),
+                earlier
+            );
+        DatabaseGap[] gaps = [.. databases.Select(database => new DatabaseGap(database, move, options, earlier))];
         foreach (var round in Enum.GetValues<GapRound>())
             await Parallel.ForEachAsync(
                 gaps.Where(gap => gap.HasWorkIn(round)).ToArray(),
@@ -81,8 +87,32 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
                         deadline.Token
                     )
             );
-        await FlushAsync(primary, move, deadline.Token);
-        return move.ToResult($"ahead by up to {options.SequenceGap} numbers");
+        var progress = new GapProgress(
+            [.. earlier.Finished, .. databases.Where(move.HasFinished)],
+            earlier.Ends.AddRange(gaps.SelectMany(gap => gap.Ends))
+        );
+        // An earlier attempt may have failed to flush its moves.
+        if (!progress.Ends.IsEmpty)
+            await FlushAsync(primary, move, deadline.Token);
+        return (move.ToResult($"ahead by up to {options.SequenceGap} numbers"), progress);
+    }
+
+    /// <summary>
+    /// Runs the steps of a gap up to its draws, also on a standby. Returns what a gap would omit there, as sentences.
+    /// </summary>
+    public async Task<List<string>> TryGapAsync(RepairTarget member, CancellationToken cancellation)
+    {
+        var options = lookup.OptionsOf(member.Cluster);
+        var move = new SequenceMove(member.Instance, () => null, inPods: lookup.FindPod(member) is not null)
+        {
+            IsTrial = true,
+        };
+        foreach (var name in await ListDatabasesAsync(member, move, cancellation))
+        {
+            var gap = new DatabaseGap(name, move, options, new());
+            await TryAsync(member, move, (name, $"all sequences of {name}"), gap.TryAsync, cancellation);
+        }
+        return [.. move.Omissions.Select(one => $"A gap would omit {one.Names}: {one.Reason}.")];
     }
 
     /// <summary>
@@ -91,8 +121,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
     /// </summary>
     async Task FlushAsync(RepairTarget primary, SequenceMove move, CancellationToken cancellation)
     {
-        if (move.HasMoved)
-            move.FlushFailure = await RunAsync(primary, database: null, WaitAsync, cancellation);
+        move.FlushFailure = await RunAsync(primary, move, database: null, WaitAsync, cancellation);
 
         async Task WaitAsync(PostgresConnection session)
         {
@@ -133,13 +162,14 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         CancellationToken cancellation
     )
     {
-        if (await RunAsync(primary, part.Database, use, cancellation) is { } failure)
-            move.Omit(part.Name, failure);
+        if (await RunAsync(primary, move, part.Database, use, cancellation) is { } failure)
+            move.Omit(part.Database, part.Name, failure);
     }
 
     /// <summary>Uses a new session on that very postmaster. Returns why that failed, or null.</summary>
     async Task<string?> RunAsync(
         RepairTarget primary,
+        SequenceMove move,
         string? database,
         Func<PostgresConnection, Task> use,
         CancellationToken cancellation
@@ -148,7 +178,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         try
         {
             await using var session = await OpenAsync(primary, database, cancellation);
-            if (await ServerIdentityCheck.FindDifferenceAsync(session, primary) is { } difference)
+            if (!move.IsTrial && await ServerIdentityCheck.FindDifferenceAsync(session, primary) is { } difference)
                 return difference;
             await use(session);
             return null;

@@ -19,7 +19,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
 {
     const string Schema = """
         CREATE TABLE named (id int8 GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME "Odd; name"));
-        CREATE SEQUENCE down INCREMENT -5;
+        CREATE SEQUENCE down INCREMENT -5; CREATE TABLE downs (id int8 DEFAULT nextval('down'));
         CREATE SEQUENCE ring MAXVALUE 100000000 CYCLE;
         CREATE SEQUENCE narrow; CREATE TABLE narrows (id int2 DEFAULT nextval('narrow'));
         CREATE TABLE parent (id bigserial PRIMARY KEY); CREATE TABLE child (parent int2 REFERENCES parent);
@@ -32,7 +32,10 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         CREATE TABLE either (id serial CHECK (id > 0 AND (id < 500 OR id > 5000000)));
         CREATE SEQUENCE pooled_seq INCREMENT 50; CREATE TABLE pooled (id int2 PRIMARY KEY);
         CREATE SEQUENCE code; CREATE TABLE codes (id text DEFAULT lpad(nextval('code')::text, 4, '0'));
-        CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 50
+        CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 50;
+        CREATE TABLE restarts (id int8 DEFAULT nextval('restarted')::int);
+        CREATE SEQUENCE invoice_seq; CREATE TABLE invoice (id int8 PRIMARY KEY DEFAULT 1);
+        CREATE SEQUENCE yearly; CREATE TABLE tickets (id int8 DEFAULT 20270000 + nextval('yearly'))
         """;
 
     const string Definitions = "SELECT string_agg(s::text, ' ' ORDER BY seqrelid) FROM pg_sequence AS s";
@@ -57,6 +60,8 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         ("pooled_seq", 5001, 351),
         ("code", 101, 1),
         ("restarted", 150, 100_051),
+        ("invoice_seq", 101, 1),
+        ("yearly", 101, 1),
     ];
 
     readonly ReservedSessions _reserved = new();
@@ -114,7 +119,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         const string Omitted =
             "Did not move shop.public.ranged_id_seq, shop.public.nested_id_seq on node-2: "
             + "a partition for later numbers may be missing.";
-        Assert.Equal($"Moved 12 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
+        Assert.Equal($"Moved 14 sequences of node-2 beyond the numbers that node-1 gave out. {Omitted}", first);
         Assert.Equal(Omitted, second);
         foreach (var (name, next, _) in Expected)
             Assert.Equal((name, next), (name, await NextAsync(name)));
@@ -145,12 +150,20 @@ public sealed class SequenceMoverTests : IAsyncLifetime
             var superuser = SettingsOf(2) with { User = LabCluster.SuperuserRole };
             var ofInit = await SequenceGrants.ListAsync(superuser, _cluster, Cancellation);
             Assert.Equal(
-                ["public.ring", "public.ranged_id_seq", "public.nested_id_seq", "public.either_id_seq", "public.code"],
+                [
+                    "public.ring",
+                    "public.ranged_id_seq",
+                    "public.nested_id_seq",
+                    "public.either_id_seq",
+                    "public.code",
+                    "public.invoice_seq",
+                    "public.yearly",
+                ],
                 ofInit
                     .Where(one => one.Sql.Contains("gets no gap", StringComparison.Ordinal))
                     .Select(one => one.Sql.Split(' ')[3])
             );
-            var result = await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation);
+            var result = await LeaveGapAsync();
             Assert.True(result is { IsDone: true });
             Assert.Matches(
                 "Did not move shop.public.either_id_seq, shop.public.code on node-2: a check",
@@ -175,7 +188,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         await RunAsync(2, "SELECT setval('positive_id_seq', 500001), setval('hashed_id_seq', 90000000)");
         var before = await RunAsync(2, "SELECT pg_current_wal_insert_lsn()::text");
 
-        await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation);
+        await LeaveGapAsync();
 
         Assert.Equal(true, await RunAsync(2, $"SELECT pg_current_wal_insert_lsn() - '{before}' < 200000"));
         Assert.Equal(10_002, await NextAsync("orders_id_seq"));
@@ -193,7 +206,7 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         // Neither the promotion's checkpoint nor the WAL writer may flush the gap by chance.
         await _servers.RunAsync(2, "CHECKPOINT", "ALTER SYSTEM SET wal_writer_delay = '2s'", "SELECT pg_reload_conf()");
 
-        var result = await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation);
+        var result = await LeaveGapAsync();
         await Lab.KillAsync(2, Cancellation);
         await Lab.StartAsync(2, Cancellation);
 
@@ -203,20 +216,22 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Gap_CutShort_HasReachedTheUsedSequencesOfEveryDatabase()
+    public async Task Gap_CutShort_HasReachedTheUsedSequencesOfEveryDatabase_AndIsCompletedOnce()
     {
         await RunAsync(
             2,
-            "CREATE SEQUENCE busy; SELECT setval('busy', 5); CREATE SEQUENCE idle",
+            "CREATE SEQUENCE busy; SELECT setval('busy', 5); CREATE SEQUENCE idle; "
+                + "CREATE TABLE keys (a int8 DEFAULT nextval('busy'), b int8 DEFAULT nextval('idle'))",
             LabCluster.SuperuserRole,
             "postgres"
         );
         await _servers.RunAsync(2, $"GRANT USAGE ON busy, idle TO {LabCluster.MonitorRole}");
         var draws = 0;
 
-        var result = await Mover.LeaveGapAsync(
+        var (result, progress) = await Mover.LeaveGapAsync(
             _keep,
             null,
+            new(),
             () => Interlocked.Increment(ref draws) > 2 ? "Vetoed." : null,
             Cancellation
         );
@@ -224,6 +239,26 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         Assert.StartsWith("Moved 2 sequences", result?.Outcome, StringComparison.Ordinal);
         Assert.Equal(100_002, await NextAsync("orders_id_seq"));
         Assert.Equal("100006", await _servers.QueryAsync(2, "SELECT nextval('busy')::text"));
+
+        var (second, _) = await Mover.LeaveGapAsync(_keep, null, progress, () => null, Cancellation);
+        Assert.True(second is { IsDone: true });
+        Assert.Equal(100_003, await NextAsync("orders_id_seq"));
+        Assert.Equal("100007", await _servers.QueryAsync(2, "SELECT nextval('busy')::text"));
+        Assert.Equal("100002", await _servers.QueryAsync(2, "SELECT nextval('idle')::text"));
+        Assert.Equal(100_002, await NextAsync("positive_id_seq"));
+    }
+
+    [Fact]
+    public async Task Trial_NamesWhatLacksAGrant_ButNotWhatWasRevoked_AndDrawsNothing()
+    {
+        await RunAsync(2, "REVOKE USAGE ON positive_id_seq FROM primacy");
+        Assert.Empty(await Mover.TryGapAsync(_keep, Cancellation));
+        await RunAsync(2, "CREATE TABLE later (id serial)", LabCluster.SuperuserRole);
+
+        var omission = Assert.Single(await Mover.TryGapAsync(_keep, Cancellation));
+
+        Assert.StartsWith("A gap would omit shop.public.later_id_seq: Primacy", omission, StringComparison.Ordinal);
+        Assert.Equal(2, await NextAsync("orders_id_seq"));
     }
 
     [Theory]
@@ -267,12 +302,13 @@ public sealed class SequenceMoverTests : IAsyncLifetime
         await RunAsync(2, "REVOKE USAGE ON code FROM primacy");
 
         var vetoed = await Mover.MoveBeyondAsync(_keep, _loser, () => "Vetoed.", Cancellation);
-        var other = await Mover.LeaveGapAsync(
+        var (other, _) = await Mover.LeaveGapAsync(
             _keep with
             {
                 Timeline = _loser.Timeline,
             },
             null,
+            new(),
             () => null,
             Cancellation
         );
@@ -291,10 +327,13 @@ public sealed class SequenceMoverTests : IAsyncLifetime
 
         _cluster = _cluster with { RepairOptions = new() { MovesSequences = false } };
         Assert.Null(await MoveAsync());
-        Assert.Null(await Mover.LeaveGapAsync(_keep, null, () => null, Cancellation));
+        Assert.Null(await LeaveGapAsync());
     }
 
     async Task<string?> MoveAsync() => (await Mover.MoveBeyondAsync(_keep, _loser, () => null, Cancellation))?.Outcome;
+
+    async Task<StepResult?> LeaveGapAsync() =>
+        (await Mover.LeaveGapAsync(_keep, null, new(), () => null, Cancellation)).Result;
 
     async Task<long> NextAsync(string sequence) =>
         Assert.IsType<long>(await RunAsync(2, $"SELECT nextval('{sequence}')"));

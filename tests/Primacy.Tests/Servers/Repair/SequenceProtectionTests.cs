@@ -20,7 +20,11 @@ public sealed class SequenceProtectionTests
         await servers.InitializeAsync();
         var lab = servers.Lab;
         await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
-        await lab.ExecuteAsync(1, "CREATE SEQUENCE orders; SELECT setval('orders', 100)", Cancellation);
+        await lab.ExecuteAsync(
+            1,
+            "CREATE TABLE keys (id int8); CREATE SEQUENCE orders OWNED BY keys.id; SELECT setval('orders', 100)",
+            Cancellation
+        );
         await lab.ExecuteAsync(1, $"GRANT USAGE ON orders TO {LabCluster.RepairRole}", Cancellation);
         await servers.CaughtUpAsync(2);
         await using var service = await StartAsync(lab, "auto");
