@@ -264,6 +264,13 @@ SELECT pg_create_logical_replication_slot('news', 'pgoutput')::text
 -- lost consumer
 INSERT INTO published VALUES ('lost')
 
+-- A sequence that only a rollback has used.
+-- fork
+CREATE TABLE attempt (id serial, n int);
+-- lost applied
+DO $$ BEGIN INSERT INTO attempt VALUES (0, 0); INSERT INTO attempt (n) VALUES (1); RAISE 'refused';
+EXCEPTION WHEN raise_exception THEN INSERT INTO log VALUES ('refused'); END $$
+
 -- decisions
 add account.balance
 omit outside
@@ -271,10 +278,3 @@ verbatim crate.content
 reference link.url ticket.id after /tickets/
 reference link.ticket_ref ticket.id
 reference draft_log.draft draft.id
-
--- A sequence that only a rollback has used.
--- fork
-CREATE TABLE attempt (id serial, n int);
--- lost applied
-DO $$ BEGIN INSERT INTO attempt VALUES (0, 0); INSERT INTO attempt (n) VALUES (1); RAISE 'refused';
-EXCEPTION WHEN raise_exception THEN INSERT INTO log VALUES ('refused'); END $$
