@@ -68,7 +68,10 @@ internal sealed class SetupScript(SurveyedServer primary)
             return;
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
         if (cluster.RepairLogin is { } repair)
-            await AddRoleAsync(repair.ApplyTo(own), name => name == own.Database);
+            await AddRoleAsync(
+                repair.ApplyTo(own),
+                name => name == own.Database || cluster.RepairOptions.SequenceGap > 0
+            );
         _ofSequences = await SequenceGrants.ListAsync(primary.Login, cluster, cancellation);
         foreach (var statement in RolePrivileges.ForRepairs(role, Major))
             Add(statement);
