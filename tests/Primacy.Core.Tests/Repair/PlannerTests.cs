@@ -278,10 +278,11 @@ public sealed class PlannerTests
     {
         var gone = new ActionAvailability.Impossible("The WAL is gone.", "Rejoin it by hand.") { IsWalRemoved = true };
         var stop = new AvailableFence("command", FenceEffect.EndsServer, Records);
+        var restart = new AvailableFence("pod", FenceEffect.RestartsServer, Records);
 
-        Assert.Equal(["fence sql", "count-rows ", "verify "], StepsOf(Sql, stop, Pod));
-        Assert.Equal(["count-rows ", "fence command", "verify "], StepsOf(stop, Pod));
-        Assert.StartsWith("branch-not-kept: ", Assert.Single(Refused(gone, Pod)), StringComparison.Ordinal);
+        Assert.Equal(["fence sql", "count-rows ", "verify "], StepsOf(Sql, stop, restart));
+        Assert.Equal(["count-rows ", "fence command", "verify "], StepsOf(restart, stop));
+        Assert.StartsWith("branch-not-kept: ", Assert.Single(Refused(gone, restart)), StringComparison.Ordinal);
 
         IEnumerable<string> StepsOf(params AvailableFence[] fences) =>
             Plan(Written(2, 0x200), gone, fences).Steps.Select(step => $"{step.Slug} {step.Method}");
