@@ -47,6 +47,7 @@ internal sealed class LargeTrial(LabCluster lab, FailoverRoute route, string out
     {
         var (shop, random) = (new ForumShop(seed), new Random(seed));
         await lab.CreateShopAsync(Loser, CancellationToken.None);
+        // No service saves the lost WAL, so it is read from pg_wal.
         await lab.KeepWalAsync();
         await QueryAsync(Loser, ForumShop.Schema);
         await ForumShop.RunAsync(lab.Instances[Loser - 1], shop.Plan(30_000));

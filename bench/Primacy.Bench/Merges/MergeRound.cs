@@ -44,7 +44,7 @@ internal sealed class MergeRound(LabCluster lab, MergeCase round, MergeOptions o
         await lab.RejoinAsync(Kept, Loser);
         if (round.Arm is not MergeArm.Failover)
             await lab.RunInitAsync([CampaignService.Executable], LabCluster.RepairRole, CancellationToken.None);
-        // The manual asks for this.
+        // No service saves the lost WAL, so it is read from pg_wal.
         foreach (var server in lab.Instances)
         {
             await lab.ExecuteAsync(server.Number, "ALTER SYSTEM SET wal_keep_size = '1GB'");

@@ -74,6 +74,7 @@ internal sealed class WaitBench(LabCluster lab)
         await lab.CreateShopAsync(Loser, CancellationToken.None);
         await ExecuteAsync(Loser, [Fill(Schema, $"{rows}"), "VACUUM ANALYZE", "RESET ROLE", "CHECKPOINT"]);
         await lab.RejoinAsync(Kept);
+        // No service saves the lost WAL, so it is read from pg_wal.
         await lab.KeepWalAsync();
         await lab.PromoteAsync(Kept);
         await ExecuteAsync(Loser, Enumerable.Repeat(Fill(Order, "lost"), Orders));

@@ -18,6 +18,7 @@ internal sealed class Site : IAsyncDisposable
         ["archive_mode"] = "on",
         ["archive_command"] = "pgbackrest --stanza=orders archive-push %p",
         ["wal_level"] = "logical",
+        // The manual asks for this, so that a member can be rewound.
         ["wal_keep_size"] = "256MB",
         ["max_wal_size"] = "384MB",
         ["hot_standby_feedback"] = "on",

@@ -36,6 +36,7 @@ internal sealed class DistantStandbyRound : IAsyncDisposable
             {
                 Nodes = 2,
                 Rejoin = RejoinSetup.Missing,
+                // The distant standby has no slot, and lags by many segments.
                 KeepsWal = true,
             }
         );

@@ -38,6 +38,7 @@ internal sealed class RestoreBench(LabCluster lab, Func<int, string[], Task> exe
         await execute(
             Original,
             [
+                // The files in pg_wal stand in for an archive.
                 "ALTER SYSTEM SET wal_keep_size = '1TB'",
                 "SELECT pg_reload_conf()",
                 Schema,

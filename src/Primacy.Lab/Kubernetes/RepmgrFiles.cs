@@ -79,6 +79,7 @@ internal sealed class RepmgrFiles(RepmgrSettings settings, PodPlacement place, R
         hot_standby = on
         wal_level = replica
         wal_log_hints = on
+        # As in Bitnami's image.
         wal_keep_size = 128MB
         max_wal_senders = 10
         wal_retrieve_retry_interval = 500ms

@@ -33,6 +33,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     {
         _lab = new(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
         _terminal = new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Servers.Password });
+        // The archive is filled from pg_wal afterwards.
         await Servers.KeepWalAsync();
         await RunAsync(
             Lost,

@@ -110,6 +110,7 @@ public sealed partial class RehearsalTests : IAsyncDisposable
         await lab.ServerOf(Clone).ClearAsync(Cancellation);
         ServerAccount.Choose().CreateDirectory(Archive);
         var login = $"host={Primary.Host} port={Primary.Port} user=postgres password={lab.Password}";
+        // The manual asks for wal_keep_size during a rehearsal.
         await _servers.RunAsync(2, "ALTER SYSTEM SET wal_keep_size = '1GB'", "SELECT pg_reload_conf()");
         await _servers.RunAsync(
             1,

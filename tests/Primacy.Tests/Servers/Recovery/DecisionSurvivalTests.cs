@@ -368,6 +368,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
             foreach (var name in (string[])["voters", "married", "forgotten", "cancelled"])
                 work[name] = ([Vote, Free], [NewerWork[0], Vote]);
             work["mistyped"] = ([LostWork[0], Free], []);
+            // No service saves the lost WAL, so it is read from pg_wal.
             await Lab.Servers.Lab.KeepWalAsync();
             // Its files are copied, so that the WAL stays small.
             var strategy = Lab.Servers.Lab.PostgresMajor < 15 ? "" : "STRATEGY file_copy";

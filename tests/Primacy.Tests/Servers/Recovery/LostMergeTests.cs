@@ -176,6 +176,7 @@ public sealed class LostMergeTests
         sample.ExtractState(state);
         var script = CopyCatalog.FindExports(state.Path).Single().Files.Single().FullName;
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        // No service saves the lost WAL, so it is read from pg_wal.
         await lab.Servers.Lab.KeepWalAsync();
         await lab.Servers.RunAsync(1, "CREATE DATABASE shop");
         await RunScriptAsync(1, sample["new-primary.sql"]);

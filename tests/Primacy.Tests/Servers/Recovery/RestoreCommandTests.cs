@@ -41,6 +41,7 @@ public sealed class RestoreCommandTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _lab = new(await WalEvidenceLab.StartAsync(segmentMebibytes: 1));
+        // The files in pg_wal stand in for an archive.
         await _lab.Servers.Lab.KeepWalAsync();
         await RunAsync(Lost, "CREATE TABLE products (id int PRIMARY KEY, stock int); CREATE TABLE orders (id int)");
         _unneeded = await RunAsync(Lost, Switch);

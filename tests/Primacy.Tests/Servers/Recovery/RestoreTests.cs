@@ -54,6 +54,7 @@ public sealed class RestoreTests : IAsyncLifetime
     {
         _lab = new(await WalEvidenceLab.StartAsync(instances: 3, segmentMebibytes: 1));
         _terminal = new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Servers.Password });
+        // The files in pg_wal stand in for an archive.
         await Servers.KeepWalAsync();
     }
 

@@ -26,6 +26,7 @@ public sealed class LostMigrationTests
     public async Task Merge_AroundLostMigrations_AppliesEarlierRowsAtOnceAndAllAfterTheirRepetition(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
+        // No service saves the lost WAL, so it is read from pg_wal.
         await lab.Servers.Lab.KeepWalAsync();
         foreach (var database in Databases)
         {

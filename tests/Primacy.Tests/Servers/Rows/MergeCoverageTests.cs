@@ -85,6 +85,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     async Task LoseTwiceAsync()
     {
         var servers = _lab.Servers;
+        // No service saves the lost WAL, so it is read from pg_wal.
         await servers.Lab.KeepWalAsync();
         await DivergenceReaderTests.ConfigureAsync(servers, ["wal_level = logical"], First, Kept, Lost);
         string[] twice = ["undone", "remerged"];

@@ -49,6 +49,7 @@ public sealed class RecordedMergeTests
     public async Task Merge_TableWasRewrittenSinceTheCheckpoint_AppliesItsUpdates(int? major)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major, segmentMebibytes: 1));
+        // No service saves the lost WAL, so it is read from pg_wal.
         await lab.Servers.Lab.KeepWalAsync();
         await lab.Servers.RunAsync(
             Lost,
