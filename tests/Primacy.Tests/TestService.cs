@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
 using Primacy.Hosting;
+using Primacy.Losses;
 using Primacy.Tests.Configuration;
 using Xunit;
 
@@ -48,6 +49,17 @@ static class TestService
                 configureServices?.Invoke(services);
             }
         );
+    }
+
+    /// <summary>Skips the minutes for which a recording goes on after a lag, for a test of what follows them.</summary>
+    public static void ForgetLagsAtOnce(IServiceCollection services)
+    {
+        var create = services.Last(one => one.ServiceType == typeof(FindSavingPolicy)).ImplementationFactory!;
+        services.AddSingleton<FindSavingPolicy>(provider =>
+        {
+            var find = (FindSavingPolicy)create(provider);
+            return cluster => find(cluster) with { AfterLag = TimeSpan.Zero };
+        });
     }
 
     /// <summary>Starts <c>primacy watch</c> as a process.</summary>

@@ -7,6 +7,12 @@ namespace Primacy.Losses;
 /// </param>
 internal sealed record SavingPolicy(bool HasBudget, bool ReadsRows, bool IsProtected, bool AllowsCatchUp)
 {
+    /// <summary>
+    /// The time for which a recording goes on after a lag. A new one would copy the WAL since the last checkpoint
+    /// again, and this is the default of checkpoint_timeout.
+    /// </summary>
+    public TimeSpan AfterLag { get; init; } = TimeSpan.FromMinutes(5);
+
     /// <summary>True if the rows of splits, recordings and hooks are written to the state directory.</summary>
     public bool SavesRows => HasBudget && ReadsRows;
 

@@ -267,7 +267,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         requirement.Name switch
         {
             // Every poll has a newer answer for these.
-            "manager" or "members" => false,
+            "manager" or "members" or "space" => false,
             "rows" => facts.SavesRows || !requirement.IsOptional,
             _ => !requirement.IsOptional || requirement.HasFailed,
         };

@@ -20,10 +20,10 @@ internal sealed record RecordingNeed(Lsn From)
     /// <summary>True if <see cref="From"/> is a fork that the analysis has found.</summary>
     public bool IsFork { get; init; }
 
-    /// <summary>True while a standby seems to have caught up, so that earlier WAL is not worth fetching.</summary>
-    public bool IsEnding { get; init; }
+    /// <summary>True while all members keep up, so that its earlier WAL is only kept for the next lag.</summary>
+    public bool IsReplicated { get; init; }
 
-    /// <summary>True while no WAL is overdue, so that only the newest segments are kept.</summary>
+    /// <summary>True if there was no recent lag, so that only the newest segments are kept.</summary>
     public bool IsRolling { get; init; }
 
     /// <summary>True to end the stream at the server's present position, as when a plan streams the rest.</summary>
@@ -40,13 +40,15 @@ internal sealed record RecordingNeed(Lsn From)
     /// <param name="split">The firing incident of multiple primaries; null if there is none.</param>
     /// <param name="wal">Null where rows may not be exported.</param>
     /// <param name="isContinuous">True to record WAL before it is overdue, as a catch-up needs.</param>
+    /// <param name="afterLag">The time for which a recording goes on after a lag.</param>
     public static RecordingNeed? Decide(
         RecordingNeed? current,
         ClusterView view,
         InstanceId primary,
         Incident? split,
         UnreplicatedWal? wal,
-        bool isContinuous = false
+        bool isContinuous = false,
+        TimeSpan afterLag = default
     )
     {
         if (wal is not null && FindForkOfSites(view, primary) is { } start)
@@ -54,12 +56,14 @@ internal sealed record RecordingNeed(Lsn From)
         // The recording of a kept primary ends with the split. If it lacks a standby, the next decision starts another.
         if (current is { IsSplit: true } && (split is null || current.IsFork || view.Primaries.Count < 2))
             return split is null ? null : current;
+        var isAfterLag = current is not null && (view.At - wal?.LastLateAt)?.Duration() < afterLag;
+        var unreplicated = ForUnreplicated(wal, isContinuous, isAfterLag);
         if (split is null || view.Primaries.Count < 2)
-            return ForUnreplicated(wal, isContinuous);
+            return unreplicated;
         var pairs = split.Verdict.Divergences;
         var awaitsFork = pairs.Any(pair => !pair.IsExact) && view.At - split.Since < ForkTimeout;
         // The server may be gone before the fork is known. An estimate can be too late, so it replaces no other start.
-        if (awaitsFork && (current ?? ForUnreplicated(wal, isContinuous)) is { } earlier)
+        if (awaitsFork && (current ?? unreplicated) is { } earlier)
             return earlier;
         var fork = pairs.Where(pair => pair.Older == primary || pair.Newer == primary).Min(pair => pair.Fork);
         return (fork ?? current?.From ?? view[primary]?.State?.Lsn) is { } from
@@ -84,12 +88,12 @@ internal sealed record RecordingNeed(Lsn From)
                 .Min(one => one.Fork)
             : null;
 
-    static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal, bool isContinuous) =>
-        wal is not null && (wal.IsEndangered || isContinuous)
+    static RecordingNeed? ForUnreplicated(UnreplicatedWal? wal, bool isContinuous, bool isAfterLag) =>
+        wal is not null && (wal.IsEndangered || isContinuous || isAfterLag)
             ? new(wal.From)
             {
-                IsEnding = !wal.IsLate,
-                IsRolling = !wal.IsEndangered,
+                IsReplicated = !wal.IsEndangered,
+                IsRolling = !wal.IsEndangered && !isAfterLag,
                 SharedBytes = wal.SharedTo?.BytesSince(wal.From) ?? 0,
             }
             : null;

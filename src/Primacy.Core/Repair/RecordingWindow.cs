@@ -39,6 +39,17 @@ internal sealed class RecordingWindow(RecordingNeed need, ulong segmentBytes, lo
         return found;
     }
 
+    /// <summary>Returns the finished segments that may give way. Without a lag, the last ones are the next loss.</summary>
+    public List<StoredSegment> SelectYielding(IEnumerable<StoredSegment> finished) =>
+        [.. finished.Where(one => !need.IsReplicated || one.Start < GoBack(need.From, 1))];
+
+    /// <summary>
+    /// Returns the segment to give up for another cluster; null if none may go. Of the WAL that no other member has,
+    /// that is the last one, because a merge ends at the first hole.
+    /// </summary>
+    public Lsn? FindYielding(IEnumerable<StoredSegment> finished) =>
+        SelectYielding(finished) is [.., var last] yielding ? FindDispensable(yielding) ?? last.Start : null;
+
     /// <summary>WAL begins with the second segment.</summary>
     Lsn GoBack(Lsn from, ulong segments)
     {

@@ -47,6 +47,23 @@ internal sealed class BudgetPolicy(IReadOnlyList<Loss> losses, DateTimeOffset no
 /// <param name="Recording">The state of its WAL; null if it has none.</param>
 internal sealed record StoredEntry(string Path, IReadOnlyList<SavedCopy> Copies, RecordingState? Recording)
 {
+    /// <summary>The name of the directory of its cluster.</summary>
+    public string Cluster { get; init; } = "";
+
+    public long Bytes { get; init; }
+
+    /// <summary>The part of <see cref="Bytes"/> that its decoded rows take.</summary>
+    public long DecodedBytes { get; init; }
+
+    /// <summary>True for WAL that <see cref="StoredRecording.CanGiveWay"/>.</summary>
+    public bool IsPrecaution { get; init; }
+
+    /// <summary>True for a precaution that is only kept for the next lag, because all members have caught up.</summary>
+    public bool IsReplicated { get; init; }
+
+    /// <summary>The size of the segments of a precaution that can give way. Those being written cannot.</summary>
+    public long YieldingBytes { get; init; }
+
     public bool IsExporting { get; init; }
 
     /// <summary>True if it is reached through a symbolic link, and so may not be Primacy's.</summary>

@@ -116,7 +116,8 @@ internal static class ServerJobs
             target.Instance,
             facts.Split,
             wal,
-            facts.Policy.RecordsContinuously
+            facts.Policy.RecordsContinuously,
+            facts.Policy.AfterLag
         );
         if (need is null)
         {

@@ -17,6 +17,16 @@ internal sealed record StoredRecording(SavedCopy Wal, RecordingState State, Date
     public InstanceId? Standby { get; init; }
 
     /// <summary>
+    /// Checks for a precaution whose postmaster still answers as the only primary, and so has all of its commits.
+    /// </summary>
+    public bool CanGiveWay(ClusterView view, IReadOnlyList<Loss> losses) =>
+        IsPrecaution
+        && !Wal.ReachesEnd
+        && view.Primaries.Count == 1
+        && FindWriter(view, losses)?.State?.StartedAt == StartedAt
+        && !CopyPolicy.IsNeeded([Wal], losses);
+
+    /// <summary>
     /// Returns the primary that still writes this WAL. A restart keeps its WAL, but a revert does not.
     /// </summary>
     public Member? FindWriter(ClusterView view, IReadOnlyList<Loss> losses)

@@ -27,8 +27,8 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
     /// <summary>The end of the WAL that at least one other member has; null if none is known to have any.</summary>
     public Lsn? SharedTo => Candidates.Max(one => one.Received);
 
-    /// <summary>True if WAL is overdue at this moment.</summary>
-    public bool IsLate { get; private init; }
+    /// <summary>The last time at which WAL was overdue; null if it never was.</summary>
+    public DateTimeOffset? LastLateAt { get; private init; }
 
     /// <summary>True from the first overdue WAL until all have caught up.</summary>
     public bool IsEndangered => LateAt is not null;
@@ -63,14 +63,13 @@ internal sealed record UnreplicatedWal(Lsn FirstSeen, Lsn Awaited, DateTimeOffse
             {
                 Awaited = primary.Lsn,
                 AwaitedSince = view.At,
-                IsLate = false,
                 LateAt = (view.At - state.LateAt)?.Duration() < CatchUpTime ? state.LateAt : null,
             };
         return (view.At - state.AwaitedSince).Duration() < DelayMax
             ? state
             : state with
             {
-                IsLate = true,
+                LastLateAt = view.At,
                 LateAt = view.At,
             };
     }

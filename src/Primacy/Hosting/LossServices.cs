@@ -22,9 +22,15 @@ internal static class LossServices
         services.AddSingleton(provider =>
         {
             var losses = provider.GetRequiredService<LossRegistry>();
+            var (lookup, feed) = (provider.GetRequiredService<ServerLookup>(), AllSites(provider));
             return new SplitStore(state, options.Splits, provider.GetRequiredService<TimeProvider>())
             {
                 FindLosses = () => losses.All.Select(one => one.Loss).OfType<Loss>(),
+                FindSharers = () =>
+                    from cluster in lookup.Clusters
+                    where cluster.Instances.Count > 1 && options.Splits.PolicyOf(cluster).RecordsUnreplicatedWal
+                    select cluster.Name,
+                FindView = cluster => feed.Newest.GetValueOrDefault(cluster)?.View,
             };
         });
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<CopyCatalog>(provider, AllSites(provider)));

@@ -81,7 +81,7 @@ internal sealed partial class SavingExecutor(
                     cancellation
                 ),
                 SavingJob.ReadEvidence => await ReadEvidenceAsync(snapshot, cancellation),
-                SavingJob.CheckRoom => divergences.HasRoom() ? JobResult.Done : new(JobOutcome.Failed),
+                SavingJob.CheckRoom => divergences.HasRoom(snapshot.Cluster) ? JobResult.Done : new(JobOutcome.Failed),
                 SavingJob.Export => await ExportAsync(snapshot.Cluster, cancellation),
                 SavingJob.List => recordings.List(snapshot.Cluster),
                 _ => throw new System.Diagnostics.UnreachableException(),

@@ -104,7 +104,7 @@ internal sealed class PlanExecutor(
         _progress.Recording is null
             ? ""
             : $" The WAL of {Run.Loser} is in {_progress.Recording.Directory}, up to {_progress.Recording.FlushedLsn}."
-                + (tools.Saved?.FindShortage() is { } shortage ? $" {shortage}" : "");
+                + (tools.Saved?.FindShortage(Run.Cluster) is { } shortage ? $" {shortage}" : "");
 
     void LogWait(int number, string reason) => log.Write(Run, "repair.step", $"{NameOf(number)}, waits: {reason}");
 

@@ -374,6 +374,7 @@ public sealed class ProtectionTrackerTests
             Hooks = new(one.Id, _hook, _catchUp) { Removed = _removed, TokenDigest = "A" },
         });
         _readiness = new("orders", Noon.AddSeconds(second), [.. members]);
+        _storageFault = failing.Contains("space") ? "No space." : null;
         return Poll(second);
     }
 

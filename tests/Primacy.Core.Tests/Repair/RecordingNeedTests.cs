@@ -47,7 +47,7 @@ public sealed class RecordingNeedTests
 
         Assert.Null(Poll(second: 0, received: 0x5100));
         Assert.Equal(new(new(0x5100)), Poll(second: 1, received: 0x5100));
-        Assert.True(Poll(second: 2, received: 0x5200)?.IsEnding);
+        Assert.NotNull(Poll(second: 2, received: 0x5200));
         Assert.Null(Poll(second: 6, received: 0x5200));
 
         RecordingNeed? Poll(int second, ulong received)

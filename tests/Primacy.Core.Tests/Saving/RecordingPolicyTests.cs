@@ -31,4 +31,24 @@ public sealed class RecordingPolicyTests
 
         Assert.Equal(step, $"{policy.Decide(recording)}");
     }
+
+    [Theory]
+    [InlineData("a primary tl=1 lsn=0/5900", "b refused", true)]
+    [InlineData("a refused", "b standby tl=1 lsn=0/5400", false)]
+    [InlineData("a refused", "b primary tl=2 lsn=0/5500", false)]
+    [InlineData("a primary tl=1 lsn=0/5900", "b primary tl=2 lsn=0/5500", false)]
+    public void Precaution_GivesWay_OnlyWhileItsServerIsTheOnlyPrimary(string a, string b, bool givesWay)
+    {
+        var cluster = new PolledLedger();
+        cluster.Poll("a primary tl=1 lsn=0/5400", "b standby of=a");
+        var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", default) { System = cluster.View.System };
+        var recording = new StoredRecording(wal, RecordingState.Ended, cluster.View.Primaries[0].State!.StartedAt)
+        {
+            IsPrecaution = true,
+        };
+
+        cluster.Poll(a, b);
+
+        Assert.Equal(givesWay, recording.CanGiveWay(cluster.View, cluster.Ledger.Losses));
+    }
 }

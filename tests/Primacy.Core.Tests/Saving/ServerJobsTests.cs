@@ -11,6 +11,7 @@ public sealed class ServerJobsTests
     readonly PolledLedger _cluster = new();
     SavingState _state = SavingState.Initial;
     TimeSpan _clock;
+    string _standby = "b refused";
 
     [Fact]
     public void Recording_DuringAnIncompleteCheck_GoesOn()
@@ -58,6 +59,26 @@ public sealed class ServerJobsTests
         Assert.Equal([recorded], Recorded);
     }
 
+    [Fact]
+    public void Recording_AfterALag_GoesOnForFiveMinutes_SoThatTheNextLagCopiesNothingAgain()
+    {
+        Run(isComplete: true);
+        var recorded = Assert.Single(Recorded);
+        _standby = "b standby of=a";
+
+        for (var minute = 0; minute < 4; minute++)
+        {
+            _cluster.Now += TimeSpan.FromMinutes(1);
+            Run(isComplete: true);
+            Assert.Equal([recorded], Recorded);
+            Assert.True(_state.Streams[recorded].Need is { IsReplicated: true, IsRolling: false });
+        }
+        _cluster.Now += TimeSpan.FromMinutes(1);
+        Run(isComplete: true);
+
+        Assert.Empty(Recorded);
+    }
+
     List<RepairTarget> Recorded =>
         [
             .. _state
@@ -71,7 +92,7 @@ public sealed class ServerJobsTests
     {
         for (var poll = 0; poll < 4; poll++, _clock += TimeSpan.FromSeconds(0.5))
         {
-            _cluster.Poll("a primary tl=1 lsn=0/5900", "b refused", "c standby of=a");
+            _cluster.Poll("a primary tl=1 lsn=0/5900", _standby, "c standby of=a");
             var view = _cluster.View;
             if (change is not null)
                 view = new(view.Cluster, view.At, view.System, [.. change(view.Members)], view.Evidence);

@@ -45,6 +45,18 @@ public sealed class UnreplicatedWalTests
         Assert.Equal(expected, (int?)window.FindDispensable(segments)?.Value);
     }
 
+    [Theory]
+    [InlineData(0, false, 10)]
+    [InlineData(9, false, 6)]
+    [InlineData(0, true, null)]
+    public void Recording_GivesWay_WithItsLastSegment_UnlessAMemberHasOne(uint shared, bool isReplicated, int? expected)
+    {
+        var need = new RecordingNeed(new(1)) { SharedBytes = shared, IsReplicated = isReplicated };
+        StoredSegment[] segments = [.. Enumerable.Range(1, 10).Select(at => new StoredSegment(new((ulong)at), 1))];
+
+        Assert.Equal(expected, (int?)new RecordingWindow(need, 1, bytesMax: 10).FindYielding(segments)?.Value);
+    }
+
     [Fact]
     public void Decide_SingleServer_RecordsNothing()
     {
@@ -68,7 +80,8 @@ public sealed class UnreplicatedWalTests
         Check(1000, Standby(1000));
         Assert.Null(Check(1000, CutOff));
         Assert.Equal(new RecordingNeed(new Lsn(0x1000)), Check(1000, CutOff));
-        Assert.True(Check(1000, Standby(1000))?.IsEnding);
+        Assert.NotNull(Check(1000, Standby(1000)));
+        Assert.Null(Enumerable.Range(0, 15).Select(_ => Check(1000, Standby(1000))).ToList()[^1]);
     }
 
     [Theory]
@@ -92,7 +105,7 @@ public sealed class UnreplicatedWalTests
         Assert.Equal(new Lsn(0x1069), needs[^1]?.From);
 
         needs = [.. Enumerable.Range(0, 15).Select(_ => Check(1090, Standby(1090)))];
-        Assert.All(needs[..^1], need => Assert.True(need?.IsEnding));
+        Assert.All(needs[..^1], need => Assert.NotNull(need));
         Assert.Null(needs[^1]);
     }
 

@@ -13,11 +13,22 @@ namespace Primacy.Losses.Copies;
 /// <summary>Settings for the data that is saved during a split.</summary>
 internal sealed record SplitOptions
 {
-    /// <summary>The disk space for all clusters together; 0 saves nothing.</summary>
-    public long BytesMax { get; init; } = 2L << 30;
+    /// <summary>Of this, a cluster's share is three segments of the usual size.</summary>
+    const long DefaultBytesPerCluster = 64 << 20;
+
+    readonly long? _bytesMax;
+
+    /// <summary>The disk space for all clusters together; 0 saves nothing. The default grows with a fleet.</summary>
+    public long BytesMax
+    {
+        get => GetBytesMax(clusters: 1);
+        init => _bytesMax = value;
+    }
 
     /// <summary>True if the changed rows are saved in addition to WAL; null to save them except in observe.</summary>
     public bool? ExportsRows { get; init; }
+
+    public long GetBytesMax(int clusters) => _bytesMax ?? Math.Max(2L << 30, clusters * DefaultBytesPerCluster);
 
     /// <param name="cluster">Null if it is no longer monitored.</param>
     public SavingPolicy PolicyOf(ClusterOptions? cluster) =>
@@ -39,8 +50,8 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// <summary>The subdirectory of a recording that gets its rows.</summary>
     public const string DecodedRows = "rows";
 
-    /// <summary>The disk space that recordings leave for their scripts in any case.</summary>
-    const long DecodingBytesMin = 32 << 20;
+    /// <summary>The size of a segment of WAL, unless a server shows another.</summary>
+    const long UsualSegmentBytes = 16 << 20;
 
     /// <summary>The directories for the exports of repairs, their branches, and everything else.</summary>
     static readonly string[] Kinds = ["rows", "branches", "splits"];
@@ -58,6 +69,18 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// <summary>Returns the losses of all clusters. The last copy of an open one is never deleted.</summary>
     public Func<IEnumerable<Loss>> FindLosses { get; init; } = () => [];
 
+    /// <summary>Returns the clusters that get a share of the budget.</summary>
+    public Func<IEnumerable<string>> FindSharers { get; init; } = () => [];
+
+    /// <summary>Returns the newest view of a cluster; null if there is none.</summary>
+    public Func<string, ClusterView?> FindView { get; init; } = _ => null;
+
+    /// <summary>The recordings of the service that are running.</summary>
+    public ConcurrentDictionary<RepairTarget, IRunningRecording> Running { get; } = new();
+
+    /// <summary>The budget for the present number of clusters.</summary>
+    public long BytesMax => options.GetBytesMax(FindSharers().Count());
+
     /// <summary>The directories that were deleted for space, with merged rows or with the only copy of rows.</summary>
     public ConcurrentQueue<(string Path, EntryState State)> Displaced { get; } = new();
 
@@ -71,11 +94,12 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     string InheritedFile => Path.Combine(Root, ".inherited");
 
-    IEnumerable<string> CountedEntries => AllEntries.Except(_inherited ?? []);
-
     IEnumerable<string> Roots => Kinds.Select(kind => Path.Combine(Path.GetFullPath(stateDirectory), kind));
 
     public string GetDirectory(string cluster) => Path.Combine(Root, BranchDirectory.Sanitize(cluster));
+
+    /// <summary>Returns the name under which the store knows the cluster of a recording or an export.</summary>
+    public static string ClusterOf(string entry) => Path.GetFileName(Path.GetDirectoryName(entry)) ?? "";
 
     /// <summary>Returns all recordings and finished exports of a cluster, with their names in a download.</summary>
     public IEnumerable<(string Name, string Path)> FindEntries(string cluster) =>
@@ -138,26 +162,43 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>Creates a file if there is space for it.</summary>
     /// <exception cref="BranchStorageException">There is none.</exception>
-    public void Allocate(long bytes, SpacePriority priority, Action create)
+    public void Allocate(string cluster, long bytes, SpacePriority priority, Action create)
     {
         lock (_gate)
         {
-            EnsureSpace(bytes, priority);
+            EnsureSpace(cluster, bytes, priority);
             create();
         }
     }
 
-    /// <summary>Makes room: deletes spare WAL, then merged rows, and for a split then old data.</summary>
+    /// <summary>Makes room for the data of a cluster, as <see cref="SharePolicy"/> decides.</summary>
     /// <exception cref="BranchStorageException">They do not fit.</exception>
-    public void EnsureSpace(long bytes, SpacePriority priority = SpacePriority.Rows)
+    public void EnsureSpace(string cluster, long bytes, SpacePriority priority = SpacePriority.Rows)
     {
         lock (_gate)
         {
             SaveInherited();
-            while (BranchStorageException.Wrap(Root, () => FindShortage(bytes, priority)) is { } shortage)
+            while (!HasSpace(bytes, priority) && BranchStorageException.Wrap(Root, TryFree)) { }
+        }
+
+        bool TryFree()
+        {
+            switch (ReadShares().Decide(BranchDirectory.Sanitize(cluster), bytes, priority))
             {
-                if (!BranchStorageException.Wrap(Root, () => TryDeleteOldest(priority)))
-                    throw new BranchStorageException(shortage);
+                case SpaceDecision.Refuse(var reason):
+                    throw new BranchStorageException(reason);
+                case SpaceDecision.GiveWay(var entry):
+                    GiveWay(entry.Path);
+                    return true;
+                case SpaceDecision.Delete(var entry, EntryState.Spare):
+                    DeleteWal(entry.Path);
+                    return true;
+                case SpaceDecision.Delete(var entry, var state):
+                    Directory.Delete(entry.Path, recursive: true);
+                    Displaced.Enqueue((entry.Path, state));
+                    return true;
+                default:
+                    return false;
             }
         }
     }
@@ -179,7 +220,35 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>Checks whether a file fits without any deletion.</summary>
     public bool HasSpace(long bytes, SpacePriority priority) =>
-        BranchStorageException.Wrap(Root, () => FindShortage(bytes, priority)) is null;
+        BranchStorageException.Wrap(Root, MeasureSpace).Fits(bytes, priority);
+
+    /// <summary>Reads all entries. Returns null if a directory was replaced meanwhile, or cannot be read.</summary>
+    public SharePolicy? TryReadShares()
+    {
+        try
+        {
+            return ReadShares();
+        }
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or BranchStorageException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns why the WAL of a cluster is not saved, or would not be, for lack of space; otherwise null.</summary>
+    public string? FindShortage(string cluster, SharePolicy? shares)
+    {
+        if (options.BytesMax == 0)
+            return null;
+        foreach (var (_, recording) in Running)
+        {
+            if (recording is { IsReplicated: false, Shortage: { } shortage } && recording.Cluster == cluster)
+                return $"Saving WAL has stopped. {shortage}";
+        }
+        var view = FindView(cluster);
+        var segment = view?.Members.Max(one => view.HistoryOf(one)?.WalFiles?.SegmentBytes);
+        return shares?.FindShortage(BranchDirectory.Sanitize(cluster), (long?)segment ?? UsualSegmentBytes);
+    }
 
     /// <summary>
     /// Returns the space for the scripts of a recording. They leave half of the budget to further recordings, but get
@@ -187,8 +256,8 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     /// </summary>
     public long FindRoomToDecode()
     {
-        var ofBudget = Math.Max(options.BytesMax / 2 - MeasureCounted(), options.BytesMax / 4);
-        return Math.Min(Math.Max(ofBudget, DecodingBytesMin), MeasureFree(stateDirectory));
+        var ofBudget = Math.Max(BytesMax / 2 - MeasureCounted(), BytesMax / 4);
+        return Math.Min(Math.Max(ofBudget, StoreSpace.DecodingBytesMin), MeasureFree(stateDirectory));
     }
 
     /// <summary>Returns the bytes of a disk that exports may fill. The rest is for the journal and for WAL.</summary>
@@ -227,14 +296,6 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     /// <summary>Checks whether an entry has data of at least this age. One of unknown age has not.</summary>
     public bool IsOlderThan(string entry, TimeSpan age) => time.GetUtcNow() - Read(entry).At >= age;
-
-    public long MeasureAll() => Roots.Sum(Measure);
-
-    /// <summary>Returns the number of bytes that a new recording could not take over.</summary>
-    public long MeasureProtected() =>
-        CountedEntries
-            .Where(entry => !Budget.IsMerged(Read(entry)))
-            .Sum(entry => IsSpare(entry) ? List(entry).Sum(Measure) : Measure(entry));
 
     /// <summary>Returns the complete segments of a running server, and the WAL of its earlier postmasters.</summary>
     public SavedWal Find(InstanceId instance, WalServerInfo server) =>
@@ -294,7 +355,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             ).Sum()
             : 0;
 
-    long MeasureCounted() => MeasureAll() - (_inherited ?? []).Sum(Measure);
+    long MeasureCounted() => Roots.Sum(Measure) - (_inherited ?? []).Sum(Measure);
 
     void SaveInherited()
     {
@@ -339,28 +400,65 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
             Directory.Delete(entry);
     }
 
-    /// <summary>As much as is used has to stay free, for decoding and for the branch of a repair.</summary>
-    string? FindShortage(long bytes, SpacePriority priority)
+    StoreSpace MeasureSpace() =>
+        new(Path.GetFullPath(stateDirectory), BytesMax, MeasureCounted(), MeasureFree(stateDirectory));
+
+    SharePolicy ReadShares()
     {
-        var (used, free) = (MeasureCounted() + bytes, MeasureFree(stateDirectory) - bytes);
-        if (!BudgetPolicy.Fits(used, options.BytesMax, priority))
-            return $"Saved copies in {Path.GetDirectoryName(Root)} are limited to {options.BytesMax >> 20} MiB. "
-                + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
-        return free < Math.Max(used, DecodingBytesMin)
-            ? $"The rest of the disk of {Root} is reserved for the journal and for repairs."
-            : null;
+        List<Loss> losses = [.. FindLosses()];
+        List<StoredEntry> entries = [.. AllEntries.Select(entry => ReadWithSize(entry, losses))];
+        var sharers = FindSharers().Select(BranchDirectory.Sanitize).ToHashSet();
+        return new(new(losses, time.GetUtcNow()), MeasureSpace(), entries, sharers);
     }
 
-    bool TryDeleteOldest(SpacePriority priority)
+    StoredEntry ReadWithSize(string entry, List<Loss> losses)
     {
-        if (Budget.FindDispensable(AllEntries.Select(Read), priority) is not var (entry, state))
-            return false;
-        if (state is EntryState.Spare)
-            DeleteWal(entry.Path);
-        else
-            Directory.Delete(entry.Path, recursive: true);
-        if (state is not EntryState.Spare)
-            Displaced.Enqueue((entry.Path, state));
-        return true;
+        var read = Read(entry) with { Cluster = ClusterOf(entry) };
+        if (_inherited?.Contains(entry) is true)
+            return read;
+        read = read with { Bytes = Measure(entry), DecodedBytes = List(entry).Sum(Measure) };
+        if (
+            read.IsLinked
+            || BranchDirectory.ReadManifest(entry) is not { Spare: false } manifest
+            || FindView(manifest.Cluster) is not { } view
+            || !CopyCatalog.ReadRecording(entry, manifest).CanGiveWay(view, losses)
+        )
+            return read;
+        var running = FindRunning(entry);
+        return read with
+        {
+            IsPrecaution = true,
+            IsReplicated = running is { IsReplicated: true },
+            YieldingBytes =
+                running?.MeasureYielding()
+                ?? (read.Recording is RecordingState.Streaming ? 0 : read.Bytes - read.DecodedBytes),
+        };
+    }
+
+    IRunningRecording? FindRunning(string entry) => Running.Values.FirstOrDefault(one => one.Directory == entry);
+
+    /// <summary>A recording that has ended is shortened by its last segment, and then has to be surveyed again.</summary>
+    void GiveWay(string entry)
+    {
+        if (FindRunning(entry) is { } running)
+        {
+            running.GiveWay();
+            return;
+        }
+        if (BranchDirectory.ReadManifest(entry) is not { } manifest)
+            return;
+        var segments = Directory
+            .GetFiles(entry)
+            .ToLookup(one => WalSegmentWriter.FindStart(one, manifest.SegmentBytes));
+        if (segments.Max(one => one.Key) is not { } last || last <= Lsn.Parse(manifest.From))
+        {
+            DeleteWal(entry);
+            return;
+        }
+        var end = Lsn.Min(last, Lsn.Parse(manifest.HeldUpTo));
+        const string Why = "Its end was deleted for space, while the server still had those commits.";
+        BranchDirectory.WriteManifest(entry, manifest with { HeldUpTo = $"{end}", LastCommit = null, Why = Why });
+        foreach (var file in segments[last])
+            File.Delete(file);
     }
 }

@@ -34,28 +34,8 @@ internal sealed class SavedData(
 
     static readonly TimeSpan DecodingTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>Returns a warning if they take more space than is left on the disk or for splits.</summary>
-    public string? FindShortage()
-    {
-        try
-        {
-            var (taken, limit) = (store.MeasureProtected(), store.Options.BytesMax);
-            if (limit > 0 && taken > limit - taken)
-                return $"Saved copies take {taken >> 20} of {limit >> 20} MiB in {stateDirectory}. "
-                    + "Run 'primacy prune', or raise 'maxMiB' of 'splits'.";
-            var used = store.MeasureAll();
-            var free = new DriveInfo(stateDirectory).AvailableFreeSpace;
-            return used <= free
-                ? null
-                : $"Saved copies take {used >> 20} MiB in {stateDirectory}, and {free >> 20} MiB are left. "
-                    + "Run 'primacy prune', or enlarge the volume.";
-        }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
-        {
-            // A directory was replaced meanwhile. The next check measures again.
-            return null;
-        }
-    }
+    /// <inheritdoc cref="SplitStore.FindShortage"/>
+    public string? FindShortage(string cluster) => store.FindShortage(cluster, store.TryReadShares());
 
     /// <summary>
     /// Writes all that is saved of a cluster as a compressed tar archive. If servers are diverged, their rows are

@@ -49,7 +49,7 @@ internal sealed partial class DivergenceMonitor(
     public string? DescribeExports(string cluster, string incident) => exports?.Describe(cluster, incident);
 
     /// <inheritdoc cref="ServerExports.HasRoom"/>
-    public bool HasRoom() => exports?.HasRoom() is true;
+    public bool HasRoom(string cluster) => exports?.HasRoom(cluster) is true;
 
     /// <summary>Describes the last reading of a cluster; null if no servers are diverged.</summary>
     public SideReadings? DescribeReadings(ClusterSnapshot snapshot)
@@ -211,7 +211,7 @@ internal sealed partial class DivergenceMonitor(
                     View = feed.NewestOf(snapshot).View,
                 };
                 if (!await exports.SaveSidesAsync(snapshot.Cluster, incident, divergence, source, deadline.Token))
-                    reading.LackedRoom = !exports.HasRoom();
+                    reading.LackedRoom = !exports.HasRoom(snapshot.Cluster);
             }
             return report;
         }

@@ -58,8 +58,12 @@ internal sealed partial class ServerExports(
             var at = time.GetUtcNow();
             var path = Path.Combine(store.GetDirectory(cluster), NameAt("rows", at));
             var warning = ExportSource.WarnOfEnd("was exported during the split", HumanReadable.Utc(at));
-            store.EnsureSpace(1);
-            var exporter = new Exporter(path, time) { EnsureSpace = () => store.EnsureSpace(0), Incident = incident };
+            store.EnsureSpace(cluster, 1);
+            var exporter = new Exporter(path, time)
+            {
+                EnsureSpace = () => store.EnsureSpace(cluster, 0),
+                Incident = incident,
+            };
             await exporter.ExportAsync(sides with { At = at, Warning = warning }, cancellation);
             LogExported(earlier is [] ? LogLevel.Information : LogLevel.Debug, cluster, path);
             DeleteReplaced(path, earlier);
@@ -77,17 +81,9 @@ internal sealed partial class ServerExports(
     }
 
     /// <summary>Checks whether the disk and the budget allow an export to begin.</summary>
-    public bool HasRoom()
-    {
-        try
-        {
-            return store.HasSpace(1, SpacePriority.Rows);
-        }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or BranchStorageException)
-        {
-            return false;
-        }
-    }
+    public bool HasRoom(string cluster) =>
+        store.TryReadShares() is { } shares
+        && shares.FindShortage(BranchDirectory.Sanitize(cluster), 1, SpacePriority.Rows) is null;
 
     /// <summary>Returns a sentence about the exports of an incident; null if none are configured.</summary>
     public string? Describe(string cluster, string incident) =>

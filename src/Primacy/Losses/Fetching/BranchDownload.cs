@@ -37,7 +37,7 @@ internal sealed class BranchDownload(RemoteBranch source, Lsn fork, SplitStore s
     public async Task CopyEarlierAsync()
     {
         var running = source with { Place = MemberFiles.OwnWal };
-        var bytesMax = (ulong)store.Options.BytesMax / 2;
+        var bytesMax = (ulong)store.BytesMax / 2;
         while (From.Value > _size && !(From < _checkpoint?.SegmentStart(_size)) && fork.BytesSince(From) < bytesMax)
         {
             var start = new Lsn(From.Value - _size);
@@ -56,7 +56,7 @@ internal sealed class BranchDownload(RemoteBranch source, Lsn fork, SplitStore s
         var path = Path.Combine(directory, place.NameOf(start) + (bytes < _size ? WalSegmentWriter.PartialSuffix : ""));
         try
         {
-            store.Allocate((long)_size, priority, () => Reserve(path));
+            store.Allocate(SplitStore.ClusterOf(directory), (long)_size, priority, () => Reserve(path));
             if (await TryFillAsync(place, path, start, bytes))
             {
                 SegmentFile.Compress(path);

@@ -90,7 +90,7 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
             await using var file = PrivateFile.Create(path);
             while (await files.ReadAsync($"{place}/{source}", (ulong)file.Position) is [_, ..] piece)
             {
-                store.EnsureSpace(MemberFiles.PieceBytes);
+                store.EnsureSpace(SplitStore.ClusterOf(directory), MemberFiles.PieceBytes);
                 await file.WriteAsync(piece);
             }
         }

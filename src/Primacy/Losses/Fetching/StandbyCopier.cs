@@ -46,7 +46,7 @@ internal sealed partial class StandbyCopier(
             {
                 IsDecoded = true,
                 LastSegment = segments.Find(target),
-                Share = new(store, store.Options.BytesMax / 2),
+                Share = new(store, store.BytesMax / 2),
                 Limits = new(() => false, () => 0),
             };
             var obstacle = await RecordAsync(recording, settings, deadline.Token);

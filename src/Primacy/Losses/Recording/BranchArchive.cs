@@ -99,10 +99,12 @@ internal sealed class BranchArchive : IDisposable
     public void WaitForCompression() => _compression.Wait();
 
     /// <summary>Returns the segments, oldest first.</summary>
-    public List<StoredSegment> ListSegments() =>
+    /// <param name="onlyFinished">True to leave out those that are still written or compressed.</param>
+    public List<StoredSegment> ListSegments(bool onlyFinished = false) =>
         [
             .. from file in ListFiles()
             where file.Start is not null
+            where !onlyFinished || (SegmentFile.IsCompressed(file.Path) && !SegmentFile.IsPartial(file.Path))
             orderby file.Start
             select new StoredSegment(file.Start.GetValueOrDefault(), file.Bytes),
         ];

@@ -36,7 +36,7 @@ internal sealed partial class WalRecorder(
     )
     {
         var exportsRows = facts.Policy.RecordsUnreplicatedWal;
-        var share = store.Options.BytesMax / (facts.View.Primaries.Count + (exportsRows ? 1 : 0));
+        var share = store.BytesMax / (facts.View.Primaries.Count + (exportsRows ? 1 : 0));
         var recording = new WalRecording(target, need, store.Root, time)
         {
             AfterRevert = store.FindRevert(target.StartedAt),
@@ -52,10 +52,18 @@ internal sealed partial class WalRecorder(
         else
             LogUnreplicated(target.Cluster, target.Instance, need.From, store.Root);
         var run = _runs[target] = new RecordingRun(recording, feed, lookup, time, logger);
-        var result = await run.RunAsync(stop);
-        if (!result.IsFailure)
-            _runs.TryRemove(target, out _);
-        return result;
+        store.Running[target] = recording;
+        try
+        {
+            var result = await run.RunAsync(stop);
+            if (!result.IsFailure)
+                _runs.TryRemove(target, out _);
+            return result;
+        }
+        finally
+        {
+            store.Running.TryRemove(target, out _);
+        }
     }
 
     /// <summary>Gives the recordings of a cluster their newest needs. Only the loop calls it.</summary>
@@ -111,7 +119,7 @@ internal sealed partial class WalRecorder(
     void ReportFailure(RecordingRun run, ClusterSnapshot snapshot)
     {
         var incident = snapshot.FindSplit() ?? snapshot.Incidents.FirstOrDefault(IsAboutReplication);
-        if (run.Failure is not { } why || incident is null)
+        if (run.Failure is not { } why || incident is null || run.Recording.IsReplicated)
             return;
         var instance = run.Recording.Target.Instance;
         if (!_notified.Add((incident.Key, instance)))

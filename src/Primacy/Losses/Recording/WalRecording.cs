@@ -16,9 +16,10 @@ namespace Primacy.Losses.Recording;
 /// </remarks>
 /// <param name="root">The directory in which that of the recording is created.</param>
 internal sealed class WalRecording(RepairTarget target, RecordingNeed need, string root, TimeProvider time)
-    : IDisposable
+    : IRunningRecording,
+        IDisposable
 {
-    /// <summary>Guards the list of segments, which both streams change.</summary>
+    /// <summary>Guards the start, which both streams and the store change. The store's lock is never taken under it.</summary>
     readonly Lock _gate = new();
 
     /// <summary>The server as it was when the first WAL arrived, and the files.</summary>
@@ -27,7 +28,16 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     Lsn _first;
     Lsn? _checkpoint;
 
+    /// <summary>The WAL before this position has given way, and is not fetched again.</summary>
+    Lsn _yieldedTo;
+
     public RepairTarget Target => target;
+
+    public string Cluster => target.Cluster;
+
+    public bool IsReplicated => Need.IsReplicated;
+
+    public string? Shortage { get; private set; }
 
     /// <summary>The newest decision about this server.</summary>
     public RecordingNeed Need { get; set; } = need;
@@ -151,10 +161,11 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <exception cref="BranchStorageException">There is no space for it.</exception>
     public async Task<bool> TryRecordEarlierAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
-        if (_started is not var (source, archive) || !HasCaughtUp || Need.IsEnding)
+        if (_started is not var (source, archive) || !HasCaughtUp || Need.IsRolling)
             return false;
         var end = _first;
-        if (Share is not { } share || end <= FindEarliestNeeded(source, share))
+        var yielded = Lsn.Min(_yieldedTo, source.GetSegmentStart(Need.From));
+        if (Share is not { } share || end <= Lsn.Max(yielded, FindEarliestNeeded(source, share)))
             return false;
         var start = new Lsn(end.Value - source.Server.SegmentBytes);
         if (!share.Store.FindLasting(target.Instance, source.Server).Contains(start))
@@ -179,6 +190,23 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     {
         UpdateManifest();
         Archive?.End(state, why);
+    }
+
+    public long MeasureYielding() =>
+        _started is var (source, archive) && Share?.GetWindow(Need, source.Server.SegmentBytes) is { } window
+            ? window.SelectYielding(archive.ListSegments(onlyFinished: true)).Sum(one => one.Bytes)
+            : 0;
+
+    public void GiveWay()
+    {
+        if (
+            _started is not var (source, archive)
+            || Share?.GetWindow(Need, source.Server.SegmentBytes) is not { } window
+        )
+            return;
+        if (window.FindYielding(archive.ListSegments(onlyFinished: true)) is { } start)
+            Delete(start);
+        _yieldedTo = _first;
     }
 
     public void Dispose() => Archive?.Dispose();
@@ -242,6 +270,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
         {
             if (at == start)
                 share.Allocate(
+                    target.Cluster,
                     archive,
                     (long)segment,
                     SpacePriority.Precaution,
@@ -290,32 +319,30 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             create();
             return;
         }
-        lock (_gate)
+        var window = Share.GetWindow(Need, (ulong)bytes);
+        foreach (var segment in Archive?.ListSegments() ?? [])
         {
-            var window = Share.GetWindow(Need, (ulong)bytes);
-            foreach (var segment in Archive?.ListSegments() ?? [])
+            if (segment.Start < window.EarliestKept)
+                Delete(segment.Start);
+        }
+        for (AwaitedBytes = bytes; ; )
+        {
+            try
             {
-                if (segment.Start < window.EarliestKept)
-                    Delete(segment.Start);
+                var priority = Need.IsSplit ? SpacePriority.Split : SpacePriority.Precaution;
+                Share.Allocate(target.Cluster, Archive, bytes, priority, create);
+                Shortage = null;
+                return;
             }
-            for (AwaitedBytes = bytes; ; )
+            catch (BranchStorageException shortage) when (AwaitedBytes > 0)
             {
-                try
+                if (window.FindDispensable(Archive?.ListSegments() ?? []) is not { } start)
                 {
-                    Share.Allocate(
-                        Archive,
-                        bytes,
-                        Need.IsSplit ? SpacePriority.Split : SpacePriority.Precaution,
-                        create
-                    );
-                    return;
+                    Shortage = shortage.Message;
+                    throw;
                 }
-                catch (BranchStorageException) when (AwaitedBytes > 0)
-                {
-                    if (window.FindDispensable(Archive?.ListSegments() ?? []) is not { } start)
-                        throw;
-                    Delete(start);
-                }
+                Delete(start);
+                _yieldedTo = _first;
             }
         }
     }
@@ -324,10 +351,13 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     {
         if (_started is not var (source, archive))
             return;
-        if (start == _first || (Need.IsRolling && start > _first))
-            _first = new Lsn(start.Value + source.Server.SegmentBytes);
-        UpdateManifest();
-        archive.DeleteSegment(start);
+        lock (_gate)
+        {
+            if (start == _first || (Need.IsRolling && start > _first))
+                _first = new Lsn(start.Value + source.Server.SegmentBytes);
+            UpdateManifest();
+            archive.DeleteSegment(start);
+        }
     }
 
     sealed record Started(BranchSource Source, BranchArchive Archive);
@@ -340,13 +370,16 @@ internal sealed record RecordingShare(SplitStore Store, long BytesMax)
 
     /// <summary>Creates a file if there is space for it, at the latest when the others are compressed.</summary>
     /// <exception cref="BranchStorageException">There is none.</exception>
-    public void Allocate(BranchArchive? archive, long bytes, SpacePriority priority, Action create)
+    public void Allocate(string cluster, BranchArchive? archive, long bytes, SpacePriority priority, Action create)
     {
         if (IsUsedUp() || !Store.HasSpace(bytes, priority))
             archive?.WaitForCompression();
         if (IsUsedUp())
-            throw new BranchStorageException($"Its share of 'maxMiB' of 'splits', {BytesMax >> 20} MiB, is used up.");
-        Store.Allocate(bytes, priority, create);
+            throw new BranchStorageException(
+                $"The space for the WAL of one server, {BytesMax >> 20} MiB, is used up. "
+                    + "For more space, raise 'maxMiB' under 'splits'."
+            );
+        Store.Allocate(cluster, bytes, priority, create);
 
         bool IsUsedUp() => (archive?.ListSegments().Sum(segment => segment.Bytes) ?? 0) + bytes > BytesMax;
     }

@@ -6,6 +6,7 @@ using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Fencing;
+using Primacy.Saving;
 
 namespace Primacy.Repair.Readiness;
 
@@ -37,10 +38,15 @@ internal sealed partial class ProtectionMonitor(
 {
     static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
+    /// <summary>The pause between two listings of the saved copies.</summary>
+    static readonly TimeSpan SharesInterval = TimeSpan.FromSeconds(10);
+
     readonly ConcurrentDictionary<string, ProtectionTracker> _trackers = new();
 
     /// <summary>The requirements that the journal is known to have.</summary>
     readonly Dictionary<string, EquatableArray<string>> _stored = [];
+
+    (SharePolicy? Policy, long? ReadAt) _shares;
 
     /// <inheritdoc cref="ProtectionLookup"/>
     public ProtectionTracker? Find(string cluster) => _trackers.GetValueOrDefault(cluster);
@@ -79,13 +85,23 @@ internal sealed partial class ProtectionMonitor(
         {
             Policy = snapshot.Sites?.Policy ?? cluster.Policy.Analysis,
             Sites = snapshot.Sites,
-            StorageFault = snapshot.JournalError ?? diskFault,
+            StorageFault = snapshot.JournalError ?? diskFault ?? FindShortage(snapshot),
             OtherServices = sessions.ListOtherServices(name),
             CatchUp = catchUp.GetAccess(cluster),
         };
         var after = _trackers[name] = Synchronize(cluster, before.Step(facts));
         if (before.State is { } former && after.State is { } state && state.Level != former.Level)
             LogChanged(name, state.Title, state.Advice ?? "");
+    }
+
+    /// <summary>A single server cannot fail over, and so needs no share.</summary>
+    string? FindShortage(ClusterSnapshot snapshot)
+    {
+        if (!check.SavesRows(snapshot.Cluster) || snapshot.View.Members.Count == 1)
+            return null;
+        if (_shares.ReadAt is not { } readAt || time.GetElapsedTime(readAt) >= SharesInterval)
+            _shares = (copies.TryReadShares() ?? _shares.Policy, time.GetTimestamp());
+        return copies.FindShortage(snapshot.Cluster, _shares.Policy);
     }
 
     /// <summary>Makes the tracker and the journal each have the requirements that the other has.</summary>

@@ -163,7 +163,7 @@ internal sealed class RepairReadinessCheck(
                 .. await settings,
                 .. CheckRescue(view, target, hooks, [.. ways, .. await rows, .. await settings]),
                 .. host,
-                .. CheckSpace(),
+                .. CheckSpace(view.Cluster),
                 .. CheckMembers(view, mode),
                 .. CheckDeclaration(view, member),
             ]
@@ -216,8 +216,8 @@ internal sealed class RepairReadinessCheck(
         };
     }
 
-    RepairRequirement[] CheckSpace() =>
-        actions.Tools.Saved?.FindShortage() is { } shortage ? [new("space", false, shortage)] : [];
+    RepairRequirement[] CheckSpace(string cluster) =>
+        actions.Tools.Saved?.FindShortage(cluster) is { } shortage ? [new("space", false, shortage)] : [];
 
     static RepairRequirement[] CheckMembers(ClusterView view, RepairMode mode) =>
         AutomationRules.Of(mode).MembersMin is var least && view.Members.Count < least

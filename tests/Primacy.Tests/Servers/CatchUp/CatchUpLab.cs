@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using CliWrap;
 using CliWrap.Buffered;
+using Primacy.Hosting;
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Peers;
@@ -23,6 +24,7 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
     readonly IReadOnlyList<int> _ports = PortPicker.Pick(2, []);
     readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     WatchProcess? _service;
+    WatchHost? _host;
 
     public static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -73,6 +75,15 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
         _service?.Dispose();
         _service = TestService.StartProgram(password: null, "-c", Files["primacy.yaml"]);
         await Eventually.Holds(() => File.Exists(Files["state/primacy.token"]), "the service listens");
+        await UntilApiHasAsync("clusters/orders", "node-1");
+    }
+
+    /// <inheritdoc cref="TestService.ForgetLagsAtOnce"/>
+    public async Task ForgetLagsAtOnceAsync()
+    {
+        _service?.Dispose();
+        _service = null;
+        _host = await TestService.StartAsync(Files["primacy.yaml"], TestService.ForgetLagsAtOnce);
         await UntilApiHasAsync("clusters/orders", "node-1");
     }
 
@@ -260,6 +271,8 @@ sealed class CatchUpLab(LabCluster lab) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        if (_host is not null)
+            await _host.DisposeAsync();
         _service?.Dispose();
         await lab.DisposeAsync();
         _http.Dispose();

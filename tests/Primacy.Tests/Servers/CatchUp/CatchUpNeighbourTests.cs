@@ -44,6 +44,7 @@ public sealed class CatchUpNeighbourTests
     public async Task Recording_WhileTheStandbyIsInTime_HasTheNewestWalInBoundedSpace()
     {
         await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.ForgetLagsAtOnceAsync();
         await Eventually.Holds(
             async () =>
             {
@@ -88,6 +89,7 @@ public sealed class CatchUpNeighbourTests
     public async Task Recording_InEachLag_FetchesTheWalSinceTheLastCheckpoint()
     {
         await using var lab = await StartAsync(null, instances: 2, segmentMebibytes: 1);
+        await lab.ForgetLagsAtOnceAsync();
         await lab.Host.SqlAsync(1, "ALTER SYSTEM SET max_wal_size = '1GB'", "SELECT pg_reload_conf()");
         // The first lag finds the earlier WAL removed.
         await WriteUntilDeletedAsync();

@@ -128,7 +128,9 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         _host?.Apply(_options);
     }
 
-    public async Task RestartAsync()
+    public Task RestartAsync() => RestartAsync(_ => { });
+
+    public async Task RestartAsync(Action<IServiceCollection> configure)
     {
         await StopAsync();
         var generous = new RepairTimeouts
@@ -136,7 +138,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
             Availability = TimeSpan.FromSeconds(30),
             Observation = TimeSpan.FromMinutes(1),
         };
-        _host = await TestService.StartAsync(_options, services => services.AddSingleton(generous));
+        _host = await TestService.StartAsync(_options, services => configure(services.AddSingleton(generous)));
     }
 
     public Task<CliRun> PlanAsync(params string[] arguments) => CommandAsync("plan", arguments);

@@ -110,6 +110,8 @@ public sealed class FailoverRecordingTests : IDisposable
             "SELECT pg_reload_conf()"
         );
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
+        await service.RestartAsync(TestService.ForgetLagsAtOnce);
+        await service.HealthyAsync();
 
         servers.Lab.Freeze(2);
         var segment = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);

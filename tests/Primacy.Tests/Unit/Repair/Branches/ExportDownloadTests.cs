@@ -154,8 +154,8 @@ public sealed class ExportDownloadTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(long.MaxValue, "Run 'primacy prune', or enlarge the volume.")]
-    [InlineData(10, "Run 'primacy prune', or raise 'maxMiB' of 'splits'.")]
+    [InlineData(long.MaxValue, "delete other files on that disk, or enlarge it.")]
+    [InlineData(64 << 20, "run 'primacy prune orders --force'. For more space, raise 'maxMiB' under 'splits'.")]
     public async Task SavedData_LargerThanTheFreeSpaceOrTheBudget_IsReported(long budget, string advice)
     {
         var saved = new SavedData(
@@ -169,13 +169,13 @@ public sealed class ExportDownloadTests : IAsyncLifetime
             null!,
             TimeProvider.System
         );
-        Assert.Null(saved.FindShortage());
+        Assert.Null(saved.FindShortage("orders"));
 
         Write("state/branches/orders/db1-1/sparse", "");
         await using (var file = File.OpenWrite(_directory["state/branches/orders/db1-1/sparse"]))
-            file.SetLength(2 * new DriveInfo(_directory.Path).TotalSize);
+            file.SetLength(Math.Min(budget, 2 * new DriveInfo(_directory.Path).TotalSize));
 
-        Assert.EndsWith(advice, saved.FindShortage(), StringComparison.Ordinal);
+        Assert.EndsWith(advice, saved.FindShortage("orders"), StringComparison.Ordinal);
     }
 
     Task<CliRun> DownloadAsync(string token) =>

@@ -118,14 +118,14 @@ public sealed class SplitStoreTests : IDisposable
         var decoded = Record("decoded", isSpare: true);
         File.WriteAllText(Path.Combine(Directory.CreateDirectory($"{decoded}/rows").FullName, "t.jsonl"), "rows");
 
-        _store.EnsureSpace(5_000);
+        _store.EnsureSpace("orders", 5_000);
         Assert.Empty(Directory.GetFiles(decoded));
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000, SpacePriority.Split));
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace("orders", 9_000, SpacePriority.Split));
         Assert.Empty(_store.Displaced);
 
         _time.Advance(TimeSpan.FromDays(6));
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000));
-        _store.EnsureSpace(9_000, SpacePriority.Split);
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace("orders", 9_000));
+        _store.EnsureSpace("orders", 9_000, SpacePriority.Split);
         Assert.Equal([(loser, EntryState.Unmerged)], _store.Displaced);
         Assert.Equal(["rows"], SavedRows);
     }
@@ -138,10 +138,10 @@ public sealed class SplitStoreTests : IDisposable
         new ExportSummary(default, [new("db1", "0/10", 5, [])], []).Write(rows);
         _time.Advance(TimeSpan.FromDays(30));
 
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(5_000, SpacePriority.Split));
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace("orders", 5_000, SpacePriority.Split));
 
         new ExportSummary(default, [new("db1", "0/10", 5, [])], []) { Merged = true }.Write(rows);
-        _store.EnsureSpace(5_000);
+        _store.EnsureSpace("orders", 5_000);
         Assert.False(Directory.Exists(rows));
         Assert.Equal([(rows, EntryState.Merged)], _store.Displaced);
     }
@@ -156,7 +156,7 @@ public sealed class SplitStoreTests : IDisposable
         _time.Advance(TimeSpan.FromDays(30));
 
         _store.DeleteExpired();
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(9_000, SpacePriority.Split));
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace("orders", 9_000, SpacePriority.Split));
 
         Assert.True(Directory.Exists(wal));
     }
@@ -176,8 +176,23 @@ public sealed class SplitStoreTests : IDisposable
     [Fact]
     public void EnsureSpace_Precaution_LeavesAQuarterForRows()
     {
-        _store.EnsureSpace(7_500, SpacePriority.Precaution);
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(7_501, SpacePriority.Precaution));
+        _store.EnsureSpace("orders", 7_500, SpacePriority.Precaution);
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace("orders", 7_501, SpacePriority.Precaution));
+    }
+
+    [Fact]
+    public void DefaultBudget_GivesEachOfAHundredClustersItsShare_AndAConfiguredOneStays()
+    {
+        var space = new StoreSpace("", new SplitOptions().GetBytesMax(100), 0, 1L << 40);
+        var shares = new SharePolicy(
+            new([], default),
+            space,
+            [],
+            Enumerable.Range(0, 100).Select(one => $"{one}").ToHashSet()
+        );
+
+        Assert.Null(shares.FindShortage("0", 16 << 20));
+        Assert.Equal(10_000, _store.Options.GetBytesMax(100));
     }
 
     [Theory]
@@ -190,7 +205,7 @@ public sealed class SplitStoreTests : IDisposable
         BranchDirectory.WriteManifest(branch, recording with { BeganAt = _time.GetUtcNow().AddHours(hours) });
 
         _store.MarkExported(recording with { State = BranchManifest.Complete });
-        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace(10_001));
+        Assert.Throws<BranchStorageException>(() => _store.EnsureSpace("orders", 10_001));
 
         Assert.Equal(isKept, Directory.Exists(branch));
     }
@@ -200,14 +215,14 @@ public sealed class SplitStoreTests : IDisposable
     {
         var old = Record("old", isSpare: false);
         _store.FindInherited();
-        _store.EnsureSpace(9_000);
+        _store.EnsureSpace("orders", 9_000);
         Record("new", isSpare: false);
 
         var restarted = new SplitStore(_state.Path, _store.Options, _time);
         restarted.FindInherited();
 
-        restarted.EnsureSpace(5_000);
-        Assert.Throws<BranchStorageException>(() => restarted.EnsureSpace(9_000));
+        restarted.EnsureSpace("orders", 5_000);
+        Assert.Throws<BranchStorageException>(() => restarted.EnsureSpace("orders", 9_000));
         Assert.True(Directory.Exists(old));
     }
 

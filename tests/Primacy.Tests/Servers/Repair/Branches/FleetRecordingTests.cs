@@ -1,0 +1,87 @@
+using Primacy.Configuration;
+using Primacy.Lab;
+using Primacy.Losses.Copies;
+using Primacy.Monitoring;
+using Primacy.Repair;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
+using Primacy.Topology;
+using Xunit;
+using static Primacy.Tests.Repair.Branches.SplitRecorderTests;
+
+namespace Primacy.Tests.Repair.Branches;
+
+/// <summary>Several clusters that save their WAL within one budget.</summary>
+public sealed class FleetRecordingTests : IDisposable
+{
+    readonly TemporaryDirectory _files = new();
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _files.Dispose();
+
+    /// <summary>The two busy clusters are the same servers, which keeps the test short.</summary>
+    [Fact]
+    public async Task OtherClusters_FillTheBudgetWhileTheirStandbyIsDown_GiveWayToALoss()
+    {
+        await using var busy = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await using var idle = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
+        await busy.Lab.StopAsync(2, Cancellation);
+        await using var service = await TestService.StartAsync(
+            new WatchOptions
+            {
+                Clusters = [Declare("busy1", busy), Declare("busy2", busy), Declare("orders", idle)],
+                Splits = new() { BytesMax = 16 << 20, ExportsRows = true },
+                StateDirectory = _files.Path,
+                Listen = null,
+            }
+        );
+        await Eventually.Holds(
+            async () =>
+            {
+                await WriteNoiseAsync(busy, 1, mebibytes: 1);
+                return HasStopped("busy1") && HasStopped("busy2");
+            },
+            "both have stopped for space"
+        );
+
+        await FailoverRecordingTests.DetachAsync(idle);
+        await idle.RunAsync(1, "INSERT INTO t VALUES (20)");
+        var segment = await WriteSegmentsAsync(idle, 1, 1);
+        await Eventually.Holds(() => Find($"{segment}.zst") is not [], "the commit is saved");
+        Assert.InRange(SplitStore.Measure(_files["splits"]), 0, 16 << 20);
+        await idle.Lab.KillAsync(1, Cancellation);
+        await idle.Lab.PromoteAsync(2, Cancellation);
+
+        await Eventually.Holds(() => Find("merge.node-1.sql").Any(IsFinished), "the WAL is decoded");
+        await LabPsql.RunAsync(idle.Lab, 2, "postgres", Find("merge.node-1.sql")[0], [], Cancellation);
+        Assert.Equal("1", await idle.QueryAsync(2, "SELECT count(*)::text FROM t WHERE x = 20"));
+
+        bool HasStopped(string cluster) =>
+            service
+                .Feed.Newest.GetValueOrDefault(cluster)
+                ?.Protection?.Gaps.Any(gap => gap.Detail.StartsWith("Saving WAL has stopped", StringComparison.Ordinal))
+                is true;
+
+        static bool IsFinished(string path) => !path.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
+    }
+
+    string[] Find(string name) =>
+        Directory.Exists(_files["splits/orders"])
+            ? Directory.GetFiles(_files["splits/orders"], name, SearchOption.AllDirectories)
+            : [];
+
+    static ClusterOptions Declare(string name, WalEvidenceLab servers) =>
+        new()
+        {
+            Name = name,
+            Repair = RepairMode.Propose,
+            Instances =
+            [
+                .. servers.Lab.Instances.Select(one => new InstanceOptions(
+                    new Instance(new InstanceId(one.Name), one.Host, one.RealPort),
+                    WalEvidenceLab.Settings(servers.Lab, one.Number)
+                )),
+            ],
+        };
+}
