@@ -9,6 +9,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Files;
+using Primacy.Postgres;
 
 namespace Primacy.Evidence;
 
@@ -115,7 +116,7 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
     static string DescribeError(HttpRequestException fault) =>
         fault.HttpRequestError switch
         {
-            HttpRequestError.NameResolutionError => "cannot be reached: its host name does not resolve",
+            HttpRequestError.NameResolutionError => "cannot be reached: its host name does not resolve in DNS",
             HttpRequestError.SecureConnectionError =>
                 $"cannot be trusted: {DescribeTlsError(fault.GetBaseException())}",
             HttpRequestError.ResponseEnded => "closed the connection without a response",
@@ -147,6 +148,7 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
                 // Reconnects regularly, to notice that a member has moved to another address.
                 PooledConnectionLifetime = TimeSpan.FromMinutes(2),
                 SslOptions = CreateTlsOptions(),
+                ConnectCallback = ConnectAsync,
             }
         )
         {
@@ -154,6 +156,25 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
             Timeout = Timeout.InfiniteTimeSpan,
             MaxResponseContentBufferSize = BodyBytesMax,
         };
+
+    /// <summary>Uses the last address while DNS fails. The certificate is still checked against the name.</summary>
+    static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
+    {
+        var (addresses, _) = await KnownAddresses.Shared.ResolveAsync(context.DnsEndPoint.Host, cancellation);
+        if (addresses is [])
+            throw new SocketException((int)SocketError.HostNotFound);
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(addresses, context.DnsEndPoint.Port, cancellation);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
 
     SslClientAuthenticationOptions CreateTlsOptions()
     {

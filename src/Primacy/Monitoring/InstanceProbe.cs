@@ -25,6 +25,9 @@ internal sealed class InstanceProbe(
     volatile ITimer? _deadline;
     Task<ProbeOutcome.Failed?>? _work;
 
+    /// <summary>The system identifier of the last server that has answered.</summary>
+    SystemIdentifier? _system;
+
     /// <inheritdoc cref="SessionParameters.EntersFullServer"/>
     public bool EntersFullServer { get; init; }
 
@@ -147,7 +150,17 @@ internal sealed class InstanceProbe(
             time,
             _stop.Token
         );
-        return await SendOnAsync(Connection, request);
+        var state = await SendOnAsync(Connection, request);
+        if (
+            state.System != (_system ?? state.System)
+            && KnownAddresses.Shared.FindFailure(settings.Host) is { } failure
+        )
+            throw new ConnectionFailureException(
+                ProbeFailure.NameNotFound,
+                $"{failure}, and its last address now belongs to another database system"
+            );
+        _system = state.System;
+        return state;
 
         void OnHostReached()
         {

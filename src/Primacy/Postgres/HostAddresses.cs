@@ -48,7 +48,7 @@ internal static class HostAddresses
             return [];
         try
         {
-            return Select(await ResolveAsync(settings.Host, cancellation));
+            return Select((await KnownAddresses.Shared.ResolveAsync(settings.Host, cancellation)).Addresses);
         }
         catch (SocketException)
         {

@@ -49,6 +49,10 @@ internal static class ProbeFailureClassifier
                 ProbeFailure.Configuration,
                 "Primacy has too many open files: raise its limit, LimitNOFILE in systemd or ulimit -n"
             ),
+            SocketException dns when ClassifySocketError(dns.SocketErrorCode) is ProbeFailure.NameNotFound => new(
+                ProbeFailure.NameNotFound,
+                $"the DNS lookup of its name failed: {dns.Message}"
+            ),
             SocketException socket => new(ClassifySocketError(socket.SocketErrorCode), socket.Message),
             EndOfStreamException => new(ProbeFailure.Disconnected, "it closed the connection without an error message"),
             // With TLS 1.3, a server rejects the client's certificate after the handshake.

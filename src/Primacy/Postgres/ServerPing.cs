@@ -39,7 +39,7 @@ internal static class ServerPing
         {
             // A name server that does not respond says nothing about the database server.
             if (!settings.IsSocket)
-                await HostAddresses.ResolveAsync(settings.Host, deadline.Token);
+                await KnownAddresses.Shared.ResolveAsync(settings.Host, deadline.Token);
             isResolved = true;
             var session = new SessionParameters(SessionKind.Queries, Timeout, Timeout)
             {

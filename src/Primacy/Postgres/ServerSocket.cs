@@ -31,7 +31,40 @@ internal static partial class ServerSocket
         CancellationToken cancellation
     )
     {
-        var endpoints = await ResolveAsync(settings, cancellation);
+        if (settings.IsSocket)
+            return await ConnectAsync(
+                GetUnixEndPoint($"{settings.Host}/.s.PGSQL.{settings.Port}"),
+                session,
+                cancellation
+            );
+        var (addresses, dnsFailure) = await KnownAddresses.Shared.ResolveAsync(settings.Host, cancellation);
+        if (addresses is [])
+            throw new ConnectionFailureException(ProbeFailure.NameNotFound, $"{settings.Host} has no address in DNS");
+        try
+        {
+            var endpoints = Array.ConvertAll(addresses, address => new IPEndPoint(address, settings.Port));
+            return await ConnectAsync(endpoints, session, time, cancellation);
+        }
+        // The server may have moved, so a refusal at its last address does not prove that it is down.
+        catch (SocketException e)
+            when (dnsFailure is not null
+                && e.SocketErrorCode is not (SocketError.TimedOut or SocketError.TooManyOpenSockets)
+            )
+        {
+            throw new ConnectionFailureException(
+                ProbeFailure.NameNotFound,
+                $"{dnsFailure}, and its last address {addresses[^1]} fails: {e.Message}"
+            );
+        }
+    }
+
+    static async Task<Socket> ConnectAsync(
+        IPEndPoint[] endpoints,
+        SessionParameters session,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
         foreach (var endpoint in endpoints[..^1])
         {
             // Each address gets an equal share of the time, so that an unreachable one does not hide the others.
@@ -108,16 +141,6 @@ internal static partial class ServerSocket
             var milliseconds = BitConverter.GetBytes((int)timeout.TotalMilliseconds);
             socket.SetRawSocketOption((int)ProtocolType.Tcp, UserTimeoutOption, milliseconds);
         }
-    }
-
-    static async Task<EndPoint[]> ResolveAsync(ConnectionSettings settings, CancellationToken cancellation)
-    {
-        if (settings.IsSocket)
-            return [GetUnixEndPoint($"{settings.Host}/.s.PGSQL.{settings.Port}")];
-        var addresses = await HostAddresses.ResolveAsync(settings.Host, cancellation);
-        return addresses.Length > 0
-            ? Array.ConvertAll(addresses, address => (EndPoint)new IPEndPoint(address, settings.Port))
-            : throw new ConnectionFailureException(ProbeFailure.NameNotFound, $"{settings.Host} has no address");
     }
 
     static UnixDomainSocketEndPoint GetUnixEndPoint(string path) =>

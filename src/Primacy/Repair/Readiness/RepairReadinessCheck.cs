@@ -153,6 +153,7 @@ internal sealed class RepairReadinessCheck(
             member.Id,
             [
                 .. login,
+                .. CheckName(target),
                 .. ways,
                 .. await gaps,
                 .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
@@ -215,6 +216,11 @@ internal sealed class RepairReadinessCheck(
             var omissions => [new(Name, false, string.Join(" ", omissions))],
         };
     }
+
+    RepairRequirement[] CheckName(RepairTarget member) =>
+        lookup.FindConnection(member) is { } own && KnownAddresses.Shared.FindFailure(own.Host) is { } failure
+            ? [Advice("dns", $"{failure}. Primacy uses its last address, until it is restarted or the server moves.")]
+            : [];
 
     RepairRequirement[] CheckSpace(string cluster) =>
         actions.Tools.Saved?.FindShortage(cluster) is { } shortage ? [new("space", false, shortage)] : [];
