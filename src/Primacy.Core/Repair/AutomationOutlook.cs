@@ -28,8 +28,10 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
         var action = context.Rules.FenceFor(HasQuorum ? SplitKind.PassedOver : kind);
         if (FindObjection(action ?? RepairAction.Fence) is { } objection)
             return new(name, false, objection.Reason);
-        if (Lacking("fence") is [_, ..] open)
+        if (Lacking("fence", isUnknown: false) is [_, ..] open)
             return new(name, false, $"Primacy cannot stop the writes on {HumanReadable.List(open)}.");
+        if (Lacking("fence") is [_, ..] slow)
+            return new(name, false, $"That is unknown, because the check of {HumanReadable.List(slow)} was too slow.");
         return (action, kind, HasQuorum) switch
         {
             (null, _, _) => new(name, false, "Primacy alerts, and you choose the primary to keep."),
@@ -126,10 +128,14 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 + $"to {HumanReadable.Elapsed(longest)}."
             : "";
 
-    InstanceId[] Lacking(string requirement) =>
+    InstanceId[] Lacking(string requirement, bool? isUnknown = null) =>
         [
             .. members
-                .Where(member => member.Requirements.Any(one => one.Name == requirement && !one.IsMet))
+                .Where(member =>
+                    member.Requirements.Any(one =>
+                        one.Name == requirement && !one.IsMet && one.IsUnknown == (isUnknown ?? one.IsUnknown)
+                    )
+                )
                 .Select(member => member.Instance),
         ];
 }

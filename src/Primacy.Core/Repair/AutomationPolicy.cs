@@ -141,6 +141,9 @@ internal sealed class AutomationPolicy(
         var leaks = $"Clients still commit on {repairCase.Loser.Instance}";
         if (!context.Memory.BeyondSql.Contains(repairCase.Loser))
             return Decline([Objection.Waiting(ObjectionCodes.Leaking, $"{leaks}, and its fence is being tightened.")]);
+        var stops = actions.Fences.Where(one => one.Effect is FenceEffect.EndsServer).Select(one => one.Availability);
+        if (actions.OnlyStop() is null && AvailableActions.FindUnknown(stops) is { } slow)
+            return Decline([Objection.Waiting(ObjectionCodes.Checking, $"{leaks}. {slow.Reason}")]);
         return actions.OnlyStop() is not { } stop
             ? Decline([
                 new(ObjectionCodes.Leaking, $"{leaks}. To let Primacy stop it, set 'stopCommand' under 'repair'."),
@@ -197,7 +200,15 @@ internal sealed class AutomationPolicy(
         var reasons = actions.RejoinRequirements.OfType<ActionAvailability.Impossible>();
         var manager = repairCase.IsUnderPatroni ? "Patroni" : repairCase.LockManager;
         return manager is not null
-            ? new(ObjectionCodes.LeftToManager, $"{manager} rejoins {loser} as soon as it runs there.")
+                ? new(ObjectionCodes.LeftToManager, $"{manager} rejoins {loser} as soon as it runs there.")
+            : AvailableActions.FindUnknown(
+                actions.RejoinRequirements.Concat(actions.Fences.Select(one => one.Availability))
+            )
+                is { } slow
+                ? Objection.Waiting(
+                    ObjectionCodes.Checking,
+                    $"It is not known yet how {loser} can be rejoined. {slow.Reason}"
+                )
             : new(
                 ObjectionCodes.NoRejoin,
                 $"There is no way to rejoin {loser}. {reasons.FirstOrDefault()?.Reason ?? "Set 'rejoinCommand' under 'repair'."}"

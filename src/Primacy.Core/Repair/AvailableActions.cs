@@ -35,8 +35,36 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     public ActionAvailability.Impossible? SavingObstacle =>
         BranchRecording is ActionAvailability.Impossible no && (no.LacksSpace || no.IsWalRemoved) ? no : null;
 
+    /// <summary>The slow check without which there can be no plan; null if there is none.</summary>
+    public ActionAvailability.Impossible? AwaitedCheck =>
+        FindUnknown([BranchRecording])
+        ?? (
+            Fences.Any(fence => fence.Availability is ActionAvailability.Possible)
+                ? null
+                : FindUnknown(Fences.Select(fence => fence.Availability))
+        );
+
     public bool CanBlockWrites =>
         Fences.Any(fence => fence is { Effect: FenceEffect.BlocksWrites, Availability: ActionAvailability.Possible });
+
+    public static ActionAvailability.Impossible? FindUnknown(IEnumerable<ActionAvailability> ways) =>
+        ways.OfType<ActionAvailability.Impossible>().FirstOrDefault(one => one.IsUnknown);
+
+    /// <summary>
+    /// Replaces the results of slow checks by earlier ones for the same servers. Each step checks again before it acts.
+    /// </summary>
+    public AvailableActions OrEarlier(AvailableActions earlier)
+    {
+        return this with
+        {
+            BranchRecording = IsUnknown(BranchRecording) ? earlier.BranchRecording : BranchRecording,
+            Router = IsUnknown(Router) ? earlier.Router : Router,
+            Fences = [.. Fences.Zip(earlier.Fences, (now, before) => IsUnknown(now.Availability) ? before : now)],
+            Rejoins = [.. Rejoins.Zip(earlier.Rejoins, (now, before) => IsUnknown(now.Availability) ? before : now)],
+        };
+
+        static bool IsUnknown(ActionAvailability way) => way is ActionAvailability.Impossible { IsUnknown: true };
+    }
 
     /// <summary>
     /// Keeps only a fence that ends the server, for one whose fence by SQL leaks; null if there is none. No export has
@@ -156,6 +184,9 @@ internal abstract record ActionAvailability
     /// <param name="Remedy">What would make it available, as a sentence.</param>
     public sealed record Impossible(string Reason, string Remedy) : ActionAvailability
     {
+        /// <summary>True if its check was too slow. It is not used, but nothing shows that it would fail.</summary>
+        public bool IsUnknown { get; init; }
+
         /// <summary>True if the reason is the free space of Primacy's own disk.</summary>
         public bool LacksSpace { get; init; }
 

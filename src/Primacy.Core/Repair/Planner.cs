@@ -10,6 +10,13 @@ internal static class Planner
     public static PlanResult Plan(RepairCase repairCase, AvailableActions actions)
     {
         actions = Restrict(repairCase, actions);
+        return actions.AwaitedCheck is { } slow
+            ? new PlanResult.Refused([NotChecked(repairCase, slow)])
+            : PlanChecked(repairCase, actions);
+    }
+
+    static PlanResult PlanChecked(RepairCase repairCase, AvailableActions actions)
+    {
         var selected = SelectedActions.From(actions, repairCase.LoserSide.ClientCommits == 0);
         var (fences, rejoin) = selected;
         List<Refusal> refusals = [];
@@ -132,6 +139,24 @@ internal static class Planner
                 $"Primacy has no way to save the WAL of {repairCase.Loser.Instance}.",
                 "Back up its data directory before you stop it."
             );
+
+    static Refusal NotChecked(RepairCase repairCase, ActionAvailability.Impossible slow)
+    {
+        var loser = repairCase.Loser.Instance;
+        return repairCase.LoserSide.AcceptsWrites
+            ? new(
+                RefusalCode.NotChecked,
+                $"It is not known yet how {loser} can be stopped. {slow.Reason}",
+                $"{slow.Remedy} If this lasts, stop the server by other means.",
+                IsTransient: true
+            )
+            : new(
+                RefusalCode.NotChecked,
+                $"{loser} is fenced, but the further steps are not known yet. {slow.Reason}",
+                slow.Remedy,
+                IsTransient: true
+            );
+    }
 
     static Refusal NoFence(RepairCase repairCase, AvailableActions actions)
     {

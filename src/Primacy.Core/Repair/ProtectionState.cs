@@ -154,6 +154,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     /// <summary>Operators install a hook on one member after the other.</summary>
     static readonly TimeSpan HookDelay = TimeSpan.FromMinutes(15);
 
+    /// <summary>A check that is too slow for this long is not explained by load, and raises the warning.</summary>
     static readonly TimeSpan CheckAgeMax = TimeSpan.FromMinutes(30);
 
     ClusterView View => facts.View;
@@ -255,13 +256,21 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         where !requirement.IsMet && IsNeeded(requirement)
         group member.Instance by requirement into same
         let isLogin = same.Key.Name is RepairRequirement.Login
-        orderby isLogin descending
-        select new ProtectionGap(
-            same.Key.Name,
-            $"{string.Join(", ", same)}: {same.Key.Detail}",
-            isLogin ? LoginDelay : CheckDelay,
-            facts.Readiness!.At
-        );
+        orderby isLogin descending, same.Key.IsUnknown
+        let members = string.Join(", ", same)
+        select same.Key.IsUnknown
+            ? new ProtectionGap(
+                Unverified,
+                $"{members}: The requirement '{same.Key.Name}' is unknown. {same.Key.Detail}",
+                CheckAgeMax,
+                facts.Readiness!.At
+            )
+            : new ProtectionGap(
+                same.Key.Name,
+                $"{members}: {same.Key.Detail}",
+                isLogin ? LoginDelay : CheckDelay,
+                facts.Readiness!.At
+            );
 
     bool IsNeeded(RepairRequirement requirement) =>
         requirement.Name switch

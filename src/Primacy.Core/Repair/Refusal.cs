@@ -19,6 +19,7 @@ internal sealed record Refusal(RefusalCode Code, string Reason, string Remedy, b
             RefusalCode.ForkUnknown => "fork-unknown",
             RefusalCode.BranchNotKept => "branch-not-kept",
             RefusalCode.NoFence => "no-fence",
+            RefusalCode.NotChecked => "not-checked",
             _ => throw new System.Diagnostics.UnreachableException(),
         };
 }
@@ -54,4 +55,7 @@ internal enum RefusalCode
 
     /// <summary>There is no way to stop the losing primary.</summary>
     NoFence,
+
+    /// <summary>A check that the plan needs was too slow.</summary>
+    NotChecked,
 }

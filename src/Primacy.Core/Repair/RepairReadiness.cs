@@ -38,12 +38,12 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
         var ways = string.Join(" and ", fences.Select(one => DescribeWay(one.Name)));
         yield return fences.Count > 0
             ? new("fence", true, $"Primacy can stop the server's writes {ways}.")
-            : Missing("fence", usable.Fences.Select(one => one.Availability), "stopCommand");
+            : Missing("fence", [.. usable.Fences.Select(one => one.Availability)], "stopCommand");
         var rejoin =
             SelectedActions.From(actions, isLossless: true).Rejoin is { } way
                 ? new("rejoin", true, DescribeRejoin(way.Name, way.IsLosslessOnly))
             : lockManager is not null ? new("rejoin", true, $"{lockManager} makes the server a standby again.")
-            : Missing("rejoin", actions.RejoinRequirements, "rejoinCommand");
+            : Missing("rejoin", [.. actions.RejoinRequirements], "rejoinCommand");
         yield return rejoin with
         {
             IsOptional = mode is not RepairMode.Rejoin,
@@ -68,8 +68,10 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
             _ => $"by {name}",
         };
 
-    static RepairRequirement Missing(string name, IEnumerable<ActionAvailability> ways, string setting)
+    static RepairRequirement Missing(string name, ActionAvailability[] ways, string setting)
     {
+        if (AvailableActions.FindUnknown(ways) is { } slow)
+            return RepairRequirement.Of(name, slow);
         var reasons = ways.OfType<ActionAvailability.Impossible>()
             .Select(one => $"{one.Reason} {one.Remedy}")
             .ToArray();
@@ -96,11 +98,24 @@ internal sealed record RepairRequirement(string Name, bool IsMet, string Detail)
     /// <summary>True if it is configured, was tried, and does not work.</summary>
     public bool HasFailed { get; init; }
 
+    /// <summary>True if its check was too slow to show whether it is met.</summary>
+    public bool IsUnknown { get; init; }
+
+    /// <summary>The state in the output.</summary>
+    public string State =>
+        IsMet ? "ok"
+        : IsOptional ? "advice"
+        : IsUnknown ? "unknown"
+        : "missing";
+
     public static RepairRequirement Of(string name, ActionAvailability availability) =>
         availability switch
         {
             ActionAvailability.Possible possible => new(name, true, possible.Description),
-            ActionAvailability.Impossible no => new(name, false, $"{no.Reason} {no.Remedy}"),
+            ActionAvailability.Impossible no => new(name, false, $"{no.Reason} {no.Remedy}")
+            {
+                IsUnknown = no.IsUnknown,
+            },
             _ => new(name, false, "It is not available for this server."),
         };
 }

@@ -18,6 +18,9 @@ internal static class PlanCommand
     /// <summary>For requests for which the service runs a configured command.</summary>
     static readonly TimeSpan CommandTimeout = TimeSpan.FromMinutes(6);
 
+    /// <summary>On an overloaded host, the service repeats the checks of a plan with more time.</summary>
+    static readonly TimeSpan PlanTimeout = TimeSpan.FromMinutes(1);
+
     static readonly Option<string?> Keep = new("--keep")
     {
         Description = "Keep this primary, also against the recommendation. Writes of the other primaries are lost.",
@@ -169,7 +172,8 @@ internal static class PlanCommand
     {
         var keep = call.GetValue(Keep);
         var query = keep is null ? "" : $"?keep={Uri.EscapeDataString(keep)}";
-        if (await call.Api.GetAsync(PathOf(call) + query, ApiJson.Compact.PlanReport) is not { } report)
+        var request = ServiceRequest.Get(PathOf(call) + query) with { Timeout = PlanTimeout };
+        if (await call.Api.RequestAsync(request, ApiJson.Compact.PlanReport) is not { } report)
             return ExitCodes.Failed;
         call.Show(report, ApiJson.Readable.PlanReport, (screen, _) => PlanOutput.Write(screen, report, keep));
         return report.Plan is null ? ExitCodes.NoPlan : ExitCodes.Success;
@@ -183,7 +187,10 @@ internal static class PlanCommand
             Reason = call.GetRequiredValue(Reason)!,
             Keep = call.GetValue(Keep),
         };
-        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(call), body, ApiJson.Compact.PlanApprovalBody);
+        var request = ServiceRequest.Send(HttpMethod.Post, PathOf(call), body, ApiJson.Compact.PlanApprovalBody) with
+        {
+            Timeout = PlanTimeout,
+        };
         if (await call.Api.RequestAsync(request, ApiJson.Compact.RunReport) is not { } started)
             return ExitCodes.Failed;
         var progress = new RepairRunOutput(call.IsJson ? new ConsoleOutput(TextWriter.Null) : call.Screen);

@@ -8,7 +8,11 @@ internal static class RepairReadinessOutput
 {
     public static void Write(ConsoleOutput screen, RepairReadinessReport report)
     {
-        screen.Line($"{ConsoleOutput.Sanitize(report.Cluster)}: {(report.Ready ? "ready" : "not ready")} for a repair");
+        var state =
+            report.Ready ? "ready"
+            : report.Requirements.Any(one => one.State is "missing") ? "not ready"
+            : "not known to be ready";
+        screen.Line($"{ConsoleOutput.Sanitize(report.Cluster)}: {state} for a repair");
         foreach (var member in report.Requirements.GroupBy(one => one.Instance))
         {
             screen.Line($"  if {ConsoleOutput.Sanitize(member.Key)} becomes a second primary:");

@@ -157,10 +157,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
 
     void Write(RepairRequirement point)
     {
-        var state =
-            point.IsMet ? "ok"
-            : point.IsOptional ? "advice"
-            : "missing";
+        var state = point.State;
         _isReady &= point.IsMet || point.IsOptional;
         foreach (var (index, line) in point.Detail.Split('\n').Index())
         {

@@ -18,6 +18,9 @@ internal static class ConnectionErrors
                 or TimeoutException
                 or SocketException;
 
+    public static bool IsTimeout(Exception error) =>
+        ProbeFailureClassifier.Classify(error, "").Failure is ProbeFailure.TimedOut;
+
     /// <summary>Describes an error as a sentence without a full stop.</summary>
     public static string Describe(Exception error) =>
         ProbeFailureClassifier.Classify(error, "it did not answer in time").Detail;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Primacy.Losses.Downloads;
 using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
+using Primacy.Postgres;
 using Primacy.Repair.Routers;
 using Primacy.Repair.Sequences;
 using Primacy.Topology;
@@ -16,6 +17,9 @@ internal sealed class AvailableActionsProvider(
     ILogger<AvailableActionsProvider> logger
 )
 {
+    /// <summary>The multiple of the usual time that the checks get if there would be no plan otherwise.</summary>
+    const int SlowFactor = 3;
+
     /// <summary>Age from which a cached result is updated in the background.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
 
@@ -24,6 +28,9 @@ internal sealed class AvailableActionsProvider(
     /// servers.
     /// </summary>
     static readonly TimeSpan ShownAgeMax = TimeSpan.FromSeconds(2);
+
+    /// <summary>The time for which a result stands in for a slow check, while an operator reviews the plan.</summary>
+    static readonly TimeSpan StandInAgeMax = TimeSpan.FromMinutes(10);
 
     readonly Lock _gate = new();
 
@@ -42,7 +49,7 @@ internal sealed class AvailableActionsProvider(
         try
         {
             var cached = FindCached(repairCase);
-            return cached is { Actions: { } actions, IsUpdating: false } && time.GetElapsedTime(cached.At) < ShownAgeMax
+            return cached is { Known: { } actions, IsUpdating: false } && time.GetElapsedTime(cached.At) < ShownAgeMax
                 ? actions
                 : await QueryAsync(repairCase, cancellation);
         }
@@ -52,17 +59,26 @@ internal sealed class AvailableActionsProvider(
         }
     }
 
-    /// <summary>Checks all fences and the recorder now, in parallel.</summary>
+    /// <summary>Checks all fences and the recorder now, in parallel. Earlier results stand in for slow checks.</summary>
     public async Task<AvailableActions> QueryAsync(RepairCase repairCase, CancellationToken cancellation)
     {
-        var actions = await CheckAllAsync(repairCase.Loser, repairCase.Keep, repairCase.Fork, cancellation);
-        Cache(repairCase, actions, isUpdating: false);
-        return actions;
+        var (loser, keep, fork) = (repairCase.Loser, repairCase.Keep, repairCase.Fork);
+        var known = Cache(repairCase, await CheckAllAsync(loser, keep, fork, cancellation));
+        return known.AwaitedCheck is null
+            ? known
+            : Cache(
+                repairCase,
+                await CheckAllAsync(loser, keep, fork, SlowFactor * timeouts.Availability, cancellation)
+            );
     }
+
+    /// <summary>Returns <see cref="GetCached"/> for a plan that is shown, as <see cref="QueryAsync"/> would.</summary>
+    public AvailableActions? GetShown(RepairCase repairCase) =>
+        GetCached(repairCase) is null ? null : FindCached(repairCase)?.Known;
 
     /// <summary>
     /// Returns the last result without waiting; null if this server has not been checked yet. An old result is updated
-    /// in the background.
+    /// in the background. Nothing stands in for a slow check, because automation must wait for it.
     /// </summary>
     public AvailableActions? GetCached(RepairCase repairCase)
     {
@@ -75,7 +91,7 @@ internal sealed class AvailableActionsProvider(
             var ageMax = isWaiting ? ShownAgeMax : AgeMax;
             if (cached is not null && (cached.IsUpdating || time.GetElapsedTime(cached.At) < ageMax))
                 return cached.Actions;
-            Cache(repairCase, cached?.Actions, isUpdating: true);
+            _cache[repairCase.Loser.Cluster] = (cached ?? new(repairCase)) with { IsUpdating = true };
         }
         _ = QueryAsync(repairCase, CancellationToken.None);
         return cached?.Actions;
@@ -83,26 +99,39 @@ internal sealed class AvailableActionsProvider(
 
     /// <summary>Checks what can be done with a server that loses a split against another one.</summary>
     /// <param name="fork">The fork; null to check the readiness of a member of any role for a future split.</param>
-    public async Task<AvailableActions> CheckAllAsync(
+    public Task<AvailableActions> CheckAllAsync(
         RepairTarget loser,
         RepairTarget keep,
         Lsn? fork,
         CancellationToken cancellation
+    ) => CheckAllAsync(loser, keep, fork, timeouts.Availability, cancellation);
+
+    async Task<AvailableActions> CheckAllAsync(
+        RepairTarget loser,
+        RepairTarget keep,
+        Lsn? fork,
+        TimeSpan limit,
+        CancellationToken cancellation
     )
     {
-        var remedy = fork is null
-            ? $"To check again, run: primacy plan {loser.Cluster} --readiness"
-            : "Request the plan again; if the error persists, stop the server by other means.";
+        var again = $"To check again, run: primacy plan {loser.Cluster} --readiness";
+        var terms = fork is null
+            ? new CheckTerms(limit, again, again)
+            : new(
+                limit,
+                "Request the plan again.",
+                "Request the plan again; if the error persists, stop the server by other means."
+            );
         var recording = CheckAsync(
             stop => CheckRecorder(stop) ?? new(ActionAvailability.NotApplicable),
-            remedy,
+            terms,
             cancellation
         );
         var fencing = Task.WhenAll(tools.Fences.Select(CheckFenceAsync));
         var rejoining = Task.WhenAll(tools.Rejoiners.Select(CheckRejoinerAsync));
         var routing = CheckAsync(
             stop => tools.Router?.CheckAvailabilityAsync(keep, stop) ?? new(ActionAvailability.NotApplicable),
-            remedy,
+            terms,
             cancellation
         );
         return new AvailableActions(await recording, [.. await fencing])
@@ -122,7 +151,7 @@ internal sealed class AvailableActionsProvider(
             var availability = await CheckAsync(
                 stop =>
                     fork is null ? fence.CheckReadinessAsync(loser, stop) : fence.CheckAvailabilityAsync(loser, stop),
-                remedy,
+                terms,
                 cancellation
             );
             return new(fence.Name, fence.Effect, availability);
@@ -137,7 +166,7 @@ internal sealed class AvailableActionsProvider(
                     obstacle = fork is { } at ? await way.FindObstacleAsync(loser, keep, at, stop) : null;
                     return obstacle ?? await way.CheckAvailabilityAsync(loser, keep, stop);
                 },
-                remedy,
+                terms,
                 cancellation
             );
             return new(way.Name, way.Fence, availability)
@@ -156,33 +185,39 @@ internal sealed class AvailableActionsProvider(
 
     async Task<ActionAvailability> CheckAsync(
         Func<CancellationToken, ValueTask<ActionAvailability>> check,
-        string remedy,
+        CheckTerms terms,
         CancellationToken cancellation
     )
     {
-        using var deadline = new Deadline(timeouts.Availability, time, cancellation);
+        var started = time.GetTimestamp();
+        using var deadline = new Deadline(terms.Limit, time, cancellation);
         try
         {
-            return await check(deadline.Token);
+            var availability = await check(deadline.Token);
+            // A check may report its own timeout as an obstacle.
+            return availability is ActionAvailability.Impossible && IsOverdue() ? Unknown() : availability;
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
             throw;
         }
         // A timeout may surface as a connection error instead of a cancellation.
-        catch (Exception) when (deadline.HasExpired)
+        catch (Exception error) when (IsOverdue() || ConnectionErrors.IsTimeout(error))
         {
-            return new ActionAvailability.Impossible(
-                $"The check did not finish within {timeouts.Availability.TotalSeconds:F0} s.",
-                remedy
-            );
+            return Unknown();
         }
         // One that is broken must not hide the others: there is a split to end.
         catch (Exception error)
         {
             logger.LogIfDefect("Checking an action of a repair", error);
-            return new ActionAvailability.Impossible($"The check failed: {error.Message.TrimEnd('.')}.", remedy);
+            var reason = ConnectionErrors.IsExpected(error) ? ConnectionErrors.Describe(error) : error.Message;
+            return new ActionAvailability.Impossible($"The check failed: {reason.TrimEnd('.')}.", terms.IfFailed);
         }
+
+        bool IsOverdue() => deadline.HasExpired || time.GetElapsedTime(started) >= terms.Limit;
+
+        ActionAvailability.Impossible Unknown() =>
+            new($"The check did not finish within {terms.Limit.TotalSeconds:F0} s.", terms.IfSlow) { IsUnknown = true };
     }
 
     CachedActions? FindCached(RepairCase repairCase)
@@ -194,13 +229,45 @@ internal sealed class AvailableActionsProvider(
         }
     }
 
-    void Cache(RepairCase repairCase, AvailableActions? actions, bool isUpdating)
+    /// <summary>Returns the result with the earlier ones that stand in for slow checks.</summary>
+    AvailableActions Cache(RepairCase repairCase, AvailableActions actions)
     {
         lock (_gate)
-            _cache[repairCase.Loser.Cluster] = new(repairCase, actions, time.GetTimestamp(), isUpdating);
+        {
+            var (before, now) = (FindCached(repairCase), time.GetTimestamp());
+            var known =
+                before is { Known: { } earlier } && time.GetElapsedTime(before.KnownAt) < StandInAgeMax
+                    ? actions.OrEarlier(earlier)
+                    : actions;
+            _cache[repairCase.Loser.Cluster] = new(repairCase)
+            {
+                Actions = actions,
+                At = now,
+                Known = known,
+                KnownAt = known == actions ? now : before!.KnownAt,
+            };
+            return known;
+        }
     }
 
-    sealed record CachedActions(RepairCase Case, AvailableActions? Actions, long At, bool IsUpdating);
+    /// <summary>The time limit of a check, and the remedies for one that exceeds it or fails.</summary>
+    sealed record CheckTerms(TimeSpan Limit, string IfSlow, string IfFailed);
+
+    sealed record CachedActions(RepairCase Case)
+    {
+        /// <summary>The result of the last check; null until the first one has ended.</summary>
+        public AvailableActions? Actions { get; init; }
+
+        public long At { get; init; }
+
+        /// <summary>The same with the earlier results that stand in for slow checks.</summary>
+        public AvailableActions? Known { get; init; }
+
+        /// <summary>The time of the last check that needed no earlier result.</summary>
+        public long KnownAt { get; init; }
+
+        public bool IsUpdating { get; init; }
+    }
 }
 
 /// <summary>Everything that steps act with, the preferred first. A step does without a tool that is null.</summary>

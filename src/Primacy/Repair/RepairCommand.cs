@@ -147,7 +147,10 @@ internal sealed partial class RepairCommand
         {
             return StepResult.Failed(
                 $"The command was killed after {timeout.TotalSeconds:F0} s, and its effect is unknown."
-            );
+            ) with
+            {
+                HasTimedOut = true,
+            };
         }
     }
 

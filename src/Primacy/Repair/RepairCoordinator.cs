@@ -55,7 +55,7 @@ internal sealed class RepairCoordinator(
     public RepairStatus? GetCachedStatus(ClusterSnapshot snapshot) =>
         FindCase(snapshot, null) switch
         {
-            RepairCaseResult.Open { Case: var repairCase } => actions.GetCached(repairCase) is { } found
+            RepairCaseResult.Open { Case: var repairCase } => actions.GetShown(repairCase) is { } found
                 ? CreateStatus(snapshot, Plan(repairCase, found))
                 : null,
             RepairCaseResult.Refused refused => CreateStatus(snapshot, new PlanResult.Refused(refused.Refusals)),

@@ -8,6 +8,9 @@ internal sealed record StepResult(bool IsDone, string Outcome)
     /// <summary>True for a failure that has changed nothing, and that the end of a partition may cure.</summary>
     public bool IsPassing { get; init; }
 
+    /// <summary>True for a command that was killed at its time limit.</summary>
+    public bool HasTimedOut { get; init; }
+
     public static StepResult Done(string outcome) => new(true, outcome);
 
     public static StepResult OfAll(IReadOnlyList<StepResult> results) =>

@@ -246,6 +246,21 @@ public sealed class PlannerTests
     }
 
     [Fact]
+    public void Slow_check_is_unknown_and_not_a_missing_way()
+    {
+        var slow = new ActionAvailability.Impossible("Slow.", "Ask again.") { IsUnknown = true };
+        string[] expected =
+        [
+            "not-checked: It is not known yet how a can be stopped. Slow. | Ask again. If this lasts, stop the server by other means.",
+        ];
+
+        Assert.Equal(expected, Refused(Records, Pod with { Availability = slow }));
+        Assert.Equal(expected, Refused(slow, Pod));
+        var ways = MemberRepairReadiness.Judge(new(slow, [Pod with { Availability = slow }]), RepairMode.Propose);
+        Assert.Equal(["unknown", "unknown", "advice"], ways.Select(one => one.State));
+    }
+
+    [Fact]
     public void Branch_that_cannot_be_recorded_prevents_a_plan()
     {
         Assert.Equal(
@@ -292,7 +307,7 @@ public sealed class PlannerTests
     public void Refusal_codes_have_unique_slugs() =>
         Assert.Equal(
             "nothing-to-mend unreachable undecidable not-a-primary partners-disagree last-primary "
-                + "fork-unknown branch-not-kept no-fence",
+                + "fork-unknown branch-not-kept no-fence not-checked",
             string.Join(' ', Enum.GetValues<RefusalCode>().Select(code => new Refusal(code, "", "").Slug))
         );
 

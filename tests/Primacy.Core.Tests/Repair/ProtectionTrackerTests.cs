@@ -13,6 +13,7 @@ public sealed class ProtectionTrackerTests
     RepairContext _context = Protect;
     VerdictCode _verdict = VerdictCode.Healthy;
     bool _savesRows = true;
+    bool _isSlow;
     string? _storageFault;
     HookState _hook = HookState.Missing;
     HookState _catchUp = HookState.Missing;
@@ -20,6 +21,18 @@ public sealed class ProtectionTrackerTests
     CatchUpAccess? _access;
     RepairReadiness? _readiness;
     ProtectionTracker _tracker = new(MetBefore: []);
+
+    [Fact]
+    public void Check_IsSlow_IsUnknown_AndWarnsOnlyAfterHalfAnHour()
+    {
+        Check(0);
+        _isSlow = true;
+
+        Assert.Equal(("Partly Undetermined", "Partly Undetermined"), (Check(1, "fence"), Check(1700, "fence")));
+        Assert.Contains("'fence' is unknown", _tracker.State!.Advice, StringComparison.Ordinal);
+        Assert.Equal("Partly Present", Check(1801, "fence"));
+        Assert.Equal("Protected Absent", Check(1802));
+    }
 
     [Fact]
     public void Storage_Fails_LowersTheStateWithoutACheck_AndWarnsIfThatLasts()
@@ -367,7 +380,10 @@ public sealed class ProtectionTrackerTests
     {
         var requirements = failing
             .Union(["fence", "record"])
-            .Select(name => new RepairRequirement(name, !failing.Contains(name), $"No {name}."));
+            .Select(name => new RepairRequirement(name, !failing.Contains(name), $"No {name}.")
+            {
+                IsUnknown = _isSlow,
+            });
         var members = _cluster.Members.Select(one => new MemberRepairReadiness(one.Id, [.. requirements])
         {
             WasChecked = one.State is not null,

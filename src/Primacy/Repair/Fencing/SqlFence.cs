@@ -42,7 +42,8 @@ internal sealed class SqlFence(
             ? ActionAvailability.NotApplicable
             : await RunAsync(
                 loser,
-                CheckTimeout,
+                // The caller's limit decides whether the check is too slow.
+                FenceTimeout,
                 async (session, login, within) =>
                 {
                     if (await ServerIdentityCheck.FindDifferenceAsync(session, loser) is { } difference)

@@ -59,7 +59,11 @@ internal sealed class RejoinDryRun(ServerLookup lookup, TimeProvider time)
                 ? $"It has read the data directory and logged in. It checks no more while {member} is the primary."
             : null;
         return finding is null
-            ? new(Name, false, $"'rejoinCommand' with --dry-run failed. {result.Outcome}") { HasFailed = true }
+            ? new(Name, false, $"'rejoinCommand' with --dry-run failed. {result.Outcome}")
+            {
+                HasFailed = true,
+                IsUnknown = result.HasTimedOut,
+            }
             : new(Name, true, finding);
     }
 

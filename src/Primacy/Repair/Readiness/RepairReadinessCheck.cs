@@ -250,14 +250,14 @@ internal sealed class RepairReadinessCheck(
             return [];
         if (cluster.Managers.IsDiscovered)
             return [await CheckPodRoutersAsync(view, cluster, cancellation)];
-        var obstacle = await router.FindObstacleAsync(name, cancellation);
+        var (obstacle, isSlow) = await router.TryLoginsAsync(name, cancellation);
         var isOptional = cluster is { Managers.Pcp: null, Repair: RepairMode.Observe or RepairMode.Propose };
         var detail = obstacle ?? "The pcp login works at every pgpool.";
         if (obstacle is not null)
             detail +=
                 " Unless it is moved first, pgpool may run failover_command when a fence ends its sessions: from version 4.3 "
                 + "on, set failover_on_backend_shutdown = off.";
-        return [new("router", obstacle is null, detail) { IsOptional = isOptional }];
+        return [new("router", obstacle is null, detail) { IsOptional = isOptional, IsUnknown = isSlow }];
     }
 
     /// <summary>Without pcp a repair still works, so that is a gap of protection and not a failed check.</summary>
@@ -273,8 +273,11 @@ internal sealed class RepairReadinessCheck(
             return Advice("router", $"{silent.DisplayName} {silent.Error}. A repair is only verified when it answers.");
         if (cluster.Managers.Pcp is null)
             return new("router", true, "A plan that deletes pods also restarts each pgpool that does not follow.");
-        var obstacle = await router.FindObstacleAsync(cluster.Name, cancellation);
-        return new("router", obstacle is null, obstacle ?? "The pcp login works at every pgpool.");
+        var (obstacle, isSlow) = await router.TryLoginsAsync(cluster.Name, cancellation);
+        return new("router", obstacle is null, obstacle ?? "The pcp login works at every pgpool.")
+        {
+            IsUnknown = isSlow,
+        };
     }
 
     async Task<RepairRequirement[]> CheckSettingsAsync(RepairTarget member, int members, CancellationToken cancellation)
@@ -303,7 +306,13 @@ internal sealed class RepairReadinessCheck(
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
-            return [new("server", false, $"{member.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}.")];
+            return
+            [
+                new("server", false, $"{member.Instance} cannot be queried: {ConnectionErrors.Describe(fault)}.")
+                {
+                    IsUnknown = deadline.HasExpired || ConnectionErrors.IsTimeout(fault),
+                },
+            ];
         }
     }
 
@@ -341,7 +350,7 @@ internal sealed class RepairReadinessCheck(
         }
         var command = lookup.GetCommand(one => one.CheckCommand, member.Cluster, member.ToInstance());
         var result = await command.RunAsync(timeouts.Observation, time, cancellation);
-        return [new("host", result.IsDone, result.Outcome)];
+        return [new("host", result.IsDone, result.Outcome) { IsUnknown = result.HasTimedOut }];
     }
 
     static RepairRequirement Advice(string name, string detail) => new(name, false, detail) { IsOptional = true };

@@ -12,7 +12,7 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
     /// <param name="others">The member's other requirements, on which a rescue depends.</param>
     public RepairRequirement Judge(IEnumerable<RepairRequirement> others)
     {
-        string[] open = [.. others.Where(one => !one.IsMet).Select(one => one.Name)];
+        string[] open = [.. others.Where(one => !one.IsMet && !one.IsUnknown).Select(one => one.Name)];
         var obstacle =
             !ExportsRows ? $"{NotSaved}: set 'exportRows: true' under 'splits'."
             : Array.Find(open, name => name is "server" or "record" or "rows") is { } name

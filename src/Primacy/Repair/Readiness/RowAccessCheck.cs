@@ -72,7 +72,15 @@ internal static class RowAccessCheck
         catch (Exception fault) when (!cancellation.IsCancellationRequested && ConnectionErrors.IsExpected(fault))
         {
             var remedy = HbaLine.For(fault, settings, role) is { } line ? $" Add to its pg_hba.conf: {line}" : "";
-            return Missing($"The database {current} cannot be read: {ConnectionErrors.Describe(fault)}.{remedy}");
+            return deadline.HasExpired || ConnectionErrors.IsTimeout(fault)
+                ?
+                [
+                    new(Name, false, $"The check of the database {current} did not finish in time.")
+                    {
+                        IsUnknown = true,
+                    },
+                ]
+                : Missing($"The database {current} cannot be read: {ConnectionErrors.Describe(fault)}.{remedy}");
         }
     }
 

@@ -54,6 +54,19 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         return errors.FirstOrDefault(error => error is not null);
     }
 
+    /// <summary>Returns the obstacle, and whether a login has used up its time, which proves nothing.</summary>
+    public async Task<(string? Obstacle, bool IsSlow)> TryLoginsAsync(string cluster, CancellationToken cancellation)
+    {
+        // It expires no later than that of each login.
+        using var deadline = new Deadline(
+            lookup.FindCluster(cluster)?.Timeout * 0.9 ?? SessionTimeout,
+            time,
+            cancellation
+        );
+        var obstacle = await FindObstacleAsync(cluster, cancellation);
+        return (obstacle, obstacle is not null && deadline.HasExpired);
+    }
+
     /// <summary>
     /// Checks whether a plan can make every pgpool send writes to the primary to keep. In pods that is not a step of a
     /// plan: <see cref="PodRouter"/> moves them for as long as a server is fenced.
@@ -64,11 +77,14 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     ) =>
         lookup.FindCluster(keep.Cluster)?.Managers is not { Pcp: not null, IsDiscovered: false }
             ? ActionAvailability.NotApplicable
-        : await FindObstacleAsync(keep.Cluster, cancellation) is { } obstacle
+        : await TryLoginsAsync(keep.Cluster, cancellation) is ({ } obstacle, var isSlow)
             ? new ActionAvailability.Impossible(
                 obstacle,
                 $"Correct that, or make {keep.Instance} the primary in pgpool."
             )
+            {
+                IsUnknown = isSlow,
+            }
         : new ActionAvailability.Possible(
             $"Makes {keep.Instance} the primary in every pgpool where it is not, and detaches the other one until it is a standby.",
             ""

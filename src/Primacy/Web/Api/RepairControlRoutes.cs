@@ -120,14 +120,7 @@ internal sealed record RepairReadinessReport(
             [
                 .. from member in readiness.Members
                 from one in member.Requirements
-                select new RepairRequirementReport(
-                    member.Instance.Name,
-                    one.Name,
-                    one.IsMet ? "ok"
-                        : one.IsOptional ? "advice"
-                        : "missing",
-                    one.Detail
-                ),
+                select new RepairRequirementReport(member.Instance.Name, one.Name, one.State, one.Detail),
             ]
         )
         {
@@ -143,6 +136,6 @@ internal sealed record SplitOutlookReport(string Kind, bool Acts, string Detail)
 
 /// <summary>A requirement of a repair for one member as the losing primary.</summary>
 /// <param name="Name">The requirement, such as "fence".</param>
-/// <param name="State">ok, advice or missing.</param>
+/// <param name="State">ok, advice, missing, or unknown if its check was too slow.</param>
 /// <param name="Detail">The finding and the remedy.</param>
 internal sealed record RepairRequirementReport(string Instance, string Name, string State, string Detail);

@@ -62,12 +62,12 @@ internal sealed class RepairFragments(
     {
         var unmet = result
             .Members.SelectMany(member => member.Requirements)
-            .Where(one => !one.IsMet && !one.IsOptional)
+            .Where(one => one is { IsMet: false, IsOptional: false, IsUnknown: false })
             .Select(one => one.Name)
             .Distinct()
             .ToArray();
         var names = string.Join(", ", unmet);
-        return unmet is [] ? "✓ Ready."
+        return unmet is [] ? (result.IsReady ? "✓ Ready." : "⚠ Unknown: a check was too slow.")
             : unmet.All(name => name is "rows" or "retention" or "rejoin" or "rewind")
                 ? $"⚠ Ready to fence. To correct: {names}."
             : $"✖ Not ready: {names}.";

@@ -18,24 +18,36 @@ public sealed class AvailableActionsProviderTests
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Query_FenceFailsAfterTimeout_ReportsTimeout()
+    public async Task Query_FenceFailsAfterTimeout_IsUnknown()
     {
-        var checking = CheckAsync(async stop =>
-        {
-            await Task.Delay(Timeout.InfiniteTimeSpan, _time, stop)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            throw new IOException("The socket has been shut down.");
-        });
-
-        _time.Advance(new RepairTimeouts().Availability);
+        var availability = await CheckAsync(stop => Answer(after: TimeSpan.FromMinutes(1), stop));
 
         Assert.Equal(
-            new ActionAvailability.Impossible(
-                "The check did not finish within 5 s.",
-                "Request the plan again; if the error persists, stop the server by other means."
-            ),
-            await checking
+            new ActionAvailability.Impossible("The check did not finish within 15 s.", "Request the plan again.")
+            {
+                IsUnknown = true,
+            },
+            availability
         );
+    }
+
+    [Fact]
+    public async Task Query_FenceIsSlow_GetsMoreTime() =>
+        Assert.IsType<ActionAvailability.Possible>(await CheckAsync(stop => Answer(TimeSpan.FromSeconds(8), stop)));
+
+    [Fact]
+    public async Task Query_FenceBecomesSlow_KeepsThePlanForTheOperator_ButNotForAutomation()
+    {
+        var delay = TimeSpan.Zero;
+        var (provider, split) = Create(stop => Answer(delay, stop));
+        var shown = await provider.QueryAsync(split, Cancellation);
+        delay = TimeSpan.FromMinutes(1);
+
+        Assert.Equal(shown, await provider.QueryAsync(split, Cancellation));
+        Assert.Equal(shown, provider.GetShown(split));
+        Assert.NotNull(provider.GetCached(split)?.AwaitedCheck);
+        _time.Advance(TimeSpan.FromMinutes(10));
+        Assert.NotNull((await provider.QueryAsync(split, Cancellation)).AwaitedCheck);
     }
 
     [Fact]
@@ -46,7 +58,21 @@ public sealed class AvailableActionsProviderTests
         Assert.Equal("The check failed: It failed.", Assert.IsType<ActionAvailability.Impossible>(availability).Reason);
     }
 
+    Task<ActionAvailability> Answer(TimeSpan after, CancellationToken stop)
+    {
+        _time.Advance(after);
+        return stop.IsCancellationRequested
+            ? throw new IOException("The socket has been shut down.")
+            : Task.FromResult<ActionAvailability>(new ActionAvailability.Possible("Makes it read-only.", ""));
+    }
+
     async Task<ActionAvailability> CheckAsync(Func<CancellationToken, Task<ActionAvailability>> check)
+    {
+        var (provider, split) = Create(check);
+        return Assert.Single((await provider.QueryAsync(split, Cancellation)).Fences).Availability;
+    }
+
+    (AvailableActionsProvider, RepairCase) Create(Func<CancellationToken, Task<ActionAvailability>> check)
     {
         var provider = new AvailableActionsProvider(
             new([new StubFence(check)], []),
@@ -56,8 +82,7 @@ public sealed class AvailableActionsProviderTests
         );
         var split = SplitSnapshots.At(_time.GetUtcNow());
         var found = RepairCaseFinder.Find(split.View, split.Assessment, split.Incidents);
-        var actions = await provider.QueryAsync(Assert.IsType<RepairCaseResult.Open>(found).Case, Cancellation);
-        return Assert.Single(actions.Fences).Availability;
+        return (provider, Assert.IsType<RepairCaseResult.Open>(found).Case);
     }
 
     sealed class StubFence(Func<CancellationToken, Task<ActionAvailability>> check) : IFence
