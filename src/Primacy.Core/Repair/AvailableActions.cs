@@ -57,13 +57,28 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     {
         return this with
         {
-            BranchRecording = IsUnknown(BranchRecording) ? earlier.BranchRecording : BranchRecording,
-            Router = IsUnknown(Router) ? earlier.Router : Router,
-            Fences = [.. Fences.Zip(earlier.Fences, (now, before) => IsUnknown(now.Availability) ? before : now)],
-            Rejoins = [.. Rejoins.Zip(earlier.Rejoins, (now, before) => IsUnknown(now.Availability) ? before : now)],
+            BranchRecording = StandsIn(earlier.BranchRecording, BranchRecording)
+                ? earlier.BranchRecording
+                : BranchRecording,
+            Router = StandsIn(earlier.Router, Router) ? earlier.Router : Router,
+            Fences =
+            [
+                .. Fences.Zip(
+                    earlier.Fences,
+                    (now, before) => StandsIn(before.Availability, now.Availability) ? before : now
+                ),
+            ],
+            Rejoins =
+            [
+                .. Rejoins.Zip(
+                    earlier.Rejoins,
+                    (now, before) => StandsIn(before.Availability, now.Availability) ? before : now
+                ),
+            ],
         };
 
-        static bool IsUnknown(ActionAvailability way) => way is ActionAvailability.Impossible { IsUnknown: true };
+        static bool StandsIn(ActionAvailability before, ActionAvailability now) =>
+            FindUnknown([now]) is not null && FindUnknown([before]) is null;
     }
 
     /// <summary>

@@ -21,21 +21,22 @@ public sealed class FleetRecordingTests : IDisposable
     public void Dispose() => _files.Dispose();
 
     /// <summary>The two busy clusters are the same servers, which keeps the test short.</summary>
-    [Fact]
-    public async Task OtherClusters_FillTheBudgetWhileTheirStandbyIsDown_GiveWayToALoss()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task OtherClusters_FillTheBudgetWhileTheirStandbyIsDown_GiveWayToALoss(bool isRestarted)
     {
         await using var busy = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
         await using var idle = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
         await busy.Lab.StopAsync(2, Cancellation);
-        await using var service = await TestService.StartAsync(
-            new WatchOptions
-            {
-                Clusters = [Declare("busy1", busy), Declare("busy2", busy), Declare("orders", idle)],
-                Splits = new() { BytesMax = 16 << 20, ExportsRows = true },
-                StateDirectory = _files.Path,
-                Listen = null,
-            }
-        );
+        var options = new WatchOptions
+        {
+            Clusters = [Declare("busy1", busy), Declare("busy2", busy), Declare("orders", idle)],
+            Splits = new() { BytesMax = 16 << 20, ExportsRows = true },
+            StateDirectory = _files.Path,
+            Listen = null,
+        };
+        await using var service = await TestService.StartAsync(options);
         await Eventually.Holds(
             async () =>
             {
@@ -43,6 +44,14 @@ public sealed class FleetRecordingTests : IDisposable
                 return HasStopped("busy1") && HasStopped("busy2");
             },
             "both have stopped for space"
+        );
+
+        if (isRestarted)
+            await service.DisposeAsync();
+        await using var restarted = isRestarted ? await TestService.StartAsync(options) : null;
+        await Eventually.Holds(
+            () => (restarted ?? service).Feed.Newest.Count(one => one.Value.IsComplete) == 3,
+            "all are checked"
         );
 
         await FailoverRecordingTests.DetachAsync(idle);
