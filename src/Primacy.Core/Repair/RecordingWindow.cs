@@ -39,7 +39,7 @@ internal sealed class RecordingWindow(RecordingNeed need, ulong segmentBytes, lo
         return found;
     }
 
-    /// <summary>Returns the finished segments that may give way. Without a lag, the last ones are the next loss.</summary>
+    /// <summary>Returns the finished segments that may give way. Without a lag, the last ones stay.</summary>
     public List<StoredSegment> SelectYielding(IEnumerable<StoredSegment> finished) =>
         [.. finished.Where(one => !need.IsReplicated || one.Start < GoBack(need.From, 1))];
 

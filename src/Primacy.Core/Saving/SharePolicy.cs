@@ -32,7 +32,7 @@ internal sealed class SharePolicy(
 
     long DividedBytes => Math.Max(0, space.UsableBytes - _foreign);
 
-    /// <summary>Returns the next step towards a new file. After a deletion, the caller measures and asks again.</summary>
+    /// <summary>Returns the next step towards a new file. After a deletion, the caller asks again.</summary>
     public SpaceDecision Decide(string cluster, long bytes, SpacePriority priority)
     {
         if (space.Fits(bytes, priority))

@@ -151,7 +151,7 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
         }
     }
 
-    /// <summary>An address to which a server has moved, as a restarted pod does, is no longer that of another.</summary>
+    /// <summary>An address to which a server has moved, as pods do, is no longer that of another.</summary>
     void Release(IPAddress[] taken)
     {
         if (taken is [])

@@ -59,7 +59,7 @@ internal sealed class AvailableActionsProvider(
         }
     }
 
-    /// <summary>Checks all fences and the recorder now, in parallel. Earlier results stand in for slow checks.</summary>
+    /// <summary>Checks all fences and the recorder now. Earlier results stand in for slow checks.</summary>
     public async Task<AvailableActions> QueryAsync(RepairCase repairCase, CancellationToken cancellation)
     {
         var (loser, keep, fork) = (repairCase.Loser, repairCase.Keep, repairCase.Fork);

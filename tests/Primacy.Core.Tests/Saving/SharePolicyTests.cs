@@ -127,7 +127,7 @@ public sealed class SharePolicyTests
             Assert.True(LackedBy(other) >= Math.Min(lacked, share - Segment), $"{history}: {other} has lost its share");
     }
 
-    /// <summary>Ends a lag, begins the next, deletes the recording, makes it a loss, or adds the copy of a repair.</summary>
+    /// <summary>Ends a lag, begins the next, deletes the recording, makes it a loss, or adds a repair.</summary>
     void Change(string cluster, int kind)
     {
         foreach (

@@ -235,7 +235,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         }
     }
 
-    /// <summary>Returns why the WAL of a cluster is not saved, or would not be, for lack of space; otherwise null.</summary>
+    /// <summary>Returns why a cluster lacks the space to save its WAL; null if it does not.</summary>
     public string? FindShortage(string cluster, SharePolicy? shares)
     {
         if (options.BytesMax == 0)
@@ -437,7 +437,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
 
     IRunningRecording? FindRunning(string entry) => Running.Values.FirstOrDefault(one => one.Directory == entry);
 
-    /// <summary>A recording that has ended is shortened by its last segment, and then has to be surveyed again.</summary>
+    /// <summary>A recording that has ended loses its last segment, and has to be surveyed again.</summary>
     void GiveWay(string entry)
     {
         if (FindRunning(entry) is { } running)

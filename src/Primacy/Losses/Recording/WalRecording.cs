@@ -19,7 +19,9 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     : IRunningRecording,
         IDisposable
 {
-    /// <summary>Guards the start, which both streams and the store change. The store's lock is never taken under it.</summary>
+    /// <summary>
+    /// Guards the start, which both streams and the store change. The store's lock must not be taken under it.
+    /// </summary>
     readonly Lock _gate = new();
 
     /// <summary>The server as it was when the first WAL arrived, and the files.</summary>
