@@ -212,7 +212,10 @@ internal sealed class RepairReadinessCheck(
         return await mover.TryGapAsync(member, deadline.Token) switch
         {
             [] => [new(Name, true, "Primacy can leave a gap in the sequences after a failover.")],
-            _ when deadline.HasExpired => [Advice(Name, "The sequences could not be checked in time.")],
+            _ when deadline.HasExpired =>
+            [
+                new(Name, false, "The sequences could not be checked in time.") { IsUnknown = true },
+            ],
             var omissions => [new(Name, false, string.Join(" ", omissions))],
         };
     }
