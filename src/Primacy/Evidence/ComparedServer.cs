@@ -81,9 +81,11 @@ internal sealed class ComparedServer(
             || (Supplier is { } supply && await supply(reader, Info.FlushedLsn, cancellation))
         )
         {
-            cancellation.ThrowIfCancellationRequested();
             await StopStreamAsync();
-            return true;
+            // A cancellation ends this like a stream, so that a comparison keeps its progress at its deadline.
+            if (cancellation.IsCancellationRequested)
+                SetError(new OperationCanceledException(cancellation));
+            return !cancellation.IsCancellationRequested;
         }
         try
         {

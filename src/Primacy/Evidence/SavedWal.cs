@@ -19,7 +19,7 @@ internal delegate SavedWal FindSavedWal(InstanceId instance, WalServerInfo serve
 /// <param name="SegmentBytes">The size of each.</param>
 internal sealed record SavedWal(Dictionary<Lsn, string> Own, ulong SegmentBytes)
 {
-    /// <summary>The segments of earlier postmasters on its timeline, also partial ones. The newest comes first.</summary>
+    /// <summary>The segments of earlier postmasters on its timeline, also partial ones, newest first.</summary>
     public IReadOnlyList<Dictionary<Lsn, string>> Earlier { get; init; } = [];
 
     /// <summary>Makes an identified server read its saved WAL, and returns the segments that belong to it.</summary>

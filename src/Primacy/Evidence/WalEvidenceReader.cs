@@ -139,9 +139,11 @@ internal sealed class WalEvidenceReader(
         if (LacksWal() && await Task.WhenAll(TryAttachAsync(one), TryAttachAsync(other)) is not [false, false])
             comparer = await reader.StartAsync(fork, cancellation);
         var recycled = LacksWal() ? await RecycledFork.FindAsync(reader, comparer?.One.Start, cancellation) : null;
+        // Only a new start searches the saved WAL and the histories again.
+        var wasInterrupted = comparer is not { HasCommonPast: true } && (one.Error ?? other.Error) is not null;
         return new(comparer, recycled, one.Info!, other.Info!)
         {
-            Recounts = bookkeeping.HasTimedOut ? recounts : 0,
+            Recounts = bookkeeping.HasTimedOut || wasInterrupted ? recounts : 0,
             Saved = (one.Recording, other.Recording),
         };
 
@@ -217,7 +219,7 @@ internal sealed record ComparisonProgress(
 {
     public WalComparison? Result { get; set; }
 
-    /// <summary>The attempts that are left to start over, if bookkeeping may have counted as client work.</summary>
+    /// <summary>The attempts that are left to start over, if the bookkeeping or the fork was not read in time.</summary>
     public int Recounts { get; init; }
 
     /// <summary>The saved WAL that is read instead of each server's; null if none is needed.</summary>

@@ -9,7 +9,8 @@ namespace Primacy.Evidence;
 /// </summary>
 /// <remarks>
 /// For example, the segments 3 and 4 were saved, and the beginning of 5. After its crash, the server has only 5. Its
-/// first record there must follow the last one in 4, by position and checksum, and it must have every saved record of 5.
+/// first record there must follow the last one in 4, by position and checksum, and it must have every saved record
+/// of 5.
 /// </remarks>
 internal sealed class WalSeam
 {
