@@ -77,7 +77,7 @@ internal sealed record LastKnownState
     /// <summary>Time at which the previous postmaster was last reachable; null if none was observed.</summary>
     public DateTimeOffset? PreviousPostmasterSeenAt { get; init; }
 
-    /// <summary>The position of the previous postmaster at that time. A restart forgets it.</summary>
+    /// <summary>The position of the previous postmaster at that time. A restart of Primacy forgets it.</summary>
     public Lsn? PreviousPostmasterLsn { get; init; }
 
     /// <summary>Time at which it last had the other role; null if never observed.</summary>

@@ -63,10 +63,10 @@ internal sealed class TransactionCounter
     /// <summary>The ID of the first transaction that has committed; null if none has.</summary>
     public uint? FirstId { get; private set; }
 
-    /// <summary>The ID of the last transaction that has committed, or else a checkpoint's next one; null for neither.</summary>
+    /// <summary>The highest ID that has committed, or a checkpoint's next one; null for neither.</summary>
     public uint? LastId
     {
-        get => field ?? _baseline.Next;
+        get => _baseline.Next is { } next ? Higher(field, next) : field;
         private set;
     }
 
@@ -165,7 +165,7 @@ internal sealed class TransactionCounter
         if (!end.IsCommit)
             return;
         _commits++;
-        (FirstId, LastId) = (FirstId ?? end.TransactionId, end.TransactionId);
+        (FirstId, LastId) = (FirstId ?? end.TransactionId, Higher(LastId, end.TransactionId));
         if (!isClientCommit)
             return;
         _clientCommits++;
@@ -180,6 +180,9 @@ internal sealed class TransactionCounter
             _longestPause = (pause, at);
         (_firstAt, _lastAt) = (_firstAt ?? at, at);
     }
+
+    /// <summary>Transaction IDs wrap around.</summary>
+    static uint Higher(uint? one, uint other) => one is { } id && (int)(id - other) > 0 ? id : other;
 
     static DateTimeOffset? Time(long microseconds)
     {

@@ -62,7 +62,7 @@ internal sealed record StoredDivergence(
     bool IsNested = false,
     StoredTransactionCounts? OlderWrote = null,
     StoredTransactionCounts? NewerWrote = null,
-    long? OlderTransactionIds = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] long? OlderTransactionIds = null
 );
 
 internal sealed record StoredEvidenceItem(string? Instance, string Text);

@@ -64,6 +64,7 @@ internal sealed record StoredLastKnownState
     [JsonPropertyName("former_seen_at")]
     public DateTimeOffset? PreviousPostmasterSeenAt { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? PreviousPostmasterLsn { get; init; }
 
     public DateTimeOffset? OtherRoleSeenAt { get; init; }

@@ -86,6 +86,7 @@ internal sealed record StoredWalComparison
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsForkRecycled { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? OlderTransactionIds { get; init; }
 
     public string? Fork { get; init; }

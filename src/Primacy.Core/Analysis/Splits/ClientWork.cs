@@ -8,7 +8,7 @@ namespace Primacy.Analysis.Splits;
 /// </summary>
 internal static class ClientWork
 {
-    /// <summary>The least work that counts as much: in transactions or, if nothing shows their number, in WAL.</summary>
+    /// <summary>The least work that counts as much: in transactions or, without their number, in WAL.</summary>
     const long MuchCommitsMin = 100;
     const ulong MuchBytesMin = 16 << 20;
 

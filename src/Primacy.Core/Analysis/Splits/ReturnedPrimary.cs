@@ -34,7 +34,7 @@ internal static class ReturnedPrimary
         // If most members have stayed with a silent primary, only Primacy has lost sight of it.
         if (!absence.WasRestarted && HasMajority(view, view[pair.Older]!))
             return false;
-        return HasPaused(view, pair, absence) ?? pair.OlderBytes < pair.NewerBytes;
+        return HasPaused(view, pair, absence) ?? IsOlderShorter(pair);
     }
 
     /// <summary>Returns the primary to keep if all others have returned and it has served clients since.</summary>
@@ -83,6 +83,12 @@ internal static class ReturnedPrimary
             && older.LastKnown.PreviousPostmasterLsn >= end.From;
         return wasProbed || end.FirstCommitAt <= from ? true : null;
     }
+
+    /// <summary>Transactions are the better measure, because each switch of a segment adds up to 16 MiB.</summary>
+    static bool IsOlderShorter(Divergence pair) =>
+        pair is { OlderTransactionIds: { } older, NewerWrote.ClientCommits: var newer }
+            ? older < newer
+            : pair.OlderBytes < pair.NewerBytes;
 
     static bool HasMovedOn(ClusterView view, Divergence pair) =>
         (view[pair.Newer] is { } newer && HasMajority(view, newer)) || Incumbent.IsLeftByRouters(view, pair.Older);
