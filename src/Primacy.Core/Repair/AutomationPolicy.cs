@@ -121,6 +121,9 @@ internal sealed class AutomationPolicy(
         var comparison = view.WalComparisonOf(view[side.Instance]!, view[repairCase.Keep.Instance]!);
         var isRecent = comparison is not null && (view.At - comparison.At).Duration() <= CountAgeMax;
         var fencesOverLimit = FencesFirst ? side.AcceptsWrites && !context.Managers.InPods : options.FencesOverLimit;
+        // A stop keeps the data, and a branch whose start is gone will never have a count or a complete export.
+        if (FencesFirst && side.IsLeaking && comparison?.OneWrote?.From > repairCase.Fork)
+            return null;
         if (side.ClientCommits is not { } lost || !(isRecent || side.NothingLost))
             return new(ObjectionCodes.NotCounted, $"The transactions of {side.Instance} are not counted.")
             {

@@ -13,6 +13,9 @@ internal sealed record FenceLeak(DateTimeOffset Since, long? Baseline = null)
     /// <summary>The end of the WAL after that time. A count that ends before it is still catching up.</summary>
     public Lsn? SettledAt { get; init; }
 
+    /// <summary>The start of the count that is the baseline.</summary>
+    public Lsn? From { get; init; }
+
     /// <summary>Returns the next state, and whether a client has committed since the last one.</summary>
     public (FenceLeak Next, bool HasLeaked) After(ClusterView view, Member fenced)
     {
@@ -23,9 +26,17 @@ internal sealed record FenceLeak(DateTimeOffset Since, long? Baseline = null)
             where other.Id != fenced.Id
             let written = view.WalComparisonOf(fenced, other)?.OneWrote
             where written is not null && written.To >= settled
-            select (long?)written.ClientCommits;
-        // A count that starts again, or is missing for a moment, does not lower the baseline.
-        var commits = counts.Append(Baseline).Max();
-        return (this with { SettledAt = settled, Baseline = commits }, commits > Baseline);
+            select written;
+        if (counts.MaxBy(one => one.ClientCommits) is not { } count)
+            return (this with { SettledAt = settled }, false);
+        // A count that starts again does not lower the baseline, unless the WAL at its former start is gone.
+        var known = count.From == From ? Baseline : null;
+        var next = this with
+        {
+            SettledAt = settled,
+            From = count.From,
+            Baseline = Math.Max(count.ClientCommits, known ?? 0),
+        };
+        return (next, count.ClientCommits > known);
     }
 }
