@@ -345,7 +345,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     /// </summary>
     Task<QueryResult> EndTableAsync() => connection.QueryAsync(EndReading);
 
-    /// <summary>Commits, although nothing was written: on a fenced server, a rollback looks like a failing client.</summary>
+    /// <summary>Commits without changes: on a fenced server, a rollback would look like a failing client.</summary>
     public async ValueTask DisposeAsync()
     {
         await ReservedSessions.TryQueryAsync(connection, "COMMIT");

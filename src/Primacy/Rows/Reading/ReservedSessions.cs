@@ -116,14 +116,13 @@ internal sealed class ReservedSessions : IAsyncDisposable
         public SemaphoreSlim Turn { get; } = new(1);
     }
 
-    /// <summary>The use of a reserved session for one transaction, which ends with this object.</summary>
+    /// <summary>The use of a reserved session. The borrower ends any transaction that it begins.</summary>
     internal sealed class Loan(Reservation session, CancellationTokenRegistration abort) : IAsyncDisposable
     {
         public PostgresConnection Connection => session.Connection;
 
         public async ValueTask DisposeAsync()
         {
-            await TryQueryAsync(Connection, "ROLLBACK");
             await abort.DisposeAsync();
             session.Turn.Release();
         }
