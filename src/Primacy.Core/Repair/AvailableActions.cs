@@ -85,13 +85,15 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// Keeps only a fence that ends the server, for one whose fence by SQL leaks; null if there is none. No export has
     /// its last rows, so it is not rejoined.
     /// </summary>
-    public AvailableActions? OnlyStop() =>
+    /// <param name="obstacle">The reason why it must not be rejoined afterwards; null if there is none.</param>
+    public AvailableActions? OnlyStop(ActionAvailability.Impossible? obstacle = null) =>
         Fences.FirstOrDefault(fence =>
             fence is { Effect: FenceEffect.EndsServer, Availability: ActionAvailability.Possible }
         )
             is { } stop
             ? this with
             {
+                RestartObstacle = obstacle ?? RestartObstacle,
                 Fences = [stop],
                 Rejoins = [],
             }

@@ -70,9 +70,13 @@ internal static class Planner
                 Loss = [.. description.Loss(actions.SavingObstacle), .. description.Replaced()],
                 RemainingWork =
                 [
-                    .. description.RemainingWork(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
+                    .. description.RemainingWork(
+                        selected,
+                        actions.RestartObstacle ?? actions.RejoinObstacle,
+                        actions.SavingObstacle is { IsWalRemoved: true }
+                    ),
                 ],
-                LeavesMerge = description.LeavesMerge(selected),
+                LeavesMerge = description.LeavesMerge(selected) && actions.SavingObstacle is not { IsWalRemoved: true },
                 ManualRejoin = description.ManualRejoin(selected, actions.RestartObstacle ?? actions.RejoinObstacle),
                 LossLimit = rejoin is { IsLosslessOnly: true } ? 0 : null,
                 Basis = [.. description.Basis(steps)],
@@ -81,7 +85,8 @@ internal static class Planner
     }
 
     static AvailableActions Restrict(RepairCase repairCase, AvailableActions actions) =>
-        repairCase.LoserSide.IsLeaking || OnlyStops(repairCase, actions) ? actions.OnlyStop() ?? actions
+        OnlyStops(repairCase, actions) ? actions.OnlyStop(NotRecorded(repairCase, actions.SavingObstacle!)) ?? actions
+        : repairCase.LoserSide.IsLeaking ? actions.OnlyStop() ?? actions
         : OnlyBlocksWrites(repairCase, actions) ? actions.KeptRunning(NotRecorded(repairCase, actions.SavingObstacle!))
         : LeavesSuccessor(repairCase, actions) ? actions.KeptRunning(WouldSplitAgain(repairCase))
         : actions.LeftTo(repairCase.LockManager);
@@ -205,7 +210,7 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
                 move.Description,
                 $"pgpool sends writes to {keep}."
             );
-        var count = CountRows(loser, isBlocked: blocking.Length > 0);
+        var count = CountRows(loser, isBlocked: blocking.Length > 0, isSaved: branch is not null);
         var sequences = actions.MovesSequences ? $"Moves the sequences of {keep} beyond those of {loser}." : "";
         yield return count with
         {
@@ -275,11 +280,13 @@ internal sealed class PlanStepBuilder(RepairCase repairCase)
         };
     }
 
-    static PlanStep CountRows(InstanceId loser, bool isBlocked) =>
+    static PlanStep CountRows(InstanceId loser, bool isBlocked, bool isSaved) =>
         new(
             PlanStepKind.CountRows,
             null,
-            isBlocked ? $"{loser} is fenced." : $"The WAL of {loser} is being saved.",
+            isBlocked ? $"{loser} is fenced."
+                : isSaved ? $"The WAL of {loser} is being saved."
+                : $"{loser} is running.",
             isBlocked
                 ? "Counts the rows that each side has changed, and exports them to the state directory."
                 : "Takes the latest count of changed rows, without delaying the fence. With 'exportRows', names their export.",
@@ -341,10 +348,16 @@ internal sealed class PlanDescription(RepairCase repairCase)
     /// Lists the manual work in the order in which it has to be done: a rejoin discards the rows that only the loser
     /// has.
     /// </summary>
-    public IEnumerable<string> RemainingWork(SelectedActions selected, ActionAvailability.Impossible? obstacle)
+    public IEnumerable<string> RemainingWork(
+        SelectedActions selected,
+        ActionAvailability.Impossible? obstacle,
+        bool isWalRemoved
+    )
     {
         var (keep, loser) = (repairCase.Keep, repairCase.Loser.Instance);
-        if (!repairCase.LoserSide.NothingLost)
+        if (isWalRemoved)
+            yield return $"A part of the WAL of {loser} is gone, so its rows cannot be merged. Copy them from its tables by hand.";
+        else if (!repairCase.LoserSide.NothingLost)
         {
             yield return LeavesMerge(selected)
                 ? RepairMessages.Recover(keep.Cluster, loser)

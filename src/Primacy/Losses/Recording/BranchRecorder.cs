@@ -63,7 +63,7 @@ internal sealed class BranchRecorder(
         {
             return new ActionAvailability.Impossible(
                 DescribeError(loser, fork, fault),
-                "Rejoin it by hand with 'primacy rejoin', which keeps its whole data directory."
+                "Back up its data directory, which has the only copy of those commits. Then rejoin it by hand."
             )
             {
                 IsWalRemoved = true,

@@ -71,7 +71,7 @@ public sealed class RemovedWalTests : IAsyncLifetime
         // The exports must not look like clients that fail at the fence.
         Assert.Equal(0, await Lab.QueryScalarAsync<long>(1, Rollbacks, Cancellation));
         await Assert.ThrowsAsync<PostgresException>(() => SellAsync(1, "late"));
-        await service.PlanShowsAsync("which keeps its whole data directory");
+        await service.PlanShowsAsync("Back up its data directory");
         Assert.Equal("first second", await RunAsync(1, Marks));
         await SellAsync(2, "again");
     }
