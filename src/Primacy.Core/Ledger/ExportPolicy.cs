@@ -51,18 +51,29 @@ internal static class ExportPolicy
     public static bool IsRepeated(int attempts, bool isComplete) => !isComplete && attempts < AttemptsMax;
 
     /// <summary>Returns what may have more of a loss than its exports, and so is exported for a download.</summary>
-    /// <param name="saved">The copies in the state directory.</param>
-    public static (InstanceId[] Members, string? Wal) FindSources(
-        Loss loss,
-        ClusterView view,
-        IEnumerable<SavedCopy> saved
-    )
-    {
-        var hasFailed = CopyPolicy.FindBest(saved.Where(one => one.IsOf(loss))) is { } best && HasFailed(best);
-        return (
+    public static (InstanceId[] Members, string? Wal) FindSources(Loss loss, ClusterView view) =>
+        (
             [.. loss.Copies.Holders.Where(one => loss.Copies.IsReadable && view[one] is { State: not null })],
-            (hasFailed ? loss.Copies.Recording : loss.FindUnexportedWal()) is { Replica: null } wal ? wal.Path : null
+            loss.FindUnexportedWal() is { Replica: null } wal ? wal.Path : null
         );
+
+    /// <summary>
+    /// Returns the saved WAL to decode because the queries of the exports have failed; null if they have not, or if
+    /// there is none. During a split, the ledger lacks the newest copies, whose WAL is still being streamed.
+    /// </summary>
+    /// <param name="copies">The saved copies, and the results of <see cref="FindSources"/>.</param>
+    public static string? FindFallback(Loss loss, IEnumerable<SavedCopy> copies)
+    {
+        var own = copies.Where(one => one.IsOf(loss)).ToList();
+        var commits = own.Select(one => one.Commits).Append(loss.Count.Commits ?? 0).Max();
+        var best = CopyPolicy.FindBest(own);
+        var lacksRows = (best?.Commits ?? 0) < commits || (best is not null && HasFailed(best));
+        return lacksRows && !loss.IsCountMerged
+            ? own.Where(one => one.Kind is CopyKind.Wal && !(one.LastCommit <= loss.Fork))
+                .Where(wal => loss.Branch.Revert is null || wal.Comparison is not null)
+                .MaxBy(wal => (wal.To ?? new(ulong.MaxValue), !wal.HasNoScript))
+                ?.Path
+            : null;
     }
 
     /// <summary>An export counts its commits in the WAL, also if the queries for their rows have failed.</summary>

@@ -104,24 +104,24 @@ public sealed class ExportPolicyTests
     ) => Assert.Equal(isDue, ExportPolicy.IsDueAfterFence(commits, exported, hasFailed));
 
     [Theory]
-    [InlineData("PartlyReadDatabase", 0, "wal")]
-    [InlineData("UnreadDatabase", 3, "wal")]
-    [InlineData("UnreadDatabase", 5, null)]
-    [InlineData("UnloggedTable", 4, null)]
-    public void SavedWal_IsDecoded_IfTheQueriesOfAnExportHaveFailed(string gap, long applicable, string? wal)
+    [InlineData("Count", "UnreadDatabase", 0, "streaming")]
+    [InlineData("Export", "PartlyReadDatabase", 3, "streaming")]
+    [InlineData("Export", "UnreadDatabase", 5, null)]
+    [InlineData("Export", "UnloggedTable", 4, null)]
+    public void SavedWal_IsDecoded_IfTheQueriesOfAnExportHaveFailed(string kind, string gap, long rows, string? wal)
     {
-        var export = new SavedCopy(CopyKind.Export, new("a"), "rows", new(0x5000))
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000));
+        var streaming = new SavedCopy(CopyKind.Wal, new("a"), "streaming", new(0x5000));
+        var earlier = streaming with { Path = "earlier", To = new(0x6000) };
+        var decoded = earlier with { Kind = CopyKind.Export, Commits = 2, Applicable = 2 };
+        var queried = new SavedCopy(Enum.Parse<CopyKind>(kind), new("a"), "rows", new(0x5000))
         {
             Commits = 5,
-            Applicable = applicable,
+            Applicable = rows,
             Gaps = [new(Enum.Parse<GapKind>(gap), "shop", "It failed.")],
         };
-        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)).WithCount(5, isExact: true) with
-        {
-            Copies = new() { Exports = [export.ToExport()], Recording = new(null, "wal", null) },
-        };
 
-        Assert.Equal(wal, ExportPolicy.FindSources(loss, Repair.ProtectedSplits.Both.View, [export]).Wal);
+        Assert.Equal(wal, ExportPolicy.FindFallback(loss, [streaming, earlier, decoded, queried]));
     }
 
     static SavedCopy Side(string name, long commits) =>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Primacy.Evidence;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
@@ -85,26 +86,18 @@ internal sealed class SavedData(
             var saved = catalog.Synchronize(cluster);
             if (FindLoss() is not { } loss)
                 return false;
-            var sources = ExportPolicy.FindSources(loss, snapshot.View, saved);
-            await using var earlier =
-                sources.Wal is { } recording && BranchDirectory.ReadManifest(recording) is { } manifest
-                    ? findEarlier(manifest, recording)
-                    : null;
             BranchStorageException? shortage = null;
-            foreach (var (number, open) in ListSources(loss, sources, snapshot.View, earlier, cancellation).Index())
+            var number = 0;
+            await foreach (var open in ListSourcesAsync(loss, snapshot.View, ListCopies, cancellation))
             {
-                var exporter = Exporter.OutsideBudget(Path.Combine(work, $"{number}"), stateDirectory, time);
+                var exporter = Exporter.OutsideBudget(Path.Combine(work, $"{number++}"), stateDirectory, time);
                 // If it fails, the client gets the saved export or the WAL, and the loss stays open for the rest.
                 Task export = Task.Run(() => exporter.ExportAsync(open(), cancellation), cancellation);
                 await export.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellation.ThrowIfCancellationRequested();
                 shortage ??= export.Exception?.InnerException as BranchStorageException;
             }
-            var copies = catalog
-                .Read(cluster, work)
-                .Concat(saved)
-                .Where(copy => copy.Kind is CopyKind.Export && copy.IsOf(loss))
-                .ToList();
+            var copies = ListCopies().Where(copy => copy.Kind is CopyKind.Export && copy.IsOf(loss)).ToList();
             losses.Change(
                 cluster,
                 ledger => ledger.Update(key, one => copies.Aggregate(one, LossEvidence.WithCountOf))
@@ -123,6 +116,8 @@ internal sealed class SavedData(
             if (files.Count > 0)
                 await DownloadArchive.WriteAsync(output, cluster, FillAsync, cancellation);
             return files.Count > 0;
+
+            IEnumerable<SavedCopy> ListCopies() => catalog.Read(cluster, work).Concat(saved);
 
             async Task FillAsync(DownloadArchive archive)
             {
@@ -219,27 +214,29 @@ internal sealed class SavedData(
     }
 
     /// <summary>Returns functions, because a recording may turn out to be damaged when it is opened.</summary>
-    IEnumerable<Func<ExportSource>> ListSources(
+    /// <param name="listCopies">Includes the exports of the sources so far.</param>
+    async IAsyncEnumerable<Func<ExportSource>> ListSourcesAsync(
         Loss loss,
-        (InstanceId[] Members, string? Wal) sources,
         ClusterView view,
-        IEarlierWal? earlier,
-        CancellationToken cancellation
+        Func<IEnumerable<SavedCopy>> listCopies,
+        [EnumeratorCancellation] CancellationToken cancellation
     )
     {
         if (FindServers(view, view.Primaries is [var only] ? [only.Id] : [loss.Kept]) is not [var primary])
             yield break;
-        var (members, wal) = sources;
+        var (members, unexported) = ExportPolicy.FindSources(loss, view);
         foreach (var holder in FindServers(view, members))
             yield return () => new ServerSource(reader, [holder]) { Kept = primary, View = view };
-        if (wal is not null)
-            yield return () =>
-                new RecordingDecoder(wal) { EarlierWal = earlier is null ? null : earlier.TryReadIntoAsync }.ToSource(
-                    primary,
-                    loss.Fork,
-                    time,
-                    cancellation
-                );
+        if ((ExportPolicy.FindFallback(loss, listCopies()) ?? unexported) is not { } wal)
+            yield break;
+        await using var earlier = BranchDirectory.ReadManifest(wal) is { } manifest ? findEarlier(manifest, wal) : null;
+        yield return () =>
+            new RecordingDecoder(wal) { EarlierWal = earlier is null ? null : earlier.TryReadIntoAsync }.ToSource(
+                primary,
+                loss.Fork,
+                time,
+                cancellation
+            );
     }
 
     /// <summary>Returns why the rows could not be written; null if they were, or if no servers are diverged.</summary>
