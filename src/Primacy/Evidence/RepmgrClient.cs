@@ -96,9 +96,7 @@ internal sealed class RepmgrClient(
             let value = Conninfo.Find(conninfo, keyword) ?? (keyword is "dbname" ? Settings.Database : null)
             where value is not null
             select $"{keyword}={Conninfo.Quote(value)}";
-        return conninfo.Contains("://", StringComparison.Ordinal) && Conninfo.Find(conninfo, "dbname") is null
-            ? []
-            : [.. own.Concat(ConnectionSecurity.Of(conninfo)).Select(one => UntrustedText.Sanitize(one))];
+        return [.. own.Concat(ConnectionSecurity.Of(conninfo)).Select(one => UntrustedText.Sanitize(one))];
     }
 
     /// <summary>

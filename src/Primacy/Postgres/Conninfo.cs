@@ -3,31 +3,23 @@ using System.Text;
 
 namespace Primacy.Postgres;
 
-/// <summary>
-/// Parses connection strings of keywords and values as libpq does, such as those in pg_stat_wal_receiver.
-/// </summary>
+/// <summary>Parses connection strings as libpq does, such as those in pg_stat_wal_receiver.</summary>
 internal static class Conninfo
 {
     /// <summary>Returns the application_name with which a WAL receiver appears on its upstream server.</summary>
     public static string? ApplicationName(string conninfo) =>
         Find(conninfo, "application_name") ?? Find(conninfo, "fallback_application_name");
 
-    /// <summary>Returns the first value of a keyword that is not empty; null if there is none.</summary>
+    /// <summary>Returns the last value of a keyword, as libpq does; null if it is empty or missing.</summary>
     public static string? Find(string conninfo, string keyword)
     {
-        var rest = conninfo.AsSpan();
-        var value = new StringBuilder();
-        while (true)
-        {
-            rest = rest.TrimStart();
-            var equals = rest.IndexOf('=');
-            if (equals < 0)
-                return null;
-            var isWanted = rest[..equals].TrimEnd().SequenceEqual(keyword);
-            rest = ReadValue(rest[(equals + 1)..].TrimStart(), value.Clear());
-            if (isWanted && value.Length > 0)
-                return value.ToString();
-        }
+        var found = ConnectionUriParser.Prefix(conninfo) is { } prefix
+            ? new ConnectionUriParser(conninfo, prefix.Length)
+                .Parse(out _)
+                .LastOrDefault(one => one.Keyword == keyword)
+                ?.Value
+            : FindInPairs(conninfo, keyword);
+        return found is "" ? null : found;
     }
 
     /// <summary>Writes settings as libpq reads them, without the password.</summary>
@@ -65,6 +57,20 @@ internal static class Conninfo
         value.Length > 0 && value.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or '/' or ':' or ',')
             ? value
             : $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "\\'", StringComparison.Ordinal)}'";
+
+    static string? FindInPairs(ReadOnlySpan<char> rest, string keyword)
+    {
+        string? found = null;
+        var value = new StringBuilder();
+        while (rest.IndexOf('=') is var equals and >= 0)
+        {
+            var isWanted = rest[..equals].Trim().SequenceEqual(keyword);
+            rest = ReadValue(rest[(equals + 1)..].TrimStart(), value.Clear());
+            if (isWanted)
+                found = value.ToString();
+        }
+        return found;
+    }
 
     /// <summary>A standby would look for a relative path in its data directory.</summary>
     static string? FullPath(string? path) => path is null ? null : Path.GetFullPath(path);
