@@ -180,7 +180,10 @@ internal static class RejoinCommand
     }
 
     /// <summary>Under systemd, repmgr needs these commands, and the owner of the server may run them.</summary>
-    static async Task<RejoinOptions> AddManagerSettingsAsync(RejoinOptions options, CancellationToken cancellation)
+    public static async Task<RejoinOptions> AddManagerSettingsAsync(
+        RejoinOptions options,
+        CancellationToken cancellation
+    )
     {
         try
         {

@@ -73,6 +73,7 @@ internal static class RescueCommand
                 await RefuseSharedFilesAsync(call, local);
                 report.Server = await local.ReadControlDataAsync(call.Cancellation);
             }
+            primary = await SecureAsync(local, primary, output.Write, call.Cancellation);
             var fork = await PrimaryFork.FindAsync(local, primary, call.Cancellation);
             report.Fork = fork?.At;
             // The wrapper for pg_rewind has put its own copy beside the export.
@@ -102,6 +103,32 @@ internal static class RescueCommand
             await report.SendFailureAsync(error, Path.GetDirectoryName(path));
             return code;
         }
+    }
+
+    static async Task<ConnectionSettings> SecureAsync(
+        LocalServer local,
+        ConnectionSettings primary,
+        Action<string> report,
+        CancellationToken cancellation
+    )
+    {
+        string? own = null;
+        try
+        {
+            own = await local.ReadSettingAsync("primary_conninfo", cancellation);
+        }
+        catch (RejoinException fault) when (!cancellation.IsCancellationRequested)
+        {
+            // The WAL can be kept without a valid configuration.
+            report($"The TLS settings of this server's primary_conninfo are unknown: {fault.Message}");
+        }
+        var manager = await RejoinCommand.AddManagerSettingsAsync(
+            new() { DataDirectory = local.DataDirectory },
+            cancellation
+        );
+        var security = new MemberSecurity(primary, local.DataDirectory, report);
+        await security.RequireAsync(own, manager.ManagerConninfo, cancellation);
+        return security.Primary;
     }
 
     static async Task RefuseSharedFilesAsync(CommandCall call, LocalServer local)

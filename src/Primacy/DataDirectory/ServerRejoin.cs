@@ -204,37 +204,21 @@ internal sealed class ServerRejoin(
         report($"The server in {Data} is of the same cluster as the primary {Source}.");
     }
 
-    /// <summary>
-    /// Makes the connection as strict as the members' replication has been so far, and finds repmgr's record.
-    /// The settings on this host come first, because reading the others needs a login.
-    /// </summary>
+    /// <summary>Makes the connection as strict as that of the members, and finds repmgr's record.</summary>
     async Task<ConnectionSettings> SecureAsync(ConnectionSettings primary, CancellationToken cancellation)
     {
-        Require(await _local.ReadSettingAsync("primary_conninfo", cancellation), "this server's primary_conninfo");
-        Require(options.ManagerConninfo, "the conninfo in repmgr.conf");
-        // The first primary of a cluster has never had a primary_conninfo, but its successor has.
-        Require(await KeptPrimary.ReadFormerConninfoAsync(primary, cancellation), "the primary's primary_conninfo");
-        _repmgr = await RepmgrNode.FindAsync(_local, primary, report, cancellation);
-        if (Require(_repmgr?.Address, "the conninfo in repmgr.nodes"))
-            _repmgr = await RepmgrNode.FindAsync(_local, primary, report, cancellation);
-        return primary;
-
-        bool Require(string? conninfo, string source)
-        {
-            var before = primary;
-            try
-            {
-                primary = primary.Require(conninfo ?? "", Data);
-            }
-            catch (ConnectionFailureException fault)
-            {
-                throw new RejoinException($"according to {source}, {fault.Message}");
-            }
-            var added = ConnectionSecurity.Of(primary).Except(ConnectionSecurity.Of(before)).ToArray();
-            if (added.Length > 0)
-                report($"The connection takes {string.Join(' ', added)} from {source}.");
-            return added.Length > 0;
-        }
+        var security = new MemberSecurity(primary, Data, report);
+        var own = await _local.ReadSettingAsync("primary_conninfo", cancellation);
+        var isComplete = await security.RequireAsync(own, options.ManagerConninfo, cancellation);
+        _repmgr = await RepmgrNode.FindAsync(_local, security.Primary, report, cancellation);
+        if (security.Require(_repmgr?.Address, "the conninfo in repmgr.nodes"))
+            _repmgr = await RepmgrNode.FindAsync(_local, security.Primary, report, cancellation);
+        if (!isComplete && security.Primary is { IsSocket: false, SslMode: < SslMode.VerifyCA })
+            report(
+                $"The standby will not verify the primary, whose former primary_conninfo {primary.User} cannot read. "
+                    + "If the members verify certificates, add sslmode and sslrootcert to --primary."
+            );
+        return security.Primary;
     }
 
     /// <summary>

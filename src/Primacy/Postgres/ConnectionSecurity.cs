@@ -41,12 +41,14 @@ internal static class ConnectionSecurity
     /// </summary>
     /// <param name="directory">The base of relative paths in <paramref name="required"/>.</param>
     /// <param name="ownRoot">The user's root certificate, which settings without verification do not contain.</param>
+    /// <param name="mayLackList">Returns true if a revocation list that does not exist is to be ignored.</param>
     /// <exception cref="ConnectionFailureException">The requirements cannot be met on this host.</exception>
     public static ConnectionSettings Require(
         this ConnectionSettings settings,
         string required,
         string directory = "/",
-        string? ownRoot = null
+        string? ownRoot = null,
+        Func<string, bool>? mayLackList = null
     )
     {
         if (settings.IsSocket)
@@ -67,7 +69,7 @@ internal static class ConnectionSecurity
         if (mode < SslMode.VerifyCA)
             return settings;
         root = settings.SslRootCert ?? ownRoot ?? FindRoot(root);
-        return WithRevocation(settings, FindPath("sslcrl"), FindPath("sslcrldir")) with
+        return WithRevocation(settings, FindPath("sslcrl"), FindPath("sslcrldir"), mayLackList) with
         {
             SslRootCert = root,
             SslMode = root is SystemStore ? SslMode.VerifyFull : settings.SslMode,
@@ -106,16 +108,17 @@ internal static class ConnectionSecurity
     }
 
     /// <summary>A missing file would turn the check off without an error.</summary>
-    static ConnectionSettings WithRevocation(ConnectionSettings settings, string? file, string? directory)
+    static ConnectionSettings WithRevocation(
+        ConnectionSettings settings,
+        string? file,
+        string? directory,
+        Func<string, bool>? mayLack
+    )
     {
         if ((file ?? directory) is not { } named || File.Exists(settings.SslCrl) || settings.SslCrlDir is not null)
             return settings;
-        return Path.Exists(named)
-            ? settings with
-            {
-                SslCrl = file,
-                SslCrlDir = directory,
-            }
+        return Path.Exists(named) ? settings with { SslCrl = file, SslCrlDir = directory }
+            : mayLack?.Invoke(named) is true ? settings
             : throw Unmet(
                 $"a check for revoked certificates, but {named} does not exist on this host. "
                     + "Add sslmode=verify-full, and the sslrootcert and sslcrl of this host to the connection string"

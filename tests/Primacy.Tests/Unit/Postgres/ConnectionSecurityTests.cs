@@ -11,6 +11,11 @@ public sealed class ConnectionSecurityTests
     [InlineData("host=db2 sslmode=prefer channel_binding=prefer ssl_min_protocol_version=TLSv1.2", "")]
     [InlineData("sslmode=require channel_binding=require", "sslmode=require channel_binding=require")]
     [InlineData("sslmode=require sslrootcert=ca.crt", "sslmode=verify-ca sslrootcert=DIR/ca.crt")]
+    [InlineData(
+        "postgresql://db2/x?sslmode=verify-full&sslrootcert=ca.crt",
+        "sslmode=verify-full sslrootcert=DIR/ca.crt"
+    )]
+    [InlineData("sslmode=prefer host=db2 sslmode=require", "sslmode=require")]
     [InlineData("sslrootcert=system", "sslmode=verify-full sslrootcert=system")]
     [InlineData("require_auth=!password,!md5,!none password=x", "require_auth=gss,sspi,scram-sha-256")]
     [InlineData("ssl_min_protocol_version=TLSv1.3", "ssl_min_protocol_version=TLSv1.3")]
@@ -36,6 +41,14 @@ public sealed class ConnectionSecurityTests
 
         Assert.Equal(own, own.Require("sslmode=verify-ca sslrootcert=/there/ca.crt"));
         Assert.Equal(own, own.Require("sslmode=disable"));
+    }
+
+    [Fact]
+    public void Require_MissingListThatMayLack_KeepsTheOtherChecks()
+    {
+        var secured = Usual.Require("sslrootcert=system sslcrl=/missing/ca.crl", mayLackList: _ => true);
+
+        Assert.Equal("sslmode=verify-full sslrootcert=system", string.Join(' ', ConnectionSecurity.Of(secured)));
     }
 
     [Theory]
