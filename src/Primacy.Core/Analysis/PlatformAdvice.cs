@@ -17,7 +17,12 @@ internal static class PlatformAdvice
     /// Returns how to save the commits that only a stopped member has. The step includes their merge, because the
     /// service may learn only of that.
     /// </summary>
-    public static (string Next, string Command) SaveRows(ClusterPlatform platform, string cluster, InstanceId member)
+    public static (string Next, string Command) SaveRows(
+        ClusterPlatform platform,
+        string cluster,
+        InstanceId member,
+        string? security
+    )
     {
         if (platform.IsPods())
             return (
@@ -31,9 +36,12 @@ internal static class PlatformAdvice
             ClusterPlatform.Repmgr => "repmgrd and that server are stopped there",
             _ => "that server is stopped",
         };
+        var conninfo = security is null
+            ? "CONNINFO"
+            : $"'CONNINFO {security.Replace("'", @"'\''", StringComparison.Ordinal)}'";
         return (
             $"Save the rows on the host of {member}, while {stopped}, and then run the merge that this prints",
-            "primacy rescue -D DIR --primary CONNINFO --export OUT"
+            $"primacy rescue -D DIR --primary {conninfo} --export OUT"
         );
     }
 

@@ -212,7 +212,8 @@ internal static class LossDescription
             { UnmergedHolders: [var holder, ..], Branch.Revert: null } => PlatformAdvice.SaveRows(
                 loss.Platform,
                 cluster,
-                holder
+                holder,
+                loss.Security
             ),
             _ => ($"{FindWal(loss)}, and compare with the records of the application", null),
         };
@@ -252,7 +253,8 @@ internal static class LossDescription
             (LossStep.Rescue, LossSource.StoppedMember) => PlatformAdvice.SaveRows(
                 loss.Platform,
                 cluster,
-                loss.Copies.Holders[0]
+                loss.Copies.Holders[0],
+                loss.Security
             ),
             (LossStep.Rescue, _) => ("Look for the WAL that the rescue has kept", $"{recover} --from DIR"),
             (LossStep.Wait, _) when loss.State is LossState.UnknownEnd => (

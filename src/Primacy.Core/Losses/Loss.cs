@@ -39,6 +39,9 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>The way in which the members are run, for the next step.</summary>
     public ClusterPlatform Platform { get; init; }
 
+    /// <summary>The parameters that verify the cluster's servers, for the next step; null if there are none.</summary>
+    public string? Security { get; init; }
+
     /// <summary>The number of dismissals that were taken back. A replica's older dismissal does not apply.</summary>
     public int UndoneDismissals { get; init; }
 

@@ -34,6 +34,9 @@ internal static class LossObservation
             Fork = loss.Fork ?? FindFork(loss, view),
             // An HA manager shows only on servers that answer.
             Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform.ToStorable() : loss.Platform,
+            Security = view.Members is [{ Instance.Security: { Count: > 0 } checks }, ..]
+                ? string.Join(' ', checks)
+                : null,
             Branch = loss.Branch with
             {
                 // With a position, a report would no longer be recognised as the branch that the tracker finds later.

@@ -60,7 +60,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingNull)] StoredCommitPeriod? Period = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? WithoutClientsTo = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Security = null
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);
