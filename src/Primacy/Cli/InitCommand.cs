@@ -89,11 +89,12 @@ internal sealed class InitCommand(CommandCall call)
         if (call.Load(new() { Connections = [conninfo] }) is not { Clusters: [var given] })
             return false;
         var files = LocateFiles();
-        if (Secure(given, files) is not { } logins)
+        if (LoadDeclared(files) is not { } declared)
             return false;
+        var logins = Secure(given, declared);
         if (await AskPasswordAsync(logins[0]) is { } password)
             logins = [.. logins.Select(one => one with { Password = password })];
-        var survey = await ClusterSurvey.RunAsync(logins, call.Cancellation);
+        var survey = await ClusterSurvey.RunAsync(logins, new(declared), call.Cancellation);
         foreach (var one in survey.Members)
         {
             var role = one == survey.Primary ? ", the primary" : "";
@@ -152,8 +153,8 @@ internal sealed class InitCommand(CommandCall call)
         return isReady;
     }
 
-    /// <summary>Makes the superuser's logins as strict as those of an existing file; null if that is invalid.</summary>
-    ConnectionSettings[]? Secure(ClusterOptions given, SetupFiles files)
+    /// <summary>Returns the clusters of an existing file; null if that is invalid.</summary>
+    IReadOnlyList<ClusterOptions>? LoadDeclared(SetupFiles files)
     {
         var source = new ConfigurationSource(new() { ConfigFile = files.Configuration }, call.Services.Environment);
         var loaded = File.Exists(files.Configuration) ? source.Load() : null;
@@ -162,8 +163,14 @@ internal sealed class InitCommand(CommandCall call)
             ConfigurationMessages.Print(loaded, call.Error);
             return null;
         }
+        return [.. (loaded as LoadedConfiguration.Valid)?.Options.Clusters ?? []];
+    }
+
+    /// <summary>Makes the superuser's logins as strict as those of the file.</summary>
+    static ConnectionSettings[] Secure(ClusterOptions given, IReadOnlyList<ClusterOptions> declared)
+    {
         var required =
-            from cluster in (loaded as LoadedConfiguration.Valid)?.Options.Clusters ?? []
+            from cluster in declared
             from member in cluster.Instances
             where
                 given.Instances.Any(one =>

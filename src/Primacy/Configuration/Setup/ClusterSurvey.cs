@@ -14,7 +14,11 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
 
     /// <summary>Finds the other members from one server. Several servers are taken as the whole cluster.</summary>
     /// <exception cref="SetupException">The members or the primary cannot be determined.</exception>
-    public static async Task<ClusterSurvey> RunAsync(ConnectionSettings[] given, CancellationToken cancellation)
+    public static async Task<ClusterSurvey> RunAsync(
+        ConnectionSettings[] given,
+        DeclaredMembers declared,
+        CancellationToken cancellation
+    )
     {
         List<SurveyedServer> servers =
         [
@@ -30,7 +34,7 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             throw new SetupException($"{servers[0]}: {ConnectionErrors.Describe(servers[0].Fault!)}. {remedy}");
         }
         if (given.Length == 1)
-            servers = await DiscoverAsync(servers[0], cancellation);
+            servers = await DiscoverAsync(servers[0], declared, cancellation);
         if (servers.Select(one => one["system"]).OfType<string>().Distinct().Count() > 1)
             throw new SetupException($"{string.Join(", ", servers)} are not of the same cluster: {ListAll}");
         if (servers.Sum(one => one.Standbys.Count) >= servers.Count)
@@ -62,10 +66,17 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             var matches = unlisted.RemoveAll(one => IsAt(one, instance) || NameOf(one) == instance.Id.Name);
             if (matches > 0 || unlisted.Count == 0)
                 continue;
-            var server = await Primary.ReadOtherAsync(instance.Host, instance.Port, cancellation);
+            var login = await new DeclaredMembers([cluster]).LoginAtAsync(
+                Primary,
+                instance.Host,
+                instance.Port,
+                null,
+                cancellation
+            );
+            var server = await SurveyedServer.ReadAsync(login, cancellation);
             if (server["identity"] is { } identity)
                 unlisted.RemoveAll(one => one["identity"] == identity);
-            else if (!server.IsSilent)
+            else if (!server.IsSilent || server.FailsTls)
                 return [];
         }
         // Their addresses are compared, because the superuser's login must not go to servers of other databases.
@@ -96,12 +107,16 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             : member.ToString();
     }
 
-    static async Task<List<SurveyedServer>> DiscoverAsync(SurveyedServer top, CancellationToken cancellation)
+    static async Task<List<SurveyedServer>> DiscoverAsync(
+        SurveyedServer top,
+        DeclaredMembers declared,
+        CancellationToken cancellation
+    )
     {
         for (var hops = 0; hops < 10 && top["sender_host"] is { } host; hops++)
         {
             var port = int.Parse(top["sender_port"]!, CultureInfo.InvariantCulture);
-            var upstream = await top.ReadOtherAsync(host, port, cancellation);
+            var upstream = await ReadAsync(top, host, port, null);
             top = upstream.Fault is not { } fault
                 ? upstream
                 : throw new SetupException(
@@ -114,7 +129,12 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             foreach (var link in servers[i].Standbys)
             {
                 // PostgreSQL does not know the port of a standby.
-                var standby = await servers[i].ReadOtherAsync(link[0] ?? "localhost", top.Login.Port, cancellation);
+                var standby = await ReadAsync(servers[i], link[0] ?? "localhost", top.Login.Port, link[1]);
+                if (standby.FailsTls)
+                    throw new SetupException(
+                        $"TLS to {link[1]} at {standby} fails: {ConnectionErrors.Describe(standby.Fault!)}. "
+                            + $"With the names in their certificates, {ListAll}"
+                    );
                 var isKnown = servers.Exists(one =>
                     $"{one}" == $"{standby}" || (one["identity"] is { } identity && identity == standby["identity"])
                 );
@@ -124,6 +144,12 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             }
         }
         return servers;
+
+        async Task<SurveyedServer> ReadAsync(SurveyedServer from, string host, int port, string? name) =>
+            await SurveyedServer.ReadAsync(
+                await declared.LoginAtAsync(from, host, port, name, cancellation),
+                cancellation
+            );
     }
 }
 
@@ -163,6 +189,8 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
 
     public bool LacksPassword => Fault is ConnectionFailureException { Failure: ProbeFailure.Authentication };
 
+    public bool FailsTls => Fault is not null && ProbeFailureClassifier.Classify(Fault, "").Failure is ProbeFailure.Tls;
+
     public bool IsSilent => Fault is not (null or ServerErrorException) && !LacksPassword;
 
     /// <summary>Returns a column of the query; null without a login.</summary>
@@ -184,19 +212,6 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
             return new(login, null, fault);
         }
     }
-
-    /// <summary>A server that the user has not named gets no password in clear text.</summary>
-    public Task<SurveyedServer> ReadOtherAsync(string host, int port, CancellationToken cancellation) =>
-        ReadAsync(
-            Login with
-            {
-                Host = host,
-                HostName = null,
-                Port = port,
-                RequireAuth = Login.RequireAuth & ~AuthenticationMethods.Password,
-            },
-            cancellation
-        );
 
     public override string ToString() => $"{Host}:{Login.Port}";
 }

@@ -137,6 +137,11 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             ? $"repmgr node rejoin --force-rewind -d {Shell($"{source} dbname={Conninfo.Quote(database)}")}"
             : $"primacy rejoin --no-copy -D {Shell(primary["directory"]!)} --primary {Shell(source)}";
         return "\n      # For a rejoin, the service's user needs ssh to each member, which has the program installed:"
+            + (
+                source.Contains('/')
+                    ? "\n      # The command runs on a member, so sslrootcert and other paths must be those there."
+                    : ""
+            )
             + (primary["repmgr"] is null ? "" : $"\n      # stopCommand: {Ssh}repmgr node service --action=stop]")
             + $"\n      # rejoinCommand: {Ssh}{Quote(line)}]";
 
