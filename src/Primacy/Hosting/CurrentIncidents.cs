@@ -1,3 +1,4 @@
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Storage;
@@ -14,10 +15,22 @@ internal sealed class CurrentIncidents(SqliteJournal journal, SnapshotFeed feed)
     /// <inheritdoc cref="Web.Api.IncidentHistory"/>
     public IReadOnlyList<Incident> List(IncidentFilter filter, int limit, string? after)
     {
-        if (filter.State is IncidentState.Resolved || FindUnwritten(filter.Cluster) is not [_, ..] unwritten)
+        if (filter.State is IncidentState.Resolved)
+            return journal.Incidents(filter, limit, after);
+        ClusterSnapshot[] snapshots =
+        [
+            .. feed.Newest.Values.Where(one => filter.Cluster is null || one.Cluster == filter.Cluster),
+        ];
+        var failing = snapshots.Where(one => one.JournalError is not null).ToDictionary(one => one.Cluster);
+        var unwritten = FindUnwritten(snapshots, null);
+        if (unwritten is [] && failing.Count == 0)
             return journal.Incidents(filter, limit, after);
         var all = unwritten
-            .Concat(journal.Incidents(filter, MergedMax))
+            .Concat(
+                journal
+                    .Incidents(filter, MergedMax)
+                    .Where(one => !HasEnded(one, failing.GetValueOrDefault(one.Cluster)))
+            )
             .DistinctBy(one => one.Key)
             .Where(one =>
                 filter.State switch
@@ -32,17 +45,26 @@ internal sealed class CurrentIncidents(SqliteJournal journal, SnapshotFeed feed)
         return [.. (after is null ? all : all.SkipWhile(one => one.Key != after).Skip(1)).Take(limit)];
     }
 
-    public Incident? Find(string key) => journal.Incident(key) ?? FindUnwritten(null).Find(one => one.Key == key);
+    public Incident? Find(string key) =>
+        FindUnwritten(feed.Newest.Values, key).FirstOrDefault() ?? journal.Incident(key);
+
+    /// <summary>Checks whether the journal lacks the end of an incident. Snapshots have only firing losses.</summary>
+    static bool HasEnded(Incident stored, ClusterSnapshot? failing) =>
+        failing is not null
+        && stored.ResolvedAt is null
+        && (stored.Code != VerdictCode.LostCommits || stored.Phase is IncidentPhase.Firing)
+        && !failing.Incidents.Concat(failing.Losses).Any(one => one.Key == stored.Key);
 
     /// <summary>
     /// A journal that works is ahead of the snapshots. Losses are written apart from the state of their cluster, so
     /// they can be missing without its error.
     /// </summary>
-    List<Incident> FindUnwritten(string? cluster) =>
+    List<Incident> FindUnwritten(IEnumerable<ClusterSnapshot> snapshots, string? key) =>
         [
-            .. from snapshot in feed.Newest.Values
-            where cluster is null || snapshot.Cluster == cluster
+            .. from snapshot in snapshots
             from open in snapshot.Incidents.Concat(snapshot.Losses)
+            where key is null || open.Key == key
+            where open.Code != VerdictCode.LostCommits || open.FiredAt is not null
             where snapshot.JournalError is not null || IsAheadOfJournal(open)
             select open,
         ];
