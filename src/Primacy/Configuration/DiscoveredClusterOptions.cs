@@ -81,7 +81,7 @@ internal static class DiscoveredClusterOptions
                 .. cluster.Instances.Select(instance => new InstanceOptions(
                     new Instance(new InstanceId(instance.Name), Host(cluster.Key, instance), instance.Port)
                     {
-                        Security = ConnectionSecurity.Of(connection),
+                        Security = ConnectionSecurity.Of(defaults.Connection),
                     },
                     connection with
                     {

@@ -87,7 +87,7 @@ internal sealed class RecoverCommand(
             return await new RecoverCommand(
                 call,
                 new(call),
-                await RecoveryService.ConnectAsync(call),
+                await RecoveryService.ConnectAsync(call, hasFile: file is not null),
                 configured
             ).RunAsync();
         }

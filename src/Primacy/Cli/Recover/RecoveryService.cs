@@ -17,7 +17,8 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
     public string Cluster => cluster;
 
     /// <summary>Returns null if no cluster is named, or if the command can do without a service that fails.</summary>
-    public static async Task<RecoveryService?> ConnectAsync(CommandCall call)
+    /// <param name="hasFile">True if a configuration file supplies the TLS settings.</param>
+    public static async Task<RecoveryService?> ConnectAsync(CommandCall call, bool hasFile)
     {
         if (call.GetValue(RecoverOptions.Cluster) is not { } cluster)
             return null;
@@ -39,6 +40,11 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
             call.Report(
                 ConsoleOutput.Sanitize($"continuing without the service and its kept answers: {fault.Message}")
             );
+            if (!hasFile)
+                call.Report(
+                    "the cluster's TLS settings are unknown, so only those of --primary apply. If the cluster verifies "
+                        + "certificates, add --config FILE, or add sslmode and sslrootcert to --primary"
+                );
             return null;
         }
     }
