@@ -322,7 +322,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         };
 
     IEnumerable<ProtectionGap> OfRows() =>
-        facts.SavesRows ? [] : [new("export", "Lost rows are not saved. Set 'exportRows: true' under 'splits'.")];
+        facts.SavesRows
+            ? []
+            : [new("export", "Lost rows are not saved. Set 'exportRows: true' and a 'maxMiB' above 0 under 'splits'.")];
 
     IEnumerable<ProtectionGap> OfHooks() =>
         facts

@@ -16,7 +16,7 @@ internal sealed partial class PossibleSecrets
     /// <summary>Hides a key or a value if it contains a URL or a further setting.</summary>
     public void Check(Setting text)
     {
-        if (Compound().IsMatch(text.Value))
+        if (Compound().IsMatch(text.Value) && !FixedChoices().IsMatch(text.Value))
         {
             _texts.Add(text.Value);
             // The form that it has as a path.
@@ -55,6 +55,10 @@ internal sealed partial class PossibleSecrets
         RegexOptions.IgnoreCase | RegexOptions.IgnorePatternWhitespace | RegexOptions.CultureInvariant
     )]
     private static partial Regex Compound();
+
+    /// <summary>Matches a text that has only settings with fixed words, which messages also give as advice.</summary>
+    [GeneratedRegex(@"^\s*((sslmode=(disable|allow|prefer|require|verify-ca|verify-full)|sslrootcert=system)\s*)+$")]
+    private static partial Regex FixedChoices();
 
     [GeneratedRegex(@"^[\w .,-]*$")]
     private static partial Regex PlainWords();

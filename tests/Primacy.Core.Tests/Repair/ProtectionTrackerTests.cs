@@ -172,7 +172,7 @@ public sealed class ProtectionTrackerTests
     [InlineData("propose", "Partly", "set 'repair: protect'")]
     [InlineData("shadow", "Partly", "only records")]
     [InlineData("maintenance", "Partly", "maintenance window")]
-    [InlineData("no rows", "Partly", "'exportRows: true'")]
+    [InlineData("no rows", "Partly", "'exportRows: true' and a 'maxMiB' above 0")]
     public void ChoiceOfOperator_LowersTheStateWithoutWarning(string choice, string level, string advice)
     {
         Check(0);

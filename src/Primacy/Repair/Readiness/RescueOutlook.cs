@@ -14,7 +14,7 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
     {
         string[] open = [.. others.Where(one => !one.IsMet && !one.IsUnknown).Select(one => one.Name)];
         var obstacle =
-            !ExportsRows ? $"{NotSaved}: set 'exportRows: true' under 'splits'."
+            !ExportsRows ? $"{NotSaved}: set 'exportRows: true' and a 'maxMiB' above 0 under 'splits'."
             : Array.Find(open, name => name is "server" or "record" or "rows") is { } name
                 ? $"{NotSaved}: see '{name}'."
             : null;

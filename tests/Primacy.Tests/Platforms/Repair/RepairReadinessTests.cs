@@ -65,7 +65,7 @@ public sealed class RepairReadinessTests : IAsyncLifetime
     public async Task Rescue_ByModeAndRights_StatesWhetherTheServiceWouldSaveCommits()
     {
         await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: observe");
-        await service.PlanShowsAsync("set 'exportRows: true'", "--readiness");
+        await service.PlanShowsAsync("set 'exportRows: true' and a 'maxMiB' above 0", "--readiness");
 
         service.Configure("mode: propose");
         await service.PlanShowsAsync("The service records commits", "--readiness");

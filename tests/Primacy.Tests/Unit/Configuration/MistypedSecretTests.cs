@@ -101,6 +101,14 @@ public sealed class MistypedSecretTests
         );
     }
 
+    [Fact]
+    public void Read_SettingThatTheAdviceRepeats_IsNotHidden()
+    {
+        var messages = Read("clusters: [{ name: a, instances: [db1], user: u, connection: sslmode=verify-full }]");
+
+        Assert.Contains("sslrootcert=system and sslmode=verify-full", messages, StringComparison.Ordinal);
+    }
+
     /// <summary>Plants the secret in one place at a time, because a syntax error hides later ones.</summary>
     static IEnumerable<string> PlantEach(string file, string secret)
     {
