@@ -135,7 +135,8 @@ public sealed class DivergenceReaderTests
         }
 
         Assert.False((await ReadAsync(servers, one, other)).IsComplete);
-        Assert.NotEqual(WalRelation.Forked, (await servers.CompareAsync(one, other, fork)).Relation);
+        var comparison = await servers.CompareAsync(one, other, fork);
+        Assert.Equal(fork, comparison.Relation is WalRelation.Forked ? comparison.Fork : null);
     }
 
     [Fact]
