@@ -11,7 +11,7 @@ internal interface IRunningRecording
     /// <summary>True while all members keep up with its server.</summary>
     bool IsReplicated { get; }
 
-    /// <summary>The reason why it has stopped for space; null if it has not.</summary>
+    /// <summary>Why it has stopped for space, or lacks WAL that no other member has; null if neither applies.</summary>
     string? Shortage { get; }
 
     /// <summary>Returns the size of the segments that <see cref="GiveWay"/> can delete.</summary>

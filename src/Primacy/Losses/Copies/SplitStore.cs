@@ -243,7 +243,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
         foreach (var (_, recording) in Running)
         {
             if (recording is { IsReplicated: false, Shortage: { } shortage } && recording.Cluster == cluster)
-                return $"Saving WAL has stopped. {shortage}";
+                return shortage;
         }
         var view = FindView(cluster);
         var segment = view?.Members.Max(one => view.HistoryOf(one)?.WalFiles?.SegmentBytes);

@@ -117,8 +117,8 @@ internal sealed partial class RecordingRun(
             try
             {
                 recording.UpdateManifest();
-                // A continuous recording outlasts many lags, and each needs other WAL.
-                if (recording.Need.IsRolling)
+                // A recording outlasts many lags, and each needs other WAL.
+                if (recording.Need.IsReplicated)
                     pause = TimeSpan.Zero;
                 if (time.GetElapsedTime(failedAt) < pause)
                     continue;

@@ -30,8 +30,17 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     Lsn _first;
     Lsn? _checkpoint;
 
-    /// <summary>The WAL before this position has given way, and is not fetched again.</summary>
+    /// <summary>The WAL before this position has given way during this lag, and is not fetched again.</summary>
     Lsn _yieldedTo;
+
+    /// <summary>The ends of the parts that are missing for lack of space. Replaced under the lock.</summary>
+    Lsn[] _holeEnds = [];
+
+    /// <summary>The position at which the stream last had to stop for space.</summary>
+    Lsn? _stoppedAt;
+
+    /// <summary>The reason why the stream waits for space; null if it does not.</summary>
+    string? _refusal;
 
     public RepairTarget Target => target;
 
@@ -39,7 +48,12 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
 
     public bool IsReplicated => Need.IsReplicated;
 
-    public string? Shortage { get; private set; }
+    public string? Shortage =>
+        _refusal is { } refusal ? $"Saving WAL has stopped. {refusal}"
+        : Array.Exists(_holeEnds, end => Need.UrgentFrom < end)
+            ? $"Space was short, so the saved WAL of {target.Instance} lacks a part that no other member has. "
+                + "A merge would end there. Restore its replication."
+        : null;
 
     /// <summary>The newest decision about this server.</summary>
     public RecordingNeed Need { get; set; } = need;
@@ -163,7 +177,13 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
     /// <exception cref="BranchStorageException">There is no space for it.</exception>
     public async Task<bool> TryRecordEarlierAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
-        if (_started is not var (source, archive) || !HasCaughtUp || Need.IsRolling)
+        // Without a lag, earlier WAL would only give way again. The next lag needs it, whatever has given way before.
+        if (Need.IsReplicated)
+        {
+            _yieldedTo = default;
+            return false;
+        }
+        if (_started is not var (source, archive) || !HasCaughtUp)
             return false;
         var end = _first;
         var yielded = Lsn.Min(_yieldedTo, source.GetSegmentStart(Need.From));
@@ -175,6 +195,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
         lock (_gate)
         {
             _first = start;
+            _holeEnds = Array.FindAll(_holeEnds, one => one != end);
             UpdateManifest();
         }
         return true;
@@ -206,9 +227,10 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             || Share?.GetWindow(Need, source.Server.SegmentBytes) is not { } window
         )
             return;
-        if (window.FindYielding(archive.ListSegments(onlyFinished: true)) is { } start)
-            Delete(start);
-        _yieldedTo = _first;
+        if (window.FindYielding(archive.ListSegments(onlyFinished: true)) is not { } start)
+            return;
+        GiveUp(start);
+        AddHole(new Lsn(start.Value + source.Server.SegmentBytes));
     }
 
     public void Dispose() => Archive?.Dispose();
@@ -307,7 +329,11 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
         if (_started is null)
             (_started, _first) = (new(source, new BranchArchive(root, source, Need.From, at, AfterRevert, time)), at);
         else if (at != _position)
+        {
             _started.Archive.SkipTo(at);
+            if (_position == _stoppedAt)
+                AddHole(at);
+        }
         _position = at;
         UpdateManifest();
         return _started.Archive;
@@ -333,20 +359,33 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             {
                 var priority = Need.IsSplit ? SpacePriority.Split : SpacePriority.Precaution;
                 Share.Allocate(target.Cluster, Archive, bytes, priority, create);
-                Shortage = null;
+                _refusal = null;
                 return;
             }
             catch (BranchStorageException shortage) when (AwaitedBytes > 0)
             {
                 if (window.FindDispensable(Archive?.ListSegments() ?? []) is not { } start)
                 {
-                    Shortage = shortage.Message;
+                    (_refusal, _stoppedAt) = (shortage.Message, _position);
                     throw;
                 }
-                Delete(start);
-                _yieldedTo = _first;
+                GiveUp(start);
             }
         }
+    }
+
+    void GiveUp(Lsn start)
+    {
+        Delete(start);
+        if (!Need.IsReplicated)
+            _yieldedTo = _first;
+    }
+
+    /// <summary>A hole matters only until another member has its WAL.</summary>
+    void AddHole(Lsn end)
+    {
+        lock (_gate)
+            _holeEnds = [.. _holeEnds.Append(end).Where(one => Need.UrgentFrom < one)];
     }
 
     void Delete(Lsn start)
@@ -355,7 +394,7 @@ internal sealed class WalRecording(RepairTarget target, RecordingNeed need, stri
             return;
         lock (_gate)
         {
-            if (start == _first || (Need.IsRolling && start > _first))
+            if (start == _first || (Need.IsReplicated && start > _first))
                 _first = new Lsn(start.Value + source.Server.SegmentBytes);
             UpdateManifest();
             archive.DeleteSegment(start);

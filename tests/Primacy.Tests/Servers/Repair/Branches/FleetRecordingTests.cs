@@ -1,10 +1,14 @@
+using System.Globalization;
 using Primacy.Configuration;
+using Primacy.Evidence;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
+using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Monitoring;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Tests.Repair.Branches.SplitRecorderTests;
@@ -73,6 +77,57 @@ public sealed class FleetRecordingTests : IDisposable
                 is true;
 
         static bool IsFinished(string path) => !path.Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Recording_HasGivenWay_ReportsItsHole_AndFetchesEarlierWalInTheNextLag()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync(instances: 1, segmentMebibytes: 1);
+        var (settings, time) = (WalEvidenceLab.Settings(servers.Lab, 1), TimeProvider.System);
+        await using var server = new ComparedServer(new("db1"), settings, ProbeExtensions.GenerousTimeout, time);
+        await server.IdentifyAsync(Cancellation);
+        var info = Assert.IsType<WalServerInfo>(server.Info);
+        var system = new SystemIdentifier(Convert.ToUInt64(info.System, CultureInfo.InvariantCulture));
+        var target = new RepairTarget(
+            "orders",
+            new("db1"),
+            settings.Host,
+            settings.Port,
+            system,
+            new(1),
+            info.StartedAt
+        );
+        using var recording = new WalRecording(target, new(info.FlushedLsn), _files["splits"], time)
+        {
+            Share = new(new(_files.Path, new(), time), 64 << 20),
+        };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        Task run = recording.RecordAsync(settings, stop.Token);
+        await RecordAsync(2);
+
+        recording.GiveWay();
+        var last = await RecordAsync(4);
+        Assert.Contains("that no other member has", recording.Shortage, StringComparison.Ordinal);
+
+        recording.Need = new(last) { IsReplicated = true };
+        Assert.Null(recording.Shortage);
+        while (recording.MeasureYielding() > 0)
+            recording.GiveWay();
+        Assert.False(await recording.TryRecordEarlierAsync(settings, Cancellation));
+        recording.Need = new(last);
+        Assert.True(await recording.TryRecordEarlierAsync(settings, Cancellation));
+        Assert.Null(recording.Shortage);
+        await stop.CancelAsync();
+        await run.ConfigureAwait(
+            ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing
+        );
+
+        async Task<Lsn> RecordAsync(int count)
+        {
+            var segment = await WriteSegmentsAsync(servers, 1, count);
+            await Eventually.Holds(() => File.Exists($"{recording.Directory}/{segment}.zst"), $"{segment} is recorded");
+            return WalSegmentWriter.ParseFileName(segment, info.SegmentBytes) ?? default;
+        }
     }
 
     string[] Find(string name) =>
