@@ -22,6 +22,9 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
     /// <summary>The wait for a name whose last lookup has failed.</summary>
     static readonly TimeSpan RepeatedWaitMax = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>A domain may also be gone on purpose, and its addresses then go to other servers.</summary>
+    static readonly TimeSpan MissingTimeMax = TimeSpan.FromHours(24);
+
     readonly Dictionary<string, KnownName> _names = new(StringComparer.OrdinalIgnoreCase);
     readonly Lock _gate = new();
 
@@ -30,6 +33,9 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
         {
             IsInPod = Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_HOST") is not null,
         };
+
+    /// <summary>The resolver, which a test replaces for its own names.</summary>
+    public Func<string, Task<IPAddress[]>> LookUp { get; set; } = lookUp;
 
     /// <summary>True if a short name may be that of a pod.</summary>
     public bool IsInPod { get; init; }
@@ -45,7 +51,7 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
             return ([address], null);
         if (Refresh(host) is not var (lookup, wait))
         {
-            var found = await lookUp(host).WaitAsync(cancellation);
+            var found = await LookUp(host).WaitAsync(cancellation);
             Remember(host, found);
             return (found, null);
         }
@@ -91,15 +97,17 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
             Remember(host, found);
             return;
         }
+        var isMissing = error is null or { SocketErrorCode: SocketError.HostNotFound or SocketError.NoData };
         var failure =
-            error is { SocketErrorCode: not (SocketError.HostNotFound or SocketError.NoData) }
-                ? $"DNS fails for {host} ({error.Message})"
+            !isMissing ? $"DNS fails for {host} ({error!.Message})"
             : await IsDomainMissingAsync(host) ? $"DNS has neither {host} nor the other servers"
             : null;
         lock (_gate)
         {
             name.Failure = failure;
-            if (failure is null)
+            if (isMissing)
+                name.MissingSince ??= time.GetTimestamp();
+            if (failure is null || (name.MissingSince is { } since && time.GetElapsedTime(since) >= MissingTimeMax))
                 _names.Remove(host);
         }
     }
@@ -129,7 +137,7 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
     {
         try
         {
-            return (await lookUp(host), null);
+            return (await LookUp(host), null);
         }
         catch (SocketException error)
         {
@@ -148,6 +156,7 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
             else
                 _names[host] = name = new();
             (name.Addresses, name.Failure, name.ResolvedAt) = (addresses, null, time.GetTimestamp());
+            name.MissingSince = null;
         }
     }
 
@@ -165,6 +174,9 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
         public IPAddress[] Addresses { get; set; } = [];
 
         public long ResolvedAt { get; set; }
+
+        /// <summary>The time of the first "no such name" since it last resolved.</summary>
+        public long? MissingSince { get; set; }
 
         public string? Failure { get; set; }
 

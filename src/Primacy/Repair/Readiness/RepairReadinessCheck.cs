@@ -222,7 +222,7 @@ internal sealed class RepairReadinessCheck(
 
     RepairRequirement[] CheckName(RepairTarget member) =>
         lookup.FindConnection(member) is { } own && KnownAddresses.Shared.FindFailure(own.Host) is { } failure
-            ? [Advice("dns", $"{failure}. Primacy uses its last address, until it is restarted or the server moves.")]
+            ? [Advice("dns", $"{failure}. Primacy uses its last address. Repair DNS before Primacy restarts.")]
             : [];
 
     RepairRequirement[] CheckSpace(string cluster) =>

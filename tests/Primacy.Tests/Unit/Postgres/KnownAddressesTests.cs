@@ -64,6 +64,21 @@ public sealed class KnownAddressesTests
     }
 
     [Fact]
+    public async Task Domain_IsGoneForADay_ItsAddressesAreForgotten()
+    {
+        await AnswerAsync("db1.example", "192.0.2.1");
+        await AnswerAsync("db2.example", "192.0.2.2");
+        Fail("db1.example", SocketError.HostNotFound);
+        Fail("db2.example", SocketError.HostNotFound);
+        Assert.Equal("192.0.2.1", await ResolveAsync("db1.example"));
+
+        _time.Advance(TimeSpan.FromHours(23));
+        Assert.Equal("192.0.2.1", await ResolveAsync("db1.example"));
+        _time.Advance(TimeSpan.FromHours(1));
+        Assert.Null(await ResolveAsync("db1.example"));
+    }
+
+    [Fact]
     public async Task Address_ToWhichAnotherServerHasMoved_IsNotUsed()
     {
         await AnswerAsync("db-0.db", "192.0.2.1");
