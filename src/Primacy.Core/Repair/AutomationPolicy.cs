@@ -30,7 +30,9 @@ internal sealed class AutomationPolicy(
     public static AvailableActions OnlyFence(AvailableActions actions)
     {
         var harmless = actions.Fences.Where(fence => fence.Effect is not FenceEffect.RestartsServer).ToEquatableArray();
-        var first = harmless.FirstOrDefault(fence => fence.Availability is ActionAvailability.Possible);
+        var first = harmless.FirstOrDefault(fence =>
+            fence.Availability is ActionAvailability.Possible || fence.Availability == actions.AwaitedBlock
+        );
         return actions with { Fences = first is null ? harmless : [first], Rejoins = [] };
     }
 

@@ -38,10 +38,28 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
     /// <summary>The slow check without which there can be no plan; null if there is none.</summary>
     public ActionAvailability.Impossible? AwaitedCheck =>
         FindUnknown([BranchRecording])
+        ?? AwaitedBlock
         ?? (
             Fences.Any(fence => fence.Availability is ActionAvailability.Possible)
                 ? null
                 : FindUnknown(Fences.Select(fence => fence.Availability))
+        );
+
+    /// <summary>The slow check of the fence that only blocks writes. It is no reason to use a harsher one.</summary>
+    public ActionAvailability.Impossible? AwaitedBlock =>
+        CanBlockWrites
+            ? null
+            : FindUnknown(Fences.Where(one => one.Effect is FenceEffect.BlocksWrites).Select(one => one.Availability));
+
+    /// <summary>
+    /// True if automation may be waiting for a slow check. While a rejoin waits for the end of a partition, it is more
+    /// urgent to notice that end.
+    /// </summary>
+    public bool NeedsMoreTime =>
+        AwaitedCheck is not null
+        || (
+            Rejoins.All(way => way.WaitReason is null)
+            && FindUnknown([Router, .. Fences.Select(one => one.Availability), .. RejoinRequirements]) is not null
         );
 
     public bool CanBlockWrites =>

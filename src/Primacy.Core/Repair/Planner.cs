@@ -45,11 +45,13 @@ internal static class Planner
             && actions.Router is ActionAvailability.Impossible stuck
         )
             refusals.Add(
-                new(
-                    RefusalCode.MembersDisagree,
-                    $"pgpool does not use {repairCase.Keep.Instance}, and cannot be moved. {stuck.Reason}",
-                    stuck.Remedy
-                )
+                stuck.IsUnknown
+                    ? NotChecked(repairCase, stuck)
+                    : new(
+                        RefusalCode.MembersDisagree,
+                        $"pgpool does not use {repairCase.Keep.Instance}, and cannot be moved. {stuck.Reason}",
+                        stuck.Remedy
+                    )
             );
         if (
             refusals
@@ -101,6 +103,7 @@ internal static class Planner
         actions.SavingObstacle is { IsWalRemoved: true }
         && repairCase.LoserSide.AcceptsWrites
         && !OnlyBlocksWrites(repairCase, actions)
+        && (repairCase.LoserSide.IsLeaking || actions.AwaitedBlock is null)
         && actions.OnlyStop() is not null;
 
     static Refusal WithFenceByHand(Refusal last, RepairCase repairCase, AvailableActions actions) =>

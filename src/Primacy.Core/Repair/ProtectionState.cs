@@ -260,7 +260,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         let members = string.Join(", ", same)
         select same.Key.IsUnknown
             ? new ProtectionGap(
-                Unverified,
+                same.Key.Name,
                 $"{members}: The requirement '{same.Key.Name}' is unknown. {same.Key.Detail}",
                 CheckAgeMax,
                 facts.Readiness!.At

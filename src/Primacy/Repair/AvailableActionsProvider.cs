@@ -17,7 +17,7 @@ internal sealed class AvailableActionsProvider(
     ILogger<AvailableActionsProvider> logger
 )
 {
-    /// <summary>The multiple of the usual time that the checks get if there would be no plan otherwise.</summary>
+    /// <summary>The multiple of the usual time that the checks get when they are repeated.</summary>
     const int SlowFactor = 3;
 
     /// <summary>Age from which a cached result is updated in the background.</summary>
@@ -49,7 +49,7 @@ internal sealed class AvailableActionsProvider(
         try
         {
             var cached = FindCached(repairCase);
-            return cached is { Known: { } actions, IsUpdating: false } && time.GetElapsedTime(cached.At) < ShownAgeMax
+            return cached is { Known: { } actions } && time.GetElapsedTime(cached.ShownAt) < ShownAgeMax
                 ? actions
                 : await QueryAsync(repairCase, cancellation);
         }
@@ -62,14 +62,9 @@ internal sealed class AvailableActionsProvider(
     /// <summary>Checks all fences and the recorder now. Earlier results stand in for slow checks.</summary>
     public async Task<AvailableActions> QueryAsync(RepairCase repairCase, CancellationToken cancellation)
     {
-        var (loser, keep, fork) = (repairCase.Loser, repairCase.Keep, repairCase.Fork);
-        var known = Cache(repairCase, await CheckAllAsync(loser, keep, fork, cancellation));
-        return known.AwaitedCheck is null
-            ? known
-            : Cache(
-                repairCase,
-                await CheckAllAsync(loser, keep, fork, SlowFactor * timeouts.Availability, cancellation)
-            );
+        var actions = await CheckAllAsync(repairCase.Loser, repairCase.Keep, repairCase.Fork, cancellation);
+        var known = Cache(repairCase, actions, isFinal: !actions.NeedsMoreTime);
+        return known.AwaitedCheck is null ? known : await RepeatAsync(repairCase, cancellation);
     }
 
     /// <summary>Returns <see cref="GetCached"/> for a plan that is shown, as <see cref="QueryAsync"/> would.</summary>
@@ -93,7 +88,7 @@ internal sealed class AvailableActionsProvider(
                 return cached.Actions;
             _cache[repairCase.Loser.Cluster] = (cached ?? new(repairCase)) with { IsUpdating = true };
         }
-        _ = QueryAsync(repairCase, CancellationToken.None);
+        _ = UpdateAsync(repairCase);
         return cached?.Actions;
     }
 
@@ -105,6 +100,38 @@ internal sealed class AvailableActionsProvider(
         Lsn? fork,
         CancellationToken cancellation
     ) => CheckAllAsync(loser, keep, fork, timeouts.Availability, cancellation);
+
+    /// <summary>Automation uses no earlier results, so they do not spare it the repetition.</summary>
+    async Task UpdateAsync(RepairCase repairCase)
+    {
+        try
+        {
+            var actions = await CheckAllAsync(
+                repairCase.Loser,
+                repairCase.Keep,
+                repairCase.Fork,
+                CancellationToken.None
+            );
+            Cache(repairCase, actions, isFinal: !actions.NeedsMoreTime);
+            if (actions.NeedsMoreTime)
+                await RepeatAsync(repairCase, CancellationToken.None);
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                if (FindCached(repairCase) is { } cached)
+                    _cache[repairCase.Loser.Cluster] = cached with { IsUpdating = false };
+            }
+        }
+    }
+
+    async Task<AvailableActions> RepeatAsync(RepairCase repairCase, CancellationToken cancellation)
+    {
+        var limit = SlowFactor * timeouts.Availability;
+        var actions = await CheckAllAsync(repairCase.Loser, repairCase.Keep, repairCase.Fork, limit, cancellation);
+        return Cache(repairCase, actions, isFinal: true);
+    }
 
     async Task<AvailableActions> CheckAllAsync(
         RepairTarget loser,
@@ -230,21 +257,24 @@ internal sealed class AvailableActionsProvider(
     }
 
     /// <summary>Returns the result with the earlier ones that stand in for slow checks.</summary>
-    AvailableActions Cache(RepairCase repairCase, AvailableActions actions)
+    /// <param name="isFinal">False if more time may give a better result. This one then hides no earlier one.</param>
+    AvailableActions Cache(RepairCase repairCase, AvailableActions actions, bool isFinal)
     {
         lock (_gate)
         {
-            var (before, now) = (FindCached(repairCase), time.GetTimestamp());
+            var (before, now) = (FindCached(repairCase) ?? new(repairCase), time.GetTimestamp());
             var known =
-                before is { Known: { } earlier } && time.GetElapsedTime(before.KnownAt) < StandInAgeMax
+                before.Known is { } earlier && time.GetElapsedTime(before.KnownAt) < StandInAgeMax
                     ? actions.OrEarlier(earlier)
                     : actions;
-            _cache[repairCase.Loser.Cluster] = new(repairCase)
+            var keepsLast = !isFinal && before.Actions is { } last && actions.OrEarlier(last) != actions;
+            _cache[repairCase.Loser.Cluster] = before with
             {
-                Actions = actions,
-                At = now,
+                Actions = keepsLast ? before.Actions : actions,
+                At = isFinal ? now : before.At,
                 Known = known,
-                KnownAt = known == actions ? now : before!.KnownAt,
+                ShownAt = now,
+                KnownAt = known == actions ? now : before.KnownAt,
             };
             return known;
         }
@@ -258,9 +288,13 @@ internal sealed class AvailableActionsProvider(
         /// <summary>The result of the last check; null until the first one has ended.</summary>
         public AvailableActions? Actions { get; init; }
 
+        /// <summary>The time of the last check that needed no repetition, or was one.</summary>
         public long At { get; init; }
 
-        /// <summary>The same with the earlier results that stand in for slow checks.</summary>
+        /// <summary>The time of <see cref="Known"/>.</summary>
+        public long ShownAt { get; init; }
+
+        /// <summary>The newest result, with the earlier ones that stand in for slow checks.</summary>
         public AvailableActions? Known { get; init; }
 
         /// <summary>The time of the last check that needed no earlier result.</summary>

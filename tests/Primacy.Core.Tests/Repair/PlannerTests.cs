@@ -261,6 +261,29 @@ public sealed class PlannerTests
     }
 
     [Fact]
+    public void Slow_check_of_the_fence_by_sql_does_not_select_a_harsher_one()
+    {
+        var slow = Sql with { Availability = new ActionAvailability.Impossible("Slow.", "") { IsUnknown = true } };
+        var gone = new ActionAvailability.Impossible("Gone.", "") { IsWalRemoved = true };
+
+        Assert.StartsWith("not-checked", Assert.Single(Refused(Records, slow, Pod)), StringComparison.Ordinal);
+        Assert.StartsWith("not-checked", Assert.Single(Refused(gone, slow, Pod)), StringComparison.Ordinal);
+        Assert.Equal(slow, Assert.Single(AutomationPolicy.OnlyFence(new(Records, [slow, Pod])).Fences));
+    }
+
+    [Fact]
+    public void Slow_check_of_the_router_is_no_final_refusal()
+    {
+        var slow = new ActionAvailability.Impossible("Slow.", "Ask again.") { IsUnknown = true };
+        var split = new SplitCluster().Case() with { NeedsRouterMove = true };
+
+        var result = Planner.Plan(split, new AvailableActions(Records, [Sql]) { Router = slow });
+
+        var refusal = Assert.Single(Assert.IsType<PlanResult.Refused>(result).Refusals);
+        Assert.Equal((RefusalCode.NotChecked, true), (refusal.Code, refusal.IsTransient));
+    }
+
+    [Fact]
     public void Branch_that_cannot_be_recorded_prevents_a_plan()
     {
         Assert.Equal(

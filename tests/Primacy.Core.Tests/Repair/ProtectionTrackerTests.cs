@@ -22,16 +22,31 @@ public sealed class ProtectionTrackerTests
     RepairReadiness? _readiness;
     ProtectionTracker _tracker = new(MetBefore: []);
 
-    [Fact]
-    public void Check_IsSlow_IsUnknown_AndWarnsOnlyAfterHalfAnHour()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Check_IsSlow_IsUnknown_AndWarnsOnlyAfterHalfAnHour(bool isProtect)
     {
+        _context = isProtect ? Protect : Protect with { Mode = RepairMode.Propose };
         Check(0);
         _isSlow = true;
 
         Assert.Equal(("Partly Undetermined", "Partly Undetermined"), (Check(1, "fence"), Check(1700, "fence")));
         Assert.Contains("'fence' is unknown", _tracker.State!.Advice, StringComparison.Ordinal);
         Assert.Equal("Partly Present", Check(1801, "fence"));
-        Assert.Equal("Protected Absent", Check(1802));
+        Assert.Equal(isProtect ? "Protected Absent" : "Partly Absent", Check(1802));
+    }
+
+    [Fact]
+    public void Check_IsSlowAndFailsInTurn_Warns()
+    {
+        Check(0);
+        Check(1, "fence");
+        _isSlow = true;
+        Check(30, "fence");
+        _isSlow = false;
+
+        Assert.Equal("Partly Present", Check(60, "fence"));
     }
 
     [Fact]

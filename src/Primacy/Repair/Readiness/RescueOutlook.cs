@@ -10,13 +10,15 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
     const string NotSaved = "The service would not save lost commits before a rewind";
 
     /// <param name="others">The member's other requirements, on which a rescue depends.</param>
-    public RepairRequirement Judge(IEnumerable<RepairRequirement> others)
+    public RepairRequirement Judge(IReadOnlyList<RepairRequirement> others)
     {
         string[] open = [.. others.Where(one => !one.IsMet && !one.IsUnknown).Select(one => one.Name)];
+        var slow = others.FirstOrDefault(one => one is { IsMet: false, IsUnknown: true } && DependsOn(one.Name));
         var obstacle =
             !ExportsRows ? $"{NotSaved}: set 'exportRows: true' and a 'maxMiB' above 0 under 'splits'."
             : Array.Find(open, name => name is "server" or "record" or "rows") is { } name
                 ? $"{NotSaved}: see '{name}'."
+            : slow is not null ? $"It is not known whether lost commits would be saved: see '{slow.Name}'."
             : null;
         var service = obstacle ?? "The service records commits that no standby receives, while it reaches the server.";
         // The hook of a pod runs at each start, and that of a host only before pg_rewind.
@@ -25,6 +27,8 @@ internal sealed record RescueOutlook(bool ExportsRows, HaManagers Managers, bool
         var isMet = obstacle is null && Hook is HookState.Installed && callsHook;
         return new("rescue", isMet, detail) { IsOptional = true };
     }
+
+    bool DependsOn(string name) => name is "server" or "record" or "rows" || (name is "rewind" && !IsPod);
 
     string DescribeHost(bool callsHook) =>
         Hook switch

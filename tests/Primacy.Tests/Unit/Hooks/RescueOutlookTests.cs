@@ -20,4 +20,18 @@ public sealed class RescueOutlookTests
 
         Assert.Equal(isMet, outlook.Judge([new("rewind", canRewind, "")]).IsMet);
     }
+
+    [Theory]
+    [InlineData("server")]
+    [InlineData("record")]
+    [InlineData("rows")]
+    public void Rescue_WhileARequirementIsUnknown_IsNotMet(string name)
+    {
+        var outlook = new RescueOutlook(ExportsRows: true, HaManagers.Repmgr, IsPod: false, HookState.Installed);
+
+        var rescue = outlook.Judge([new(name, false, "") { IsUnknown = true }]);
+
+        Assert.False(rescue.IsMet);
+        Assert.StartsWith("It is not known", rescue.Detail, StringComparison.Ordinal);
+    }
 }

@@ -45,9 +45,40 @@ public sealed class AvailableActionsProviderTests
 
         Assert.Equal(shown, await provider.QueryAsync(split, Cancellation));
         Assert.Equal(shown, provider.GetShown(split));
-        Assert.NotNull(provider.GetCached(split)?.AwaitedCheck);
+        await Eventually.Holds(() => provider.GetCached(split)?.AwaitedCheck is not null, "automation waits");
         _time.Advance(TimeSpan.FromMinutes(10));
         Assert.NotNull((await provider.QueryAsync(split, Cancellation)).AwaitedCheck);
+    }
+
+    [Fact]
+    public async Task Cache_FenceAlwaysNeedsMoreTime_AlwaysHasAResultForAutomation()
+    {
+        var checks = 0;
+        Action? duringCheck = null;
+        var (provider, split) = Create(stop =>
+        {
+            duringCheck?.Invoke();
+            Interlocked.Increment(ref checks);
+            return Answer(TimeSpan.FromSeconds(8), stop);
+        });
+        await provider.QueryAsync(split, Cancellation);
+        var wasUsable = true;
+        _time.Advance(TimeSpan.FromSeconds(10));
+        duringCheck = Read;
+
+        await Eventually.Holds(
+            () =>
+            {
+                Read();
+                _time.Advance(TimeSpan.FromSeconds(1));
+                return checks >= 6;
+            },
+            "the result was updated twice"
+        );
+
+        Assert.True(wasUsable);
+
+        void Read() => wasUsable &= provider.GetCached(split) is { CanBlockWrites: true };
     }
 
     [Fact]
