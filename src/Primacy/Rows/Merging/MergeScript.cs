@@ -185,7 +185,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 .OrderByDescending(held => from.Log.Transactions[held.Key].HasUnknownStart)
                 .GroupBy(held => from.Log.FindGroup(held.Key), (group, held) => Line(group, held.First().Value))
         );
-        Copy("merge_sequences (name, value, is_logged, is_committed)", ListSequences(database, sequences));
+        Copy("merge_sequences (name, value, is_logged, is_committed, last_logged)", ListSequences(database, sequences));
         WriteLine(MergeSql.Read("Run"));
         WriteLine(MergeSql.Read("Report"));
         WriteLine($"\\if :dry_run\nROLLBACK;\n\\else\n{MergeSql.Read("Commit")}\\endif");
@@ -247,10 +247,8 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         WriteLine("CALL check_target();");
     }
 
-    /// <summary>Without all WAL since the fork, each sequence may have been used.</summary>
     IEnumerable<string> ListSequences(CatalogDatabase database, IEnumerable<SequenceState> sequences)
     {
-        var isUnknown = !from.Wal.HasAllCommits;
         var logged = from
             .Wal.Changes.Files.Values.Where(file => file.Id.Database == database.Oid && file.Logged is not null)
             .ToLookup(file => file.Id.Number);
@@ -260,8 +258,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 Line(
                     SqlText.QuoteName(one.Schema, one.Name),
                     one.Value,
-                    isUnknown || logged.Contains(one.File),
-                    isUnknown || logged[one.File].Any(file => file.HasCommittedDraw)
+                    logged.Contains(one.File),
+                    logged[one.File].Any(file => file.HasCommittedDraw),
+                    logged[one.File].Max(file => file.Logged?.High)
                 )
             );
     }

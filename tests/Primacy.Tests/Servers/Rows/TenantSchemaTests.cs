@@ -31,7 +31,12 @@ public sealed class TenantSchemaTests
                 + $"CREATE TABLE t{one}.orders (id serial PRIMARY KEY, mark text)"
             )
         );
-        await lab.RunAsync(Lost, "postgres", "CREATE SEQUENCE tickets");
+        await lab.RunAsync(
+            Lost,
+            "postgres",
+            "CREATE SEQUENCE tickets",
+            "CREATE TABLE t140.customers (id int PRIMARY KEY)"
+        );
         var superuser = WalEvidenceLab.Settings(lab.Servers.Lab, Lost) with { User = LabCluster.SuperuserRole };
         await using var session = await PostgresConnection.OpenAsync(
             superuser,
@@ -48,7 +53,8 @@ public sealed class TenantSchemaTests
             "postgres",
             [
                 .. ForEachTenant(one => $"BEGIN; INSERT INTO t{one}.wide SELECT FROM generate_series(1, 40); ROLLBACK"),
-                "BEGIN; SELECT nextval('tickets'); ROLLBACK",
+                "BEGIN; SELECT nextval('tickets'), nextval('t140.orders_id_seq'); ROLLBACK",
+                "INSERT INTO t140.customers VALUES (nextval('t140.orders_id_seq'))",
                 "INSERT INTO t7.orders (mark) VALUES ('ticket ' || nextval('tickets'))",
             ]
         );
@@ -59,6 +65,39 @@ public sealed class TenantSchemaTests
 
         Assert.Equal("(1,kept) (2,\"ticket 2\")", await lab.ListAsync(Kept, "postgres", "TABLE t7.orders"));
         Assert.Equal("3", await lab.RunAsync(Kept, "postgres", "SELECT nextval('tickets')"));
+        Assert.Equal("3", await lab.RunAsync(Kept, "postgres", "SELECT nextval('t140.orders_id_seq')"));
+    }
+
+    [Fact]
+    public async Task OwnedSequence_ThatClientsDrawForAnotherTable_IsAskedAboutAndAdvanced()
+    {
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(instances: 2));
+        const string Insert = "INSERT INTO customers VALUES (nextval('hibernate_sequence'), ";
+        await lab.RunAsync(
+            Lost,
+            "postgres",
+            "CREATE TABLE orders (id int PRIMARY KEY); CREATE TABLE customers (id int PRIMARY KEY, mark text)",
+            "CREATE SEQUENCE hibernate_sequence OWNED BY orders.id"
+        );
+        await lab.Servers.SplitAsync(Kept);
+        await lab.RunAsync(
+            Lost,
+            "postgres",
+            "BEGIN; SELECT nextval('hibernate_sequence'); ROLLBACK",
+            $"{Insert}'clashes')",
+            $"{Insert}'free')"
+        );
+        await lab.RunAsync(Kept, "postgres", $"{Insert}'first')", $"{Insert}'second')");
+        await lab.ExportAsync();
+
+        var merge = await lab.TryMergeAsync("postgres");
+
+        Assert.Contains("customers.id public.hibernate_sequence", merge.StandardOutput, StringComparison.Ordinal);
+        await lab.RunAsync(Kept, "postgres", $"{Insert}'later')");
+        Assert.Equal(
+            "(1,first) (2,second) (3,free) (4,later)",
+            await lab.ListAsync(Kept, "postgres", "TABLE customers")
+        );
     }
 
     static IEnumerable<string> ForEachTenant(Func<int, string> sql) => Enumerable.Range(1, Tenants).Select(sql);

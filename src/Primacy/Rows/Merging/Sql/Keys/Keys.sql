@@ -20,19 +20,30 @@ $$;
 -- Leaves the sequences alone that give no new keys, and that the lost work has not moved beyond this server's value.
 --
 -- Reading that value locks a sequence until the commit, and a server has room for few locks. So it is not read if the
--- loser has not logged the sequence. Nor is it read if only rollbacks have, as for a gap, and no table of the sequence
--- has changed. A record covers the next 32 numbers, so any other logged sequence may have been used.
+-- loser has not logged the sequence. A record covers the next 32 numbers, which leave no trace, so any logged sequence
+-- may have been used, and for any table.
+--
+-- A gap logs all sequences, though. Those that only rollbacks have logged, and whose own tables have not changed, get a
+-- quarter of the server's locks. The first are those that have given out numbers since their last record, then those
+-- beside a changed table, and then those that only clients draw.
 CREATE PROCEDURE select_sequences() LANGUAGE sql AS $$
-    WITH needed AS (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable)
     DELETE FROM merge_sequences
-     WHERE CASE WHEN seq IS NULL THEN true
-                WHEN seq IN (TABLE needed) THEN false
-                WHEN value IS NULL OR NOT is_logged THEN true
-                WHEN CASE WHEN NOT is_committed THEN (
-                         SELECT bool_and(own NOT IN (SELECT unnest(ancestors)::oid FROM merge_tables
-                                                      WHERE rel IS NOT NULL)) FROM tables_of(seq) AS own) END THEN true
-                ELSE (SELECT (value::numeric - pg_sequence_last_value(seq)) * seqincrement <= 0
-                        FROM pg_sequence WHERE seqrelid = seq) END;
+     WHERE seq IS NULL OR (value IS NULL OR NOT is_logged)
+                       AND seq NOT IN (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable);
+    DELETE FROM merge_sequences WHERE seq IN (
+        SELECT seq FROM merge_sequences JOIN pg_sequence ON seqrelid = seq JOIN pg_class ON oid = seq
+         WHERE CASE WHEN NOT is_committed
+                    AND seq NOT IN (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable) THEN (
+                   SELECT bool_and(own NOT IN (SELECT unnest(ancestors)::oid FROM merge_tables WHERE rel IS NOT NULL))
+                     FROM tables_of(seq) AS own) END
+         ORDER BY abs(last_logged::numeric - value) = 32 * abs(seqincrement::numeric) AND seqcache = 1,
+                  relnamespace NOT IN (SELECT t.relnamespace FROM merge_tables JOIN pg_class AS t ON t.oid = root),
+                  seq NOT IN (SELECT free.seq FROM merge_free_sequences AS free), seq
+        OFFSET current_setting('max_locks_per_transaction')::int8 * current_setting('max_connections')::int8 / 4);
+    DELETE FROM merge_sequences
+     WHERE seq NOT IN (SELECT seq FROM merge_serials UNION SELECT seq FROM merge_restartable)
+       AND (SELECT (value::numeric - pg_sequence_last_value(seq)) * seqincrement <= 0
+              FROM pg_sequence WHERE seqrelid = seq);
     ANALYZE merge_sequences;
 $$;
 

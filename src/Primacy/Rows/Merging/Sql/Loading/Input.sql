@@ -26,9 +26,10 @@ CREATE TEMP TABLE merge_origins (transaction int8, origin text);
 -- The transactions that are undos, with those that each has taken back. "run" is the transaction of their merge.
 CREATE TEMP TABLE merge_undos (transaction int8, id int8, committed timestamptz, run int8);
 -- The loser's last values; null for a sequence that was never used. It "is_logged" if the lost WAL has a record of it,
--- and "is_committed" if that record may belong to a committed transaction. Scripts up to release 0.8 state neither.
+-- and "is_committed" if that record may belong to a committed transaction. "last_logged" is the highest value in these
+-- records. Scripts up to release 0.8 state none of the three.
 CREATE TEMP TABLE merge_sequences (
-    name text, value int8, seq regclass, is_logged bool DEFAULT true, is_committed bool DEFAULT true);
+    name text, value int8, seq regclass, is_logged bool DEFAULT true, is_committed bool DEFAULT true, last_logged int8);
 -- Groups that are not carried. Steps decide by "state", "code" and the table "root"; "reason" is only for people.
 -- docs/design/merge.md lists the codes. A group that an earlier run has carried has no reason.
 CREATE TEMP TABLE merge_held (

@@ -13,12 +13,13 @@ SELECT t.staged, t.rel, t.root, c.name AS col, rest, is_primary AND rest = '{}' 
  WHERE is_unique AND c.name <> ALL (referring) AND rest <@ referring AND cardinality(keys) = cardinality(expressions)
    AND c.type = ANY ('{int2,int4,int8,numeric}'::regtype[]);
 
--- Sequences that the loser has used, and that belong to no column. "reach" is the end of the block of its last value.
+-- Sequences that the loser has used, and that no default or identity calls. Clients may draw one for any table,
+-- whatever column owns it. "reach" is the end of the block of its last value.
 CREATE TEMP VIEW catalog_free_sequences AS
 SELECT seq, relname AS name, relnamespace AS schema, seqincrement AS step, value::numeric + seqincrement - 1 AS reach
   FROM merge_sequences JOIN pg_sequence ON seqrelid = seq JOIN pg_class ON oid = seq
  WHERE value IS NOT NULL AND seqincrement > 0 AND NOT seqcycle
-   AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid) = ('pg_class'::regclass, seq) AND refobjsubid > 0)
+   AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid) = ('pg_class'::regclass, seq) AND deptype = 'i')
    AND NOT EXISTS (SELECT FROM pg_depend WHERE (refclassid, refobjid) = ('pg_class'::regclass, seq)
                       AND classid = 'pg_attrdef'::regclass);
 
