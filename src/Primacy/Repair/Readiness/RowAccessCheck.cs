@@ -91,7 +91,11 @@ internal static class RowAccessCheck
             return $"{table[0]} in {session.Name} cannot be read. Run on the primary{Remedy(table, role)}";
         await session.ReadRelationsAsync();
         await session.ReadSequencesAsync(isTrial: true);
-        return (await session.ListSequencesAsync()).FirstOrDefault(one => !one.IsReadable) is { } hidden
+        return
+            (await session.ListSequencesAsync()).FirstOrDefault(one =>
+                one is { IsReadable: false, IsOfExtension: false }
+            )
+                is { } hidden
             ? $"The sequence {hidden.Schema}.{hidden.Name} in {session.Name} cannot be read. Run on the primary, "
                 + $"in that database: GRANT USAGE ON SCHEMA {SqlText.QuoteIdentifier(hidden.Schema)} TO {role}; "
                 + $"GRANT SELECT ON ALL SEQUENCES IN SCHEMA {SqlText.QuoteIdentifier(hidden.Schema)} TO {role};"

@@ -110,7 +110,8 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     const string SequencesSql = """
         SELECT n.nspname::text, c.relname::text,
                has_sequence_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE'),
-               c.relfilenode::int8, c.oid::int8
+               c.relfilenode::int8, c.oid::int8,
+               EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
           FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
          WHERE c.relkind = 'S' AND c.relpersistence = 'p'
         """;
@@ -243,7 +244,10 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
                 Value: null,
                 (uint)row.GetInt64(3),
                 (uint)row.GetInt64(4)
-            ))
+            )
+            {
+                IsOfExtension = row.GetBoolean(5),
+            })
             .ToListAsync();
 
     /// <summary>Returns the sequences with values that are at least as new as the snapshot.</summary>
@@ -372,4 +376,7 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
 /// <summary>A sequence of a database.</summary>
 /// <param name="Value">Its last value; null if it was never used, or was not read.</param>
 /// <param name="File">The number of its file.</param>
-internal sealed record SequenceState(string Schema, string Name, bool IsReadable, long? Value, uint File, uint Oid);
+internal sealed record SequenceState(string Schema, string Name, bool IsReadable, long? Value, uint File, uint Oid)
+{
+    public bool IsOfExtension { get; init; }
+}
