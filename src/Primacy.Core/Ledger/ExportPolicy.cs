@@ -76,9 +76,10 @@ internal static class ExportPolicy
             : null;
     }
 
-    /// <summary>An export counts its commits in the WAL, also if the queries for their rows have failed.</summary>
+    /// <summary>Checks whether the rows that an export may lack are those of failed queries.</summary>
     static bool HasFailed(SavedCopy export) =>
-        !(export.Applicable >= export.Commits)
+        CopyPolicy.MayLackRows(export.ToExport())
+        && !(export.Applicable >= export.Commits)
         && export.Gaps.Any(gap =>
             gap.Kind
                 is GapKind.UnreadDatabase

@@ -124,10 +124,12 @@ internal static class CopyPolicy
         IsNeeded(
             wal,
             losses.Where(loss =>
-                loss.LocalExport is null or { HasAllRows: false, Gaps.Count: > 0 }
-                || loss.FindUnexportedWal() is not null
+                loss.LocalExport is not { } export || MayLackRows(export) || loss.FindUnexportedWal() is not null
             )
         );
+
+    /// <summary>An export counts its commits in the WAL, also if it could not read all of their rows.</summary>
+    public static bool MayLackRows(LossExport export) => export is { HasAllRows: false, Gaps.Count: > 0 };
 
     /// <summary>Checks that the primary has every lost side of one export.</summary>
     public static bool IsMerged(IEnumerable<SavedCopy> sides, IEnumerable<Loss> losses)
@@ -207,7 +209,8 @@ internal static class CopyPolicy
     /// <summary>Checks whether all that is missing was held back from an incomplete export of the service.</summary>
     static bool NeedsRescue(Loss loss) =>
         loss is { Copies.Holders.Count: > 0, Copies.IsReadable: false, Copies.Failure: null, Missing: > 0 }
-        && loss.Copies.Exports is [{ Host: null, HasAllRows: false, Gaps.Count: > 0 }]
+        && loss.Copies.Exports is [{ Host: null } only]
+        && MayLackRows(only)
         && loss.Merges.Sum(merge => merge.Held) >= loss.Missing;
 
     /// <summary>If no transaction is missing, the script of a further database has still to move sequences.</summary>
@@ -229,7 +232,7 @@ internal static class CopyPolicy
         );
 
     static (long, bool, bool, int) RankOf(LossExport export) =>
-        (export.Commits, export.HasAllRows || export.Gaps is [], export.Host is null, -export.Gaps.Count);
+        (export.Commits, !MayLackRows(export), export.Host is null, -export.Gaps.Count);
 }
 
 /// <summary>The places from which the rows of a loss come back.</summary>

@@ -124,6 +124,21 @@ public sealed class ExportPolicyTests
         Assert.Equal(wal, ExportPolicy.FindFallback(loss, [streaming, earlier, decoded, queried]));
     }
 
+    [Theory]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public void SavedWal_IsTheOnlyCopy_WhileItsExportMayLackRows(bool hasAllRows, bool isOnlyCopy)
+    {
+        var wal = new SavedCopy(CopyKind.Wal, new("a"), "wal", new(0x5000));
+        var export = new LossExport(null, "rows", 5, ["A gap."]) { HasAllRows = hasAllRows };
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000)).WithCount(5, isExact: true) with
+        {
+            Copies = new() { Exports = [export], Recording = new(null, "wal", null) },
+        };
+
+        Assert.Equal(isOnlyCopy, CopyPolicy.IsOnlyCopy([wal], [loss]));
+    }
+
     static SavedCopy Side(string name, long commits) =>
         new(CopyKind.Export, new(name), "", default) { Commits = commits };
 }

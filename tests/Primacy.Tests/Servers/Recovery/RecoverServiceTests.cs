@@ -86,6 +86,40 @@ public sealed class RecoverServiceTests
     }
 
     [Fact]
+    public async Task Recover_AfterTheQueriesOfAnExportHaveFailed_TakesTheRowsFromSavedWal()
+    {
+        await using var lab = new Rows.MergeLab(await WalEvidenceLab.StartAsync(instances: 2, segmentMebibytes: 1));
+        var servers = lab.Servers;
+        var file = Path.Combine(servers.Lab.Instances[0].DataDirectory, "pg_hba.conf");
+        var rules = await File.ReadAllTextAsync(file, Cancellation);
+        await File.WriteAllTextAsync(file, $"host shop primacy all reject\n{rules}", Cancellation);
+        await servers.RunAsync(1, "CREATE DATABASE shop", "SELECT pg_reload_conf()");
+        await lab.RunAsync(1, "shop", "CREATE TABLE orders (id int PRIMARY KEY)", "CHECKPOINT");
+        await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: propose");
+        await FailoverRecordingTests.DetachAsync(servers);
+        await lab.RunAsync(1, "shop", "INSERT INTO orders VALUES (1)", "INSERT INTO orders VALUES (2)");
+        var last = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
+        await Eventually.Holds(() => service.HasRecorded(last), "the WAL is recorded");
+        await servers.Lab.PromoteAsync(2, Cancellation);
+        await service.ExportsAsync("not-covered.txt", "shop");
+        await servers.Lab.KillAsync(1, Cancellation);
+        await service.NotifiedAsync("are missing on node-2");
+        var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";
+        var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });
+
+        var run = await terminal.RecoverAsync([
+            "orders",
+            "--url",
+            $"{service.Address}",
+            "--token-file",
+            token,
+            "--yes",
+        ]);
+
+        Assert.True(await lab.ListAsync(2, "shop", "TABLE orders") is "(1) (2)", $"{run}");
+    }
+
+    [Fact]
     public async Task Recover_PrimaryFailsACheckOfTheCluster_DoesNotLogInAsSuperuser()
     {
         await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 1);
