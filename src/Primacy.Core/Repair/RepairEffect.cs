@@ -154,6 +154,9 @@ internal sealed record RepairLogEntry(
     /// <inheritdoc cref="IncidentEvent.IsDelayed"/>
     public bool IsDelayed { get; init; }
 
+    /// <summary>The key of the alert whose receivers are notified; null for the most severe incident.</summary>
+    public string? Alert { get; init; }
+
     /// <summary>The standing order that ends with this entry; null if none does.</summary>
     public StandingOrder? EndedOrder { get; init; }
 }

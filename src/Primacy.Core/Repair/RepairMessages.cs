@@ -72,7 +72,6 @@ internal static class RepairMessages
             _ when result.Status == last?.Status => null,
             RepairAction.Confirm => isDone ? new(FenceAction, result.Text) : Fenced(result, view),
             RepairAction.Tighten => Tightened(result),
-            RepairAction.LeaveGap when !isDone => MissedGap(result),
             RepairAction.MoveSequences or RepairAction.LeaveGap => new(SequencesAction, result.Text),
             _ => null,
         };
@@ -204,10 +203,20 @@ internal static class RepairMessages
             : new(RouterAction, result.Text);
     }
 
-    static RepairLogEntry MissedGap(EffectResult result)
+    /// <summary>
+    /// Returns the key of the incident whose receivers get a report; null if none is firing. Changes of a failover's
+    /// own record are not notified.
+    /// </summary>
+    public static string? SelectIncident(IEnumerable<Incident> incidents) =>
+        incidents
+            .Where(one => one is { Phase: IncidentPhase.Firing, Code: not VerdictCode.Failover })
+            .MinBy(one => one.Code)
+            ?.Key;
+
+    public static RepairLogEntry MissedGap(EffectResult result, bool isRetried)
     {
         var server = result.Effect.Server;
-        var retry = SequenceGaps.CanContinue(result)
+        var retry = isRetried
             ? $"Correct the cause: Primacy tries again until {SequenceGaps.RetryTime.TotalMinutes:F0} minutes after "
                 + "the promotion. "
             : "";

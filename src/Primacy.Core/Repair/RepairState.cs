@@ -26,6 +26,12 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
             && SequenceGaps.IsWanted(view, one.Server.Instance, options, last)
         );
 
+    /// <summary>Checks for a gap that is missing, and has an alert whose receivers do not know that yet.</summary>
+    public bool HasGapToNotify(ClusterView view, IEnumerable<Incident> incidents, IEnumerable<Incident> losses) =>
+        Servers.Any(one =>
+            SequenceGaps.FindAlertToNotify(one.Last(RepairAction.LeaveGap), view, incidents, losses) is not null
+        );
+
     /// <summary>
     /// Returns the member whose fence may show already, but is not verified yet; null if there is none.
     /// </summary>
@@ -132,7 +138,7 @@ internal sealed record Attempt(EffectResult Result, DateTimeOffset EndedAt)
 
     public EffectStatus Status => Result.Status;
 
-    /// <summary>True for a failure that is only notified if the next attempt fails, too.</summary>
+    /// <summary>True for a failure that is not notified yet, such as one that the next attempt may correct.</summary>
     public bool IsTolerated { get; init; }
 
     /// <summary>The number of attempts of this action that have failed in a row, including this one.</summary>
@@ -195,6 +201,9 @@ internal sealed record RepairInputs(
     Func<RepairCase, AvailableActions?> FindActions
 )
 {
+    /// <summary>The losses whose alerts are firing.</summary>
+    public EquatableArray<Incident> Losses { get; init; }
+
     /// <summary>The effects that have ended since the last step.</summary>
     public EquatableArray<EffectResult> Results { get; init; }
 

@@ -83,12 +83,26 @@ internal sealed partial class RepairStateMachine
                 MoveRouters(member, server);
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
+        NotifyMissingGaps();
         ReplaceRouters();
         return new(
             new(_split, [.. _servers]) { Pending = [.. _pending], Routers = _routers },
             [.. _entries],
             [.. _effects]
         );
+    }
+
+    void NotifyMissingGaps()
+    {
+        foreach (var server in _servers.ToArray())
+        {
+            var last = server.Last(RepairAction.LeaveGap);
+            if (SequenceGaps.FindAlertToNotify(last, View, _inputs.Incidents, _inputs.Losses) is not { } alert)
+                continue;
+            var isRetried = SequenceGaps.IsWanted(View, server.Server.Instance, Context.Options, last);
+            _entries.Add(RepairMessages.MissedGap(last!.Result, isRetried) with { Alert = alert });
+            Save(server.After(last with { IsTolerated = false }));
+        }
     }
 
     LoserPhase PhaseOf(Member member, ServerRepair server)
@@ -377,10 +391,10 @@ internal sealed partial class RepairStateMachine
         {
             // pgpool rejects a request while it handles another one.
             RepairAction.MoveRouter => last is null or { Status: EffectStatus.Done },
-            RepairAction.LeaveGap => SequenceGaps.IsTolerated(result, View),
+            RepairAction.LeaveGap => result.Status is not EffectStatus.Done && last?.IsTolerated is not false,
             _ => last is null && IsFailedLiftOfStandby(result),
         };
-        var notified = last is { IsTolerated: false } ? last.Result : null;
+        var notified = last is { IsTolerated: false } or { Action: RepairAction.LeaveGap } ? last.Result : null;
         if (RepairMessages.Outcome(result, notified, View, Context.Order) is { } entry)
             _entries.Add(isTolerated ? entry with { Next = null } : entry);
         var failures = result.Status is EffectStatus.Done ? 0 : (last?.Failures ?? 0) + 1;

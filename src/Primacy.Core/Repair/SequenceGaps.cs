@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Primacy.Incidents;
 using Primacy.Topology;
 
 namespace Primacy.Repair;
@@ -36,9 +37,32 @@ internal static class SequenceGaps
 
     public static TimeSpan PauseAfter(int failures) => new(Math.Min(failures * PauseStep.Ticks, PauseMax.Ticks));
 
-    /// <summary>Checks for a failure that is not notified, because the next attempt may still be early.</summary>
-    public static bool IsTolerated(EffectResult result, ClusterView view) =>
-        CanContinue(result) && FindAge(view, result.Effect.Server.Instance) < ToleratedTime;
+    /// <summary>
+    /// The first attempt ends in time for a notification. Later ones may be long, as each reads the catalog anew.
+    /// </summary>
+    public static TimeSpan LimitOfAttempt(GapProgress earlier) => earlier.IsAttempted ? RetryTime : ToleratedTime;
+
+    /// <summary>
+    /// Returns the key of the alert whose receivers are told now that a gap is missing; null if none is due. That is a
+    /// loss which was found since the promotion, however late. While the gap can still be left, any alert will do.
+    /// </summary>
+    /// <param name="last">The last attempt on a postmaster; null if there was none.</param>
+    /// <param name="losses">The firing losses.</param>
+    public static string? FindAlertToNotify(
+        Attempt? last,
+        ClusterView view,
+        IEnumerable<Incident> incidents,
+        IEnumerable<Incident> losses
+    )
+    {
+        if (last is not { IsTolerated: true })
+            return null;
+        var member = last.Result.Effect.Server.Instance;
+        if (FindAge(view, member) is not { } age || (age < ToleratedTime && CanContinue(last.Result)))
+            return null;
+        return losses.LastOrDefault(one => one.Loss?.Kept == member && one.FiredAt >= view.At - age)?.Key
+            ?? (age < RetryTime ? RepairMessages.SelectIncident(incidents) : null);
+    }
 
     /// <summary>Without the progress of a failed attempt, another one could move a sequence twice.</summary>
     public static bool CanContinue(EffectResult result) => result is { Status: EffectStatus.Failed, Gap: not null };
@@ -78,6 +102,9 @@ internal sealed record GapProgress(
 {
     public GapProgress()
         : this([], ImmutableDictionary<(string, long), long>.Empty) { }
+
+    /// <summary>False before the first attempt.</summary>
+    public bool IsAttempted { get; init; }
 
     /// <summary>Returns the numbers to take from a sequence, so that all attempts together leave one gap.</summary>
     /// <param name="last">The last number that it has given out.</param>

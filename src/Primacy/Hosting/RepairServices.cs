@@ -39,15 +39,7 @@ internal static class RepairServices
             key => FindIncident(provider.GetRequiredService<SqliteJournal>(), key),
             repairEvent => Send(provider, repairEvent),
             provider.GetRequiredService<TimeProvider>()
-        )
-        {
-            FindLoss = cluster =>
-                provider
-                    .GetRequiredService<LossRegistry>()
-                    .LedgerOf(cluster)
-                    .Incidents.LastOrDefault(one => one.Phase is IncidentPhase.Firing)
-                    ?.Key,
-        });
+        ));
         services.AddSingleton<RepairCoordinator>();
         services.AddSingleton<RepairLog>();
         services.AddSingleton<RepairContextReader>();

@@ -101,7 +101,10 @@ internal sealed partial class RepairLog(
         LogWritten(cluster, entry.Action, entry.Text);
         if (entry is { Phase: RepairPhase.Fenced, Subject: { } fenced })
             feed.Report(cluster, new(new(fenced), time.GetUtcNow()));
-        if (entry.Next is { } next && notifier.SelectIncident(snapshot) is { } notified)
+        if (
+            entry.Next is { } next
+            && (entry.Alert ?? RepairMessages.SelectIncident(snapshot.Incidents)) is { } notified
+        )
             notifier.Notify(cluster, notified, new(entry.Report, next, entry.Phase, entry.Subject), entry.IsDelayed);
     }
 

@@ -19,20 +19,6 @@ internal sealed class RepairNotifier(
     /// <summary>The last event of each cluster, if it reports a fence and is delayed.</summary>
     readonly ConcurrentDictionary<string, IncidentEvent> _delayedFences = new();
 
-    /// <summary>Returns the key of the newest loss of a cluster whose alert is firing; null if there is none.</summary>
-    public Func<string, string?>? FindLoss { get; init; }
-
-    /// <summary>
-    /// Returns the key of the incident whose receivers get a report; null if none is firing. After a failover, only its
-    /// loss may be left, and changes of the failover's own record are not notified.
-    /// </summary>
-    public string? SelectIncident(ClusterSnapshot snapshot) =>
-        snapshot
-            .Incidents.Where(one => one is { Phase: IncidentPhase.Firing, Code: not VerdictCode.Failover })
-            .MinBy(one => one.Code)
-            ?.Key
-        ?? FindLoss?.Invoke(snapshot.Cluster);
-
     /// <summary>
     /// Reports the fence, a failure, and an approval that neither follows soon. An automatic repair was announced
     /// before, and the resolution of the incident reports the success.

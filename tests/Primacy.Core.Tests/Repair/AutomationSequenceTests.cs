@@ -19,6 +19,7 @@ public sealed class AutomationSequenceTests
     RepairState _state = RepairState.Initial;
     DateTimeOffset _now = Noon;
     GapProgress? _gap = new();
+    EquatableArray<Incidents.Incident> _losses;
 
     static SplitCluster Closed => Returned.With(Fenced(Returned.Members[0]));
 
@@ -175,6 +176,21 @@ public sealed class AutomationSequenceTests
     }
 
     [Fact]
+    public void Gap_ThatStaysMissing_IsNotifiedWithALateLoss_ButNotWithAnOldOne()
+    {
+        var promoted = PromoteWithFailingGap();
+        _losses = [LossAt(_now.AddDays(-3))];
+        Poll(promoted, 700);
+        Assert.DoesNotContain(_log, entry => entry.Next is not null);
+
+        _losses = [.. _losses, LossAt(_now)];
+        Assert.True(_state.HasGapToNotify(promoted.PolledAt(_now).View, [], _losses));
+        Poll(promoted, 10);
+
+        Assert.Equal(_losses[1].Key, Assert.Single(_log, entry => entry.Next is not null).Alert);
+    }
+
+    [Fact]
     public void Gap_WhoseProgressIsUnknown_IsNotifiedInsteadOfRepeated()
     {
         _gap = null;
@@ -202,8 +218,17 @@ public sealed class AutomationSequenceTests
     {
         _context = Protect with { Options = new() { SequenceGap = 1000 } };
         _endings[LeaveGap] = EffectStatus.Failed;
+        _losses = [LossAt(_now)];
         return Both.With(Silent("a", ProbeFailure.Refused));
     }
+
+    static Incidents.Incident LossAt(DateTimeOffset at) =>
+        Both.Incidents[0] with
+        {
+            Key = $"loss/{at:O}",
+            FiredAt = at,
+            Loss = new(new("a"), new("b"), new(3), new(0x5000)),
+        };
 
     /// <summary>Returns the effects that begin, except for holding a fence. Each ends before the next poll.</summary>
     List<RepairAction> Poll(SplitCluster cluster, int seconds, bool isDelivered = true)
@@ -226,6 +251,7 @@ public sealed class AutomationSequenceTests
                         Gap = one.Action is LeaveGap ? _gap : null,
                     }),
                 ],
+                Losses = _losses,
                 IsAnnouncementDelivered = isDelivered,
             };
             (_state, var entries, var effects) = RepairStateMachine.Step(_state, inputs, _now);

@@ -15,29 +15,33 @@ internal static class SequenceGrants
     /// <summary>The most sequences of a database that are named as getting no gap.</summary>
     const int NamedMax = 20;
 
+    static readonly string Revoked = SqlText.QuoteLiteral(SequenceCatalog.RevokedSql("holder").ReplaceLineEndings(" "));
+
     /// <summary>
     /// Returns a query for the statements of one database. Later sequences are expected from the owners of the database
     /// and of today's sequences. ON ALL SEQUENCES IN SCHEMA would read all of pg_class for each schema. A GRANT by
     /// name locks its sequences from PostgreSQL 18 on, so there is a commit after each thousand.
+    /// A revoked USAGE is not granted again. The reader comes last, because its grant is the sign of a revocation.
     /// </summary>
     public static string QueryFor(string reader, string mover) =>
         $"""
             WITH owners AS (SELECT relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'
                             UNION SELECT datdba FROM pg_database WHERE datname = current_database())
             SELECT statement || ';'
-              FROM (VALUES ('SELECT', {SqlText.QuoteLiteral(reader)}), ('USAGE', {SqlText.QuoteLiteral(
-                mover
+              FROM (VALUES ('USAGE', {SqlText.QuoteLiteral(mover)}), ('SELECT', {SqlText.QuoteLiteral(
+                reader
             )})) AS roles (privilege, grantee),
                    unnest(ARRAY[
                        (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database()) || ' TO ' || grantee
                          WHERE NOT has_database_privilege('public', current_database(), 'CONNECT')),
                        'DO ' || quote_literal(format(
-                           'DECLARE names text; part int8; BEGIN FOR part, names IN '
+                           'DECLARE names text; part int8; holder oid := %2$L::regrole; BEGIN FOR part, names IN '
                            'SELECT n / 1000, string_agg(name, $$, $$) FROM (SELECT oid::regclass::text, '
-                           'row_number() OVER () FROM pg_class WHERE relkind = $$S$$ AND relpersistence = $$p$$) '
+                           'row_number() OVER () FROM pg_class WHERE relkind = $$S$$ AND relpersistence = $$p$$ '
+                           'AND (%3$s) IS NOT TRUE) '
                            'AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; END IF; '
-                           'EXECUTE $$GRANT %s ON SEQUENCE $$ || names || $$ TO $$ || %L; END LOOP; END',
-                           privilege, grantee)),
+                           'EXECUTE $$GRANT %1$s ON SEQUENCE $$ || names || $$ TO $$ || %2$L; END LOOP; END',
+                           privilege, grantee, {Revoked})),
                        (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(relowner::regrole::text, ', ')
                                || ' GRANT ' || privilege || ' ON SEQUENCES TO ' || grantee FROM owners)]) AS statement
              WHERE statement IS NOT NULL

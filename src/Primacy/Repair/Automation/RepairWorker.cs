@@ -57,6 +57,7 @@ internal sealed class RepairWorker(
         new(snapshot.View, snapshot.Assessment, snapshot.Incidents, contexts.Read(snapshot), actions.GetCached)
         {
             Results = [.. ended.Select(effect => effect.Result)],
+            Losses = snapshot.Losses,
             IsRearmed = _isRearmed,
             IsAnnouncementDelivered =
                 State.Split is { AwaitsDelivery: true } split && isDelivered(split.Incident, split.AnnouncedAt),

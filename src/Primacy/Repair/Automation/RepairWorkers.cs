@@ -184,6 +184,10 @@ internal sealed partial class RepairWorkers(
                 snapshot.FindSplit() is not null
                 || _workers.GetValueOrDefault(cluster.Name)?.State.RetriesGap(snapshot.View, cluster.RepairOptions)
                     is true
+                || _workers
+                    .GetValueOrDefault(cluster.Name)
+                    ?.State.HasGapToNotify(snapshot.View, snapshot.Incidents, snapshot.Losses)
+                    is true
                 || RepairStateMachine.HasWork(snapshot.View, cluster.RepairOptions, lookup.FindPodStates(cluster.Name))
             )
         );

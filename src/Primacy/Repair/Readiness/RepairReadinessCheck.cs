@@ -211,12 +211,12 @@ internal sealed class RepairReadinessCheck(
         using var deadline = new Deadline(timeouts.Catalog, time, cancellation);
         return await mover.TryGapAsync(member, deadline.Token) switch
         {
-            [] => [new(Name, true, "Primacy can leave a gap in the sequences after a failover.")],
-            _ when deadline.HasExpired =>
+            ([], _) => [new(Name, true, "Primacy can leave a gap in the sequences after a failover.")],
+            (_, true) when deadline.HasExpired =>
             [
                 new(Name, false, "The sequences could not be checked in time.") { IsUnknown = true },
             ],
-            var omissions => [new(Name, false, string.Join(" ", omissions))],
+            var (omissions, isUnknown) => [new(Name, false, string.Join(" ", omissions)) { IsUnknown = isUnknown }],
         };
     }
 

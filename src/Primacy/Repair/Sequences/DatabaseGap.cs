@@ -22,7 +22,7 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
     /// <summary>Plans the gaps, and omits those that could not be left. It changes nothing.</summary>
     public async Task TryAsync(PostgresConnection session)
     {
-        foreach (var draw in Plan(await SequenceCatalog.ReadAsync(session, isTrial: true)))
+        foreach (var draw in Plan(await SequenceCatalog.ReadAsync(session, isTrial: true, skipsLocked: true)))
             move.MayDraw(database, draw.Sequence);
     }
 
@@ -30,7 +30,7 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
 
     public async Task RunAsync(PostgresConnection session, GapRound round)
     {
-        _draws ??= Plan(await SequenceCatalog.ReadAsync(session)).ToLookup(one => one.Round);
+        _draws ??= Plan(await SequenceCatalog.ReadAsync(session, skipsLocked: true)).ToLookup(one => one.Round);
         var isSlow = _draws[round].Any(one => one.Sequence.Method is JumpMethod.Nextval);
         foreach (var draws in _draws[round].Chunk(isSlow ? 1 : DrawsPerTrip))
         {
@@ -61,6 +61,8 @@ internal sealed class DatabaseGap(string database, SequenceMove move, RepairOpti
         {
             if (SequenceMove.FindReasonAgainstGap(sequence) is { } reason)
                 move.Skip(database, sequence, reason);
+            else if (sequence is { IsLocked: true, IsUsable: true })
+                move.OmitLocked(database, sequence);
             else if (sequence.Last is null)
                 yield return new(GapRound.Unused, sequence, 0, IsLast: true);
             else

@@ -14,7 +14,7 @@ internal static class SequenceCatalog
     /// The facts are grouped instead of joined: the planner cannot estimate them, and its nested loops, like a NOT IN
     /// beyond work_mem, would take quadratic time.
     /// </summary>
-    const string Sql = $$"""
+    static readonly string Sql = $$"""
         WITH RECURSIVE defaults AS (
             SELECT seqrelid, adrelid, adnum, adbin FROM pg_sequence
               JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = seqrelid
@@ -62,7 +62,7 @@ internal static class SequenceCatalog
                CASE WHEN seqincrement > 0 THEN least(seqmax, high) ELSE greatest(seqmin, low) END::text,
                has_sequence_privilege(seqrelid, 'SELECT, USAGE'), is_usable, seqcycle, is_partition_key IS TRUE,
                is_unknown, seqstart, (SELECT {{SequenceJump.MethodSql}}), is_seen IS NOT TRUE,
-               CASE WHEN NOT is_usable THEN ({{RevokedSql}}) END IS TRUE
+               CASE WHEN NOT is_usable THEN ({{RevokedSql("quote_ident(current_user)::regrole")}}) END IS TRUE
           FROM limits JOIN pg_sequence USING (seqrelid) JOIN pg_class AS c ON oid = seqrelid,
                LATERAL (SELECT has_sequence_privilege(seqrelid, 'USAGE, UPDATE')) AS u (is_usable)
          WHERE relpersistence = 'p'
@@ -70,25 +70,48 @@ internal static class SequenceCatalog
          ORDER BY 1
         """;
 
-    /// <summary>A sequence with all default grants of its owner, except that to this role, has lost that one.</summary>
-    const string RevokedSql = """
-        SELECT bool_or(rolname = current_user)
-               AND bool_and(rolname = current_user OR grantee IN (SELECT own.grantee FROM aclexplode(relacl) AS own))
-          FROM pg_default_acl, aclexplode(defaclacl) JOIN pg_roles AS r ON r.oid = grantee
-         WHERE (defaclrole, defaclnamespace, defaclobjtype) = (relowner, 0, 'S')
+    /// <summary>The relations whose locks, held or awaited, would make nextval wait.</summary>
+    const string LockedSql = """
+        SELECT DISTINCT relation::int8 FROM pg_locks JOIN pg_database AS d ON d.oid = database
+         WHERE datname = current_database() AND locktype = 'relation'
+           AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
         """;
 
     /// <summary>Reading a sequence locks it until the transaction ends, and a server has room for few locks.</summary>
     const int SequencesPerTransaction = 200;
 
+    /// <summary>
+    /// Returns a query about a row of pg_class. A sequence with all default grants of its owner, except the USAGE of a
+    /// role, has lost that one. A sequence that never got it lacks the SELECT of the role for monitoring, too.
+    /// </summary>
+    /// <param name="role">An expression for the OID of the role.</param>
+    public static string RevokedSql(string role) =>
+        $"""
+            SELECT bool_or(is_use) AND bool_and(is_use OR (grantee, privilege_type) IN (
+            SELECT own.grantee, own.privilege_type FROM aclexplode(relacl) AS own))
+            FROM pg_default_acl, aclexplode(defaclacl),
+            LATERAL (SELECT grantee = {role} AND privilege_type = 'USAGE') AS granted (is_use)
+            WHERE (defaclrole, defaclnamespace, defaclobjtype) = (relowner, 0, 'S') AND grantee <> 0
+            """;
+
     /// <summary>Returns the sequences of applications, the most used first.</summary>
     /// <param name="isTrial">True to read the values of one batch only: each costs the server a page.</param>
-    public static async Task<IReadOnlyList<SequenceState>> ReadAsync(PostgresConnection session, bool isTrial = false)
+    /// <param name="skipsLocked">True to mark locked sequences instead of waiting for their values.</param>
+    public static async Task<IReadOnlyList<SequenceState>> ReadAsync(
+        PostgresConnection session,
+        bool isTrial = false,
+        bool skipsLocked = false
+    )
     {
         await session.QueryAsync("SET jit = off; SET max_parallel_workers_per_gather = 0");
         var sequences = await new RowReader(session).ReadAllAsync(Sql).Select(ReadSequence).ToListAsync();
+        var locked = skipsLocked
+            ? await new RowReader(session).ReadAllAsync(LockedSql).Select(row => row.GetInt64(0)).ToHashSetAsync()
+            : [];
         Dictionary<long, long?> values = [];
-        var batches = sequences.Where(one => one.IsReadable).Chunk(SequencesPerTransaction);
+        var batches = sequences
+            .Where(one => one.IsReadable && !locked.Contains(one.Oid))
+            .Chunk(SequencesPerTransaction);
         foreach (var some in isTrial ? batches.Take(1) : batches)
         {
             var oids = string.Join(", ", some.Select(one => one.Oid));
@@ -101,7 +124,13 @@ internal static class SequenceCatalog
         return
         [
             .. sequences
-                .Select(one => one with { Last = values.GetValueOrDefault(one.Oid) })
+                .Select(one =>
+                    one with
+                    {
+                        Last = values.GetValueOrDefault(one.Oid),
+                        IsLocked = locked.Contains(one.Oid),
+                    }
+                )
                 .OrderByDescending(one => one.Used),
         ];
     }
@@ -154,6 +183,9 @@ internal sealed record SequenceState(long Oid, string Name, long Increment, long
     public bool IsReadable { get; init; }
 
     public bool IsUsable { get; init; }
+
+    /// <summary>True if its value was not read, because another transaction has locked it.</summary>
+    public bool IsLocked { get; init; }
 
     /// <summary>True if an operator has revoked its use, which is the way to keep Primacy from moving it.</summary>
     public bool IsRevoked { get; init; }

@@ -33,6 +33,9 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
     /// <summary>The omitted sequences, as a list of names for each reason.</summary>
     public IEnumerable<(string Names, string Reason)> Omissions => Group(_omitted);
 
+    /// <summary>True if something was omitted for another reason than a lock or a lack of time.</summary>
+    public bool HasLastingObstacle { get; private set; }
+
     public bool HasFinished(string database) => !_unfinished.Contains(database);
 
     /// <summary>The reason why a crash may still undo the move; null if it cannot.</summary>
@@ -50,14 +53,19 @@ internal sealed class SequenceMove(InstanceId primary, ObjectionCheck objection,
         }
     }
 
-    public void Omit(string? database, string name, string reason)
+    /// <param name="isDelay">True for a lock or a lack of time.</param>
+    public void Omit(string? database, string name, string reason, bool isDelay = false)
     {
         lock (_gate)
         {
             _omitted.Add((name, reason.TrimEnd('.')));
             _unfinished.Add(database);
+            HasLastingObstacle |= !isDelay;
         }
     }
+
+    public void OmitLocked(string database, SequenceState sequence) =>
+        Omit(database, NameOf(database, sequence), "another transaction holds a lock", isDelay: true);
 
     void Omit(string database, SequenceState sequence, string reason) =>
         Omit(database, NameOf(database, sequence), reason);

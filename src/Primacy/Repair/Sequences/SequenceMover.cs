@@ -14,11 +14,14 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
 {
     /// <summary>The databases with the most clients come first.</summary>
     const string DatabasesSql = """
-        SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate
+        SELECT datname, has_database_privilege(oid, 'CONNECT') FROM pg_database WHERE datallowconn AND NOT datistemplate
          ORDER BY pg_stat_get_db_numbackends(oid) DESC, pg_stat_get_db_xact_commit(oid) DESC, 1
         """;
 
     const int SessionsMax = 4;
+
+    /// <summary>Each one costs a connection in each check. The privilege to connect is checked for all.</summary>
+    const int TriedDatabasesMax = 20;
 
     static readonly TimeSpan FlushPause = TimeSpan.FromMilliseconds(20);
     static readonly TimeSpan ProofTimeout = TimeSpan.FromSeconds(2);
@@ -37,7 +40,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             return null;
         using var deadline = new Deadline(TotalTimeout, time, cancellation);
         var move = new SequenceMove(keep.Instance, objection, inPods: lookup.FindPod(keep) is not null);
-        foreach (var name in await ListDatabasesAsync(keep, move, deadline.Token))
+        foreach (var (name, _) in await ListDatabasesAsync(keep, move, deadline.Token))
             await TryAsync(keep, move, (name, $"all sequences of {name}"), one => PassAsync(one, name), deadline.Token);
         if (move.HasMoved)
             await FlushAsync(keep, move, deadline.Token);
@@ -64,10 +67,13 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         var options = lookup.OptionsOf(primary.Cluster);
         if (options.SequenceGap == 0)
             return (null, earlier);
-        using var deadline = new Deadline(SequenceGaps.RetryTime, time, cancellation);
+        using var deadline = new Deadline(SequenceGaps.LimitOfAttempt(earlier), time, cancellation);
         var move = new SequenceMove(primary.Instance, objection, inPods: lookup.FindPod(primary) is not null);
         var isSwitchover = IsSwitchoverAsync(primary, fork, deadline.Token);
-        var databases = (await ListDatabasesAsync(primary, move, deadline.Token)).Except(earlier.Finished).ToList();
+        var databases = (await ListDatabasesAsync(primary, move, deadline.Token))
+            .Select(one => one.Name)
+            .Except(earlier.Finished)
+            .ToList();
         if (await isSwitchover)
             return (
                 new(true, $"{primary.Instance} needs no gap: it has all WAL up to the old primary's shutdown."),
@@ -90,7 +96,10 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         var progress = new GapProgress(
             [.. earlier.Finished, .. databases.Where(move.HasFinished)],
             earlier.Ends.AddRange(gaps.SelectMany(gap => gap.Ends))
-        );
+        )
+        {
+            IsAttempted = true,
+        };
         // An earlier attempt may have failed to flush its moves.
         if (!progress.Ends.IsEmpty)
             await FlushAsync(primary, move, deadline.Token);
@@ -99,20 +108,28 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
 
     /// <summary>
     /// Runs the steps of a gap up to its draws, also on a standby. Returns what a gap would omit there, as sentences.
+    /// The result is unknown if the only causes are locks and a lack of time.
     /// </summary>
-    public async Task<List<string>> TryGapAsync(RepairTarget member, CancellationToken cancellation)
+    public async Task<(List<string> Omissions, bool IsUnknown)> TryGapAsync(
+        RepairTarget member,
+        CancellationToken cancellation
+    )
     {
         var options = lookup.OptionsOf(member.Cluster);
         var move = new SequenceMove(member.Instance, () => null, inPods: lookup.FindPod(member) is not null)
         {
             IsTrial = true,
         };
-        foreach (var name in await ListDatabasesAsync(member, move, cancellation))
+        var databases = await ListDatabasesAsync(member, move, cancellation);
+        foreach (var (name, _) in databases.Where(one => !one.MayConnect))
+            move.Omit(name, $"all sequences of {name}", "Primacy's role lacks the privilege CONNECT");
+        foreach (var (name, _) in databases.Where(one => one.MayConnect).Take(TriedDatabasesMax))
         {
             var gap = new DatabaseGap(name, move, options, new());
             await TryAsync(member, move, (name, $"all sequences of {name}"), gap.TryAsync, cancellation);
         }
-        return [.. move.Omissions.Select(one => $"A gap would omit {one.Names}: {one.Reason}.")];
+        List<string> omissions = [.. move.Omissions.Select(one => $"A gap would omit {one.Names}: {one.Reason}.")];
+        return (omissions, omissions is not [] && !move.HasLastingObstacle);
     }
 
     /// <summary>
@@ -121,7 +138,7 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
     /// </summary>
     async Task FlushAsync(RepairTarget primary, SequenceMove move, CancellationToken cancellation)
     {
-        move.FlushFailure = await RunAsync(primary, move, database: null, WaitAsync, cancellation);
+        move.FlushFailure = (await RunAsync(primary, move, database: null, WaitAsync, cancellation))?.Reason;
 
         async Task WaitAsync(PostgresConnection session)
         {
@@ -143,14 +160,18 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
             && await ShutdownEvidence.ReadWalAsync(primary.Instance, reader, at, time, deadline.Token) is true;
     }
 
-    async Task<List<string>> ListDatabasesAsync(RepairTarget primary, SequenceMove move, CancellationToken cancellation)
+    async Task<List<(string Name, bool MayConnect)>> ListDatabasesAsync(
+        RepairTarget primary,
+        SequenceMove move,
+        CancellationToken cancellation
+    )
     {
-        List<string> databases = [];
+        List<(string Name, bool MayConnect)> databases = [];
         await TryAsync(primary, move, (null, "the sequences"), ReadNamesAsync, cancellation);
         return databases;
 
         async Task ReadNamesAsync(PostgresConnection session) =>
-            databases.AddRange((await session.QueryAsync(DatabasesSql)).Rows.Select(row => row[0]).OfType<string>());
+            databases.AddRange((await session.QueryAsync(DatabasesSql)).Rows.Select(row => (row[0]!, row[1] is "t")));
     }
 
     /// <param name="part">The database, and the name of its sequences in the result if the session fails.</param>
@@ -163,11 +184,11 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
     )
     {
         if (await RunAsync(primary, move, part.Database, use, cancellation) is { } failure)
-            move.Omit(part.Database, part.Name, failure);
+            move.Omit(part.Database, part.Name, failure.Reason, failure.IsDelay);
     }
 
     /// <summary>Uses a new session on that very postmaster. Returns why that failed, or null.</summary>
-    async Task<string?> RunAsync(
+    async Task<(string Reason, bool IsDelay)?> RunAsync(
         RepairTarget primary,
         SequenceMove move,
         string? database,
@@ -179,13 +200,15 @@ internal sealed class SequenceMover(ServerLookup lookup, ReservedSessions reserv
         {
             await using var session = await OpenAsync(primary, database, cancellation);
             if (!move.IsTrial && await ServerIdentityCheck.FindDifferenceAsync(session, primary) is { } difference)
-                return difference;
+                return (difference, false);
             await use(session);
             return null;
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
-            return cancellation.IsCancellationRequested ? "the time ran out" : ConnectionErrors.Describe(fault);
+            return cancellation.IsCancellationRequested
+                ? ("the time ran out", true)
+                : (ConnectionErrors.Describe(fault), ConnectionErrors.IsTimeout(fault));
         }
     }
 

@@ -252,13 +252,53 @@ public sealed class SequenceMoverTests : IAsyncLifetime
     public async Task Trial_NamesWhatLacksAGrant_ButNotWhatWasRevoked_AndDrawsNothing()
     {
         await RunAsync(2, "REVOKE USAGE ON positive_id_seq FROM primacy");
-        Assert.Empty(await Mover.TryGapAsync(_keep, Cancellation));
+        Assert.Empty((await Mover.TryGapAsync(_keep, Cancellation)).Omissions);
         await RunAsync(2, "CREATE TABLE later (id serial)", LabCluster.SuperuserRole);
 
-        var omission = Assert.Single(await Mover.TryGapAsync(_keep, Cancellation));
+        var (omissions, isUnknown) = await Mover.TryGapAsync(_keep, Cancellation);
 
+        Assert.False(isUnknown);
+        var omission = Assert.Single(omissions);
         Assert.StartsWith("A gap would omit shop.public.later_id_seq: Primacy", omission, StringComparison.Ordinal);
         Assert.Equal(2, await NextAsync("orders_id_seq"));
+    }
+
+    [Fact]
+    public async Task Init_Repeated_KeepsARevocation_AndGrantsWhatWasNeverGranted()
+    {
+        await RunAsync(2, "REVOKE USAGE ON positive_id_seq FROM primacy");
+        await RunAsync(
+            2,
+            "CREATE TABLE later (id serial); GRANT SELECT ON later_id_seq TO PUBLIC; "
+                + $"ALTER TABLE later OWNER TO {LabCluster.ShopRole}",
+            LabCluster.SuperuserRole
+        );
+
+        var superuser = SettingsOf(2) with { User = LabCluster.SuperuserRole };
+        foreach (var (database, sql) in await SequenceGrants.ListAsync(superuser, _cluster, Cancellation))
+            await RunAsync(2, sql, LabCluster.SuperuserRole, database);
+
+        Assert.True(await LeaveGapAsync() is { IsDone: true });
+        Assert.Equal((1, 100_002), (await NextAsync("positive_id_seq"), await NextAsync("later_id_seq")));
+    }
+
+    [Fact]
+    public async Task LockedSequence_MakesTheTrialUnknown_AndDelaysOnlyItsOwnGap()
+    {
+        await using var batch = await _servers.ConnectAsync(2, "shop");
+        await using var transaction = await batch.BeginTransactionAsync(Cancellation);
+        await using var truncate = new NpgsqlCommand("TRUNCATE positive RESTART IDENTITY", batch);
+        await truncate.ExecuteNonQueryAsync(Cancellation);
+
+        Assert.True((await Mover.TryGapAsync(_keep, Cancellation)).IsUnknown);
+        var (first, progress) = await Mover.LeaveGapAsync(_keep, null, new(), () => null, Cancellation);
+        Assert.True(first is { IsDone: false });
+        Assert.Equal(100_002, await NextAsync("orders_id_seq"));
+
+        await transaction.CommitAsync(Cancellation);
+        var (second, _) = await Mover.LeaveGapAsync(_keep, null, progress, () => null, Cancellation);
+        Assert.True(second is { IsDone: true });
+        Assert.Equal((100_003, 100_002), (await NextAsync("orders_id_seq"), await NextAsync("positive_id_seq")));
     }
 
     [Theory]

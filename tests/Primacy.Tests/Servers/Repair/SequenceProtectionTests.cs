@@ -36,6 +36,35 @@ public sealed class SequenceProtectionTests
         Assert.Equal(last + 1, await lab.QueryScalarAsync<long>(2, "SELECT nextval('orders')", Cancellation));
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Gap_ThatLacksAGrant_IsReportedToAReceiver()
+    {
+        await using var servers = new ServiceLab();
+        await servers.InitializeAsync();
+        var lab = servers.Lab;
+        await lab.RunInitAsync([TestedProgram.Path], LabCluster.RepairRole, Cancellation);
+        await lab.ExecuteAsync(
+            1,
+            "CREATE ROLE later; CREATE SCHEMA AUTHORIZATION later; SET ROLE later; "
+                + "CREATE TABLE later.orders (id serial); RESET ROLE",
+            Cancellation
+        );
+        await servers.CaughtUpAsync(2);
+        await using var service = await StartAsync(lab, "auto");
+        await lab.StopAsync(3, Cancellation);
+        await lab.StopAsync(2, Cancellation);
+        await lab.ExecuteAsync(1, "INSERT INTO later.orders DEFAULT VALUES", Cancellation);
+        var seen = service.Cycle;
+        await Eventually.Holds(() => service.Cycle > seen + 2, "node-1 is probed again");
+        await lab.KillAsync(1, Cancellation);
+        await lab.StartAsync(2, Cancellation);
+
+        await lab.PromoteAsync(2, Cancellation);
+
+        await service.NotifiedAsync("The gap in the sequences of node-2 is incomplete");
+    }
+
     static Task<ConfiguredRepairService> StartAsync(LabCluster lab, string gap) =>
         ConfiguredRepairService.StartAsync(
             lab.Instances.Select(one => one.Port),
