@@ -61,16 +61,18 @@ COMMIT;
     WITH owners AS (SELECT relowner FROM pg_class WHERE relkind = 'S' AND relpersistence = 'p'
                     UNION SELECT datdba FROM pg_database WHERE datname = current_database())
     SELECT statement || ';'
-      FROM (VALUES ('SELECT', 'primacy'), ('USAGE', 'primacy_repair')) AS roles (privilege, grantee),
+      FROM (VALUES ('USAGE', 'primacy_repair'), ('SELECT', 'primacy')) AS roles (privilege, grantee),
            unnest(ARRAY[
                (SELECT 'GRANT CONNECT ON DATABASE ' || quote_ident(current_database()) || ' TO ' || grantee
                  WHERE NOT has_database_privilege('public', current_database(), 'CONNECT')),
                'DO ' || quote_literal(format(
-                   'DECLARE names text; part int8; BEGIN FOR part, names IN SELECT n / 1000, string_agg(name, $$, $$) '
-                   'FROM (SELECT oid::regclass::text, row_number() OVER () FROM pg_class WHERE relkind = $$S$$ '
-                   'AND relpersistence = $$p$$) AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; '
-                   'END IF; EXECUTE $$GRANT %s ON SEQUENCE $$ || names || $$ TO $$ || %L; END LOOP; END',
-                   privilege, grantee)),
+                   'DECLARE names text; part int8; holder oid := %2$L::regrole; BEGIN FOR part, names IN '
+                   'SELECT n / 1000, string_agg(name, $$, $$) FROM (SELECT oid::regclass::text, '
+                   'row_number() OVER () FROM pg_class WHERE relkind = $$S$$ AND relpersistence = $$p$$ '
+                   'AND (%3$s) IS NOT TRUE) '
+                   'AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; END IF; '
+                   'EXECUTE $$GRANT %1$s ON SEQUENCE $$ || names || $$ TO $$ || %2$L; END LOOP; END',
+                   privilege, grantee, 'SELECT bool_or(is_use) AND bool_and(is_use OR (grantee, privilege_type) IN ( SELECT own.grantee, own.privilege_type FROM aclexplode(relacl) AS own)) FROM pg_default_acl, aclexplode(defaclacl), LATERAL (SELECT grantee = holder AND privilege_type = ''USAGE'') AS granted (is_use) WHERE (defaclrole, defaclnamespace, defaclobjtype) = (relowner, 0, ''S'') AND grantee <> 0')),
                (SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || string_agg(relowner::regrole::text, ', ')
                        || ' GRANT ' || privilege || ' ON SEQUENCES TO ' || grantee FROM owners)]) AS statement
      WHERE statement IS NOT NULL \gexec

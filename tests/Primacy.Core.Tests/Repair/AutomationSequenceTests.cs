@@ -19,6 +19,7 @@ public sealed class AutomationSequenceTests
     RepairState _state = RepairState.Initial;
     DateTimeOffset _now = Noon;
     GapProgress? _gap = new();
+    bool _hasIncidents = true;
     EquatableArray<Incidents.Incident> _losses;
 
     static SplitCluster Closed => Returned.With(Fenced(Returned.Members[0]));
@@ -179,6 +180,7 @@ public sealed class AutomationSequenceTests
     public void Gap_ThatStaysMissing_IsNotifiedWithALateLoss_ButNotWithAnOldOne()
     {
         var promoted = PromoteWithFailingGap();
+        _hasIncidents = false;
         _losses = [LossAt(_now.AddDays(-3))];
         Poll(promoted, 700);
         Assert.DoesNotContain(_log, entry => entry.Next is not null);
@@ -238,7 +240,8 @@ public sealed class AutomationSequenceTests
         {
             _now += TimeSpan.FromSeconds(1);
             var polled = cluster.PolledAt(_now);
-            var inputs = new RepairInputs(polled.View, polled.Assessment, polled.Incidents, _context, _ => Actions)
+            var incidents = _hasIncidents ? polled.Incidents : [];
+            var inputs = new RepairInputs(polled.View, polled.Assessment, incidents, _context, _ => Actions)
             {
                 Results =
                 [

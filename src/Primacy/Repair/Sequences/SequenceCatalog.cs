@@ -13,69 +13,75 @@ internal static class SequenceCatalog
     /// Each column of a partition key, also in an expression, has an internal dependency on its table.
     /// The facts are grouped instead of joined: the planner cannot estimate them, and its nested loops, like a NOT IN
     /// beyond work_mem, would take quadratic time.
+    /// Reading a check locks its table, so a sequence also counts as locked if such a table is.
     /// </summary>
-    static readonly string Sql = $$"""
-        WITH RECURSIVE defaults AS (
-            SELECT seqrelid, adrelid, adnum, adbin FROM pg_sequence
-              JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = seqrelid
-              JOIN pg_attrdef ON classid = 'pg_attrdef'::regclass AND oid = objid
-        ), filled (seqrelid, attrelid, attnum) AS (
-            SELECT objid, refobjid, refobjsubid FROM pg_depend JOIN pg_sequence ON seqrelid = objid
-             WHERE classid = 'pg_class'::regclass AND refclassid = classid
-            UNION SELECT seqrelid, adrelid, adnum FROM defaults
-            UNION SELECT s.oid, attrelid, attnum FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
-              JOIN pg_index ON indrelid = t.oid AND indisprimary AND indnkeyatts = 1
-              JOIN pg_attribute ON attrelid = t.oid AND attnum = indkey[0] AND NOT atthasdef AND attidentity = ''
-             WHERE s.relkind = 'S' AND t.relname = substring(s.relname, '^(.*?)(?:_id)?_seq$')
-               AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = s.tableoid AND objid = s.oid AND refobjsubid > 0)
-            UNION SELECT seqrelid, conrelid, conkey[array_position(confkey, attnum::int2)]
-              FROM filled JOIN pg_constraint ON confrelid = attrelid AND attnum = ANY (confkey)
-        ), partition_keys AS (
-            SELECT pg_partition_root(partrelid)::oid, attname FROM pg_partitioned_table
-              JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = partrelid AND deptype = 'i'
-              JOIN pg_attribute ON attrelid = objid AND attnum = objsubid WHERE partstrat <> 'h'
-        ), facts (seqrelid, high, low, is_partition_key, is_unknown, is_seen) AS (
-            SELECT seqrelid, NULL::numeric, NULL::numeric, false, false, NULL::bool FROM pg_sequence
-            UNION ALL
-            SELECT seqrelid, largest, -largest, (attrelid, attname) IN (TABLE partition_keys),
-                   atttypid <> ALL ('{int2,int4,int8}'::regtype[]), true
-              FROM filled JOIN pg_attribute USING (attrelid, attnum),
-                   LATERAL (SELECT CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS l (largest)
-            UNION ALL
-            SELECT seqrelid, CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END,
-                   CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END,
-                   false, m[1] IS DISTINCT FROM quote_ident(attname), NULL
-              FROM filled JOIN pg_attribute USING (attrelid, attnum)
-              JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
-                   unnest(string_to_array(translate(pg_get_expr(conbin, conrelid), '()''', ''), ' AND ')) AS term,
-                   regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
-            UNION ALL
-            SELECT seqrelid, NULL, NULL, false, false,
-                   pg_get_expr(adbin, 0) ~ '^[(]?nextval[(]''([^'']|'''')*''::regclass[)]([)]::[a-z]+)?$'
-              FROM defaults
-        ), limits AS (
-            SELECT seqrelid, min(high) AS high, max(low) AS low, bool_or(is_partition_key) AS is_partition_key,
-                   bool_or(is_unknown) AS is_unknown, bool_and(is_seen) AS is_seen
-              FROM facts GROUP BY 1
-        )
-        SELECT seqrelid::int8, seqrelid::regclass::text, seqincrement,
-               CASE WHEN seqincrement > 0 THEN least(seqmax, high) ELSE greatest(seqmin, low) END::text,
-               has_sequence_privilege(seqrelid, 'SELECT, USAGE'), is_usable, seqcycle, is_partition_key IS TRUE,
-               is_unknown, seqstart, (SELECT {{SequenceJump.MethodSql}}), is_seen IS NOT TRUE,
-               CASE WHEN NOT is_usable THEN ({{RevokedSql("quote_ident(current_user)::regrole")}}) END IS TRUE
-          FROM limits JOIN pg_sequence USING (seqrelid) JOIN pg_class AS c ON oid = seqrelid,
-               LATERAL (SELECT has_sequence_privilege(seqrelid, 'USAGE, UPDATE')) AS u (is_usable)
-         WHERE relpersistence = 'p'
-           AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
-         ORDER BY 1
-        """;
-
-    /// <summary>The relations whose locks, held or awaited, would make nextval wait.</summary>
-    const string LockedSql = """
-        SELECT DISTINCT relation::int8 FROM pg_locks JOIN pg_database AS d ON d.oid = database
-         WHERE datname = current_database() AND locktype = 'relation'
-           AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
-        """;
+    static string SqlFor(bool skipsLocked) =>
+        $$"""
+            WITH RECURSIVE locked AS MATERIALIZED (
+                SELECT DISTINCT relation FROM pg_locks JOIN pg_database AS d ON d.oid = database
+                  LEFT JOIN pg_sequence ON seqrelid = relation
+                 WHERE {{skipsLocked}} AND datname = current_database() AND locktype = 'relation'
+                   AND (mode = 'AccessExclusiveLock'
+                        OR seqrelid IS NOT NULL AND mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock'))
+            ), defaults AS (
+                SELECT seqrelid, adrelid, adnum, adbin FROM pg_sequence
+                  JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = seqrelid
+                  JOIN pg_attrdef ON classid = 'pg_attrdef'::regclass AND oid = objid
+            ), filled (seqrelid, attrelid, attnum) AS (
+                SELECT objid, refobjid, refobjsubid FROM pg_depend JOIN pg_sequence ON seqrelid = objid
+                 WHERE classid = 'pg_class'::regclass AND refclassid = classid
+                UNION SELECT seqrelid, adrelid, adnum FROM defaults
+                UNION SELECT s.oid, attrelid, attnum FROM pg_class AS s JOIN pg_class AS t USING (relnamespace)
+                  JOIN pg_index ON indrelid = t.oid AND indisprimary AND indnkeyatts = 1
+                  JOIN pg_attribute ON attrelid = t.oid AND attnum = indkey[0] AND NOT atthasdef AND attidentity = ''
+                 WHERE s.relkind = 'S' AND t.relname = substring(s.relname, '^(.*?)(?:_id)?_seq$')
+                   AND NOT EXISTS (SELECT FROM pg_depend
+                                    WHERE classid = s.tableoid AND objid = s.oid AND refobjsubid > 0)
+                UNION SELECT seqrelid, conrelid, conkey[array_position(confkey, attnum::int2)]
+                  FROM filled JOIN pg_constraint ON confrelid = attrelid AND attnum = ANY (confkey)
+            ), partition_keys AS (
+                SELECT pg_partition_root(partrelid)::oid, attname FROM pg_partitioned_table
+                  JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = partrelid AND deptype = 'i'
+                  JOIN pg_attribute ON attrelid = objid AND attnum = objsubid WHERE partstrat <> 'h'
+            ), facts (seqrelid, high, low, is_partition_key, is_unknown, is_seen) AS (
+                SELECT seqrelid, NULL::numeric, NULL::numeric, false, false, NULL::bool FROM pg_sequence
+                UNION ALL
+                SELECT seqrelid, largest, -largest, (attrelid, attname) IN (TABLE partition_keys),
+                       atttypid <> ALL ('{int2,int4,int8}'::regtype[]), true
+                  FROM filled JOIN pg_attribute USING (attrelid, attnum),
+                       LATERAL (SELECT CASE attlen WHEN 2 THEN 32767 WHEN 4 THEN 2147483647 END) AS l (largest)
+                UNION ALL
+                SELECT seqrelid, CASE m[2] WHEN '<' THEN m[3]::numeric - 1 WHEN '<=' THEN m[3]::numeric END,
+                       CASE m[2] WHEN '>' THEN m[3]::numeric + 1 WHEN '>=' THEN m[3]::numeric END,
+                       false, m[1] IS DISTINCT FROM quote_ident(attname), NULL
+                  FROM filled JOIN pg_attribute USING (attrelid, attnum)
+                  JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey),
+                       pg_get_expr(conbin, CASE WHEN conrelid NOT IN (TABLE locked) THEN conrelid END) AS definition,
+                       unnest(string_to_array(translate(definition, '()''', ''), ' AND ')) AS term,
+                       regexp_match(term, '^(.*) ([<>]=?) (-?[0-9]+)(?:::integer|::bigint)?$') AS m
+                UNION ALL
+                SELECT seqrelid, NULL, NULL, false, false,
+                       pg_get_expr(adbin, 0) ~ '^[(]?nextval[(]''([^'']|'''')*''::regclass[)]([)]::[a-z]+)?$'
+                  FROM defaults
+            ), limits AS (
+                SELECT seqrelid, min(high) AS high, max(low) AS low, bool_or(is_partition_key) AS is_partition_key,
+                       bool_or(is_unknown) AS is_unknown, bool_and(is_seen) AS is_seen
+                  FROM facts GROUP BY 1
+            )
+            SELECT seqrelid::int8, seqrelid::regclass::text, seqincrement,
+                   CASE WHEN seqincrement > 0 THEN least(seqmax, high) ELSE greatest(seqmin, low) END::text,
+                   has_sequence_privilege(seqrelid, 'SELECT, USAGE'), is_usable, seqcycle, is_partition_key IS TRUE,
+                   is_unknown, seqstart, (SELECT {{SequenceJump.MethodSql}}), is_seen IS NOT TRUE,
+                   CASE WHEN NOT is_usable THEN ({{RevokedSql("quote_ident(current_user)::regrole")}}) END IS TRUE,
+                   seqrelid IN (TABLE locked UNION SELECT f.seqrelid FROM filled AS f
+                                  JOIN pg_constraint ON contype = 'c' AND conrelid = attrelid AND attnum = ANY (conkey)
+                                 WHERE conrelid IN (TABLE locked))
+              FROM limits JOIN pg_sequence USING (seqrelid) JOIN pg_class AS c ON oid = seqrelid,
+                   LATERAL (SELECT has_sequence_privilege(seqrelid, 'USAGE, UPDATE')) AS u (is_usable)
+             WHERE relpersistence = 'p'
+               AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+             ORDER BY 1
+            """;
 
     /// <summary>Reading a sequence locks it until the transaction ends, and a server has room for few locks.</summary>
     const int SequencesPerTransaction = 200;
@@ -104,14 +110,12 @@ internal static class SequenceCatalog
     )
     {
         await session.QueryAsync("SET jit = off; SET max_parallel_workers_per_gather = 0");
-        var sequences = await new RowReader(session).ReadAllAsync(Sql).Select(ReadSequence).ToListAsync();
-        var locked = skipsLocked
-            ? await new RowReader(session).ReadAllAsync(LockedSql).Select(row => row.GetInt64(0)).ToHashSetAsync()
-            : [];
+        var sequences = await new RowReader(session)
+            .ReadAllAsync(SqlFor(skipsLocked))
+            .Select(ReadSequence)
+            .ToListAsync();
         Dictionary<long, long?> values = [];
-        var batches = sequences
-            .Where(one => one.IsReadable && !locked.Contains(one.Oid))
-            .Chunk(SequencesPerTransaction);
+        var batches = sequences.Where(one => one.IsReadable && !one.IsLocked).Chunk(SequencesPerTransaction);
         foreach (var some in isTrial ? batches.Take(1) : batches)
         {
             var oids = string.Join(", ", some.Select(one => one.Oid));
@@ -124,13 +128,7 @@ internal static class SequenceCatalog
         return
         [
             .. sequences
-                .Select(one =>
-                    one with
-                    {
-                        Last = values.GetValueOrDefault(one.Oid),
-                        IsLocked = locked.Contains(one.Oid),
-                    }
-                )
+                .Select(one => one with { Last = values.GetValueOrDefault(one.Oid) })
                 .OrderByDescending(one => one.Used),
         ];
     }
@@ -160,6 +158,7 @@ internal static class SequenceCatalog
             Method = Enum.Parse<JumpMethod>(row.GetString(10)),
             HasUnknownUse = row.GetBoolean(11),
             IsRevoked = row.GetBoolean(12),
+            IsLocked = row.GetBoolean(13),
         };
 
     static long Parse(string? number) => long.Parse(number ?? "", CultureInfo.InvariantCulture);
@@ -184,7 +183,7 @@ internal sealed record SequenceState(long Oid, string Name, long Increment, long
 
     public bool IsUsable { get; init; }
 
-    /// <summary>True if its value was not read, because another transaction has locked it.</summary>
+    /// <summary>True if its value was not read, because another transaction has locked it or its table.</summary>
     public bool IsLocked { get; init; }
 
     /// <summary>True if an operator has revoked its use, which is the way to keep Primacy from moving it.</summary>

@@ -101,7 +101,7 @@ public sealed class RecoverServiceTests
         var last = await SplitRecorderTests.WriteSegmentsAsync(servers, 1, 1);
         await Eventually.Holds(() => service.HasRecorded(last), "the WAL is recorded");
         await servers.Lab.PromoteAsync(2, Cancellation);
-        await service.ExportsAsync("not-covered.txt", "shop");
+        await service.ExportsAsync("not-covered.txt", "shop", "state/splits");
         await servers.Lab.KillAsync(1, Cancellation);
         await service.NotifiedAsync("are missing on node-2");
         var token = $"{Path.GetDirectoryName(service.ConfigFile)}/token";

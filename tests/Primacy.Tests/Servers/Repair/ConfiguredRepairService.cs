@@ -234,14 +234,14 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
             is not [];
 
     /// <summary>Waits until a finished export has a text in one of its files.</summary>
-    public Task ExportsAsync(string name, string text) =>
+    public Task ExportsAsync(string name, string text, string folder = "state/rows") =>
         Eventually.Holds(
             () =>
             {
                 try
                 {
                     return Directory
-                        .GetFiles(_directory["state/rows"], name, SearchOption.AllDirectories)
+                        .GetFiles(_directory[folder], name, SearchOption.AllDirectories)
                         .Where(file => !file.Contains(".partial/", StringComparison.Ordinal))
                         .Any(file => File.ReadAllText(file).Contains(text, StringComparison.Ordinal));
                 }

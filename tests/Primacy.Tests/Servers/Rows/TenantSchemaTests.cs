@@ -90,9 +90,13 @@ public sealed class TenantSchemaTests
         await lab.RunAsync(Kept, "postgres", $"{Insert}'first')", $"{Insert}'second')");
         await lab.ExportAsync();
 
-        var merge = await lab.TryMergeAsync("postgres");
+        await lab.TryMergeAsync("postgres");
 
-        Assert.Contains("customers.id public.hibernate_sequence", merge.StandardOutput, StringComparison.Ordinal);
+        var draft = await File.ReadAllTextAsync(
+            lab.FindFile("postgres", "merge.postgres.node-1.draft.txt"),
+            Cancellation
+        );
+        Assert.Contains("customers.id public.hibernate_sequence", draft, StringComparison.Ordinal);
         await lab.RunAsync(Kept, "postgres", $"{Insert}'later')");
         Assert.Equal(
             "(1,first) (2,second) (3,free) (4,later)",
