@@ -219,7 +219,7 @@ internal sealed record ComparisonProgress(
 {
     public WalComparison? Result { get; set; }
 
-    /// <summary>The attempts that are left to start over, if the bookkeeping or the fork was not read in time.</summary>
+    /// <summary>The attempts that are left to start over, if bookkeeping or fork were not read in time.</summary>
     public int Recounts { get; init; }
 
     /// <summary>The saved WAL that is read instead of each server's; null if none is needed.</summary>
