@@ -15,7 +15,7 @@ internal sealed class BranchCounter(Lsn fork, ulong segmentBytes, Bookkeeping? b
     public WalReader Reader { get; } = new(fork.SegmentStart(segmentBytes));
 
     /// <summary>The count; null until the fork is reached.</summary>
-    public TransactionCounts? Counts => _branch?.Counts;
+    public TransactionCounts? Counts => _branch?.ListCommits();
 
     /// <summary>Returns how far its transaction IDs are beyond the first of another branch; null if unknown.</summary>
     public long? CountIdsSince(BranchCounter other) =>
