@@ -9,6 +9,9 @@ internal static class LastKnownClusterUpdater
     /// <summary>pg_upgrade writes the definitions of all objects, but no rows.</summary>
     const ulong UpgradeBytesMax = 1UL << 30;
 
+    /// <summary>A longer run beside another primary leaves time for a recommendation, which outlasts a crash.</summary>
+    static readonly TimeSpan BriefRunMax = TimeSpan.FromSeconds(5);
+
     /// <summary>Applies successful probes; failed ones keep the last known state.</summary>
     public static LastKnownCluster Update(
         this LastKnownCluster lastKnown,
@@ -239,11 +242,19 @@ internal static class LastKnownClusterUpdater
             StartObservedAt = (isSameStart ? previous!.StartObservedAt : null) ?? now.SeenAt,
             PreviousPostmasterSeenAt = isSameStart ? previous!.PreviousPostmasterSeenAt : previous?.SeenAt,
             PreviousPostmasterLsn = isSameStart ? previous!.PreviousPostmasterLsn : previous?.Lsn,
+            EarlierDowntime = isSameStart ? previous!.EarlierDowntime : FindEarlierDowntime(previous),
             IsOutdated = previous is { IsOutdated: true },
             ClockSetBackAt = previous?.ClockSetBackAt,
             OtherRoleSeenAt = previous?.Role == now.Role ? previous.OtherRoleSeenAt : previous?.SeenAt,
         };
     }
+
+    /// <summary>A server that crashes again at once must not hide for how long it was down before.</summary>
+    static Downtime? FindEarlierDowntime(LastKnownState? ended) =>
+        ended is { PreviousPostmasterSeenAt: { } seen, StartedAt: { } start }
+        && ended.SeenAt - ended.StartObservedAt < BriefRunMax
+            ? ended.EarlierDowntime ?? new(seen, start)
+            : null;
 
     /// <summary>
     /// Determines the system identifier of the cluster: the one reported first by a majority of the declared members.

@@ -80,6 +80,12 @@ internal sealed record LastKnownState
     /// <summary>The position of the previous postmaster at that time. A restart of Primacy forgets it.</summary>
     public Lsn? PreviousPostmasterLsn { get; init; }
 
+    /// <summary>
+    /// The time in which it was down before its previous postmaster, if that has ended within seconds. Otherwise null.
+    /// A restart of Primacy forgets it.
+    /// </summary>
+    public Downtime? EarlierDowntime { get; init; }
+
     /// <summary>Time at which it last had the other role; null if never observed.</summary>
     public DateTimeOffset? OtherRoleSeenAt { get; init; }
 
@@ -156,12 +162,23 @@ internal sealed record LastKnownState
             ClockSetBackAt = ClockSetBackAt + step,
             StartObservedAt = StartObservedAt + step,
             PreviousPostmasterSeenAt = PreviousPostmasterSeenAt + step,
+            EarlierDowntime = EarlierDowntime is null
+                ? null
+                : EarlierDowntime with
+                {
+                    SeenAt = EarlierDowntime.SeenAt + step,
+                },
             OtherRoleSeenAt = OtherRoleSeenAt + step,
             SideChangedAt = SideChangedAt + step,
             SeenAt = SeenAt + step,
             FenceChosenAfter = FenceChosenAfter + step,
         };
 }
+
+/// <summary>The time between two postmasters of a server.</summary>
+/// <param name="SeenAt">The last answer of the first one, by Primacy's clock.</param>
+/// <param name="StartedAt">The start of the second one, by the server's clock.</param>
+internal sealed record Downtime(DateTimeOffset SeenAt, DateTimeOffset StartedAt);
 
 /// <summary>The end of a standby's WAL, and the time since which it has received no more although there is.</summary>
 internal sealed record AwaitedWal(Lsn After, DateTimeOffset Since);

@@ -67,6 +67,9 @@ internal sealed record StoredLastKnownState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? PreviousPostmasterLsn { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public StoredDowntime? EarlierDowntime { get; init; }
+
     public DateTimeOffset? OtherRoleSeenAt { get; init; }
 
     [JsonPropertyName("followed")]
@@ -119,3 +122,5 @@ internal sealed record StoredPostmasterHistory(
     DateTimeOffset? SeenAt = null,
     [property: JsonPropertyName("former_seen_at")] DateTimeOffset? PreviousSeenAt = null
 );
+
+internal sealed record StoredDowntime(DateTimeOffset SeenAt, DateTimeOffset StartedAt);

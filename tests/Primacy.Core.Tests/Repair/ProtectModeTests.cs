@@ -23,6 +23,45 @@ public sealed class ProtectModeTests
         Assert.Equal("inconclusive", Outcome(Both.With(Standby("c", "b"))));
     }
 
+    /// <summary>b was promoted 10 s ago. The first return of a was seen by one probe, 6 s ago.</summary>
+    [Theory]
+    [InlineData(-7, "fence a now")]
+    [InlineData(-11, "undecidable")]
+    public void ReturnedPrimary_CrashesAgainAtOnce_HasReturnedIfItWasDownAtThePromotion(int start, string expected)
+    {
+        var old = Returned.Members[0];
+        var brief = old.LastKnown! with
+        {
+            StartedAt = Noon.AddSeconds(start),
+            StartObservedAt = Noon.AddSeconds(-6),
+            SeenAt = Noon.AddSeconds(-6),
+        };
+
+        var known = new LastKnownCluster(null, [brief]).Update([old.Instance], [old.Newest!]).Instances[0];
+
+        Assert.Equal(
+            expected,
+            Outcome(Returned.With(old with { LastKnown = known with { PreviouslyReachableUntil = brief.SeenAt } }))
+        );
+    }
+
+    [Fact]
+    public void ReturnedPrimary_WasIdleForLongerThanItWasDown_IsFenced()
+    {
+        DateTimeOffset[] times = [Noon.AddSeconds(-90), Noon.AddSeconds(-21), Noon];
+        var wrote = new TransactionCounts(new(0x5000), new(0x5040), 3, 3, times[0], times[2])
+        {
+            LongestPause = times[1] - times[0],
+            ResumedAt = times[1],
+            Newest = [.. times.Select(at => new ClientCommit(1, at))],
+        };
+
+        Assert.Equal(
+            "fence a now",
+            Outcome(Returned with { Comparisons = [Returned.Comparisons[0] with { OneWrote = wrote }] })
+        );
+    }
+
     [Theory]
     [InlineData(2, 0, "fence a now")]
     [InlineData(65, 60, "fence a now")]

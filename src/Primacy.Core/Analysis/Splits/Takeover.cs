@@ -27,6 +27,7 @@ internal sealed class Takeover
     readonly LastKnownState _newer;
     readonly DateTimeOffset _olderStart;
     readonly DateTimeOffset _newerStart;
+    readonly TimeSpan _olderClockOffset;
 
     /// <summary>The earliest possible time of the promotion; null if it is unknown.</summary>
     readonly DateTimeOffset? _earliest;
@@ -38,7 +39,8 @@ internal sealed class Takeover
     {
         var (older, newer) = (view[pair.Older]!, view[pair.Newer]!);
         (_older, _newer) = (older.LastKnown!, newer.LastKnown!);
-        _olderStart = older.State!.StartedAt - older.State.ClockOffset;
+        _olderClockOffset = older.State!.ClockOffset;
+        _olderStart = older.State.StartedAt - _olderClockOffset;
         _newerStart = newer.State!.StartedAt - newer.State.ClockOffset;
         _earliest = ForkDetection.IsRoleGapUnknown(_newer) ? null : _newer.OtherRoleSeenAt;
         _latest = _newer.RoleSince;
@@ -76,7 +78,7 @@ internal sealed class Takeover
         < _newer.OtherRoleSeenAt + (ForkDetection.IsRoleGapUnknown(_newer) ? TimeSpan.Zero : PollGap);
 
     /// <summary>The time from the promotion on in which the older primary was not seen; null if it was.</summary>
-    public Absence? Absence => FindRestart() ?? FindSilence();
+    public Absence? Absence => FindRestart() ?? FindEarlierRestart() ?? FindSilence();
 
     /// <summary>
     /// Like <see cref="Absence"/>, but without the outages of Primacy: the older primary may have returned at any time
@@ -130,6 +132,14 @@ internal sealed class Takeover
             ? new(_latest, ReturnBefore(answered, _latest), WasRestarted: true)
             : null;
     }
+
+    Absence? FindEarlierRestart() =>
+        _older.EarlierDowntime is { } down
+        && !IsAfterPromotion(down.SeenAt)
+        && down.StartedAt - _olderClockOffset is var start
+        && start > _latest
+            ? new(_latest, start, WasRestarted: true)
+            : null;
 
     Absence? FindSilence() =>
         _older is { PreviouslyReachableUntil: { } until, ReachableSince: { } answered }

@@ -68,6 +68,8 @@ sealed class ClusterEpisodes(ProtectionHistory history, ProtectedCluster cluster
         _scheduler.After(back - 1000, history.StepClocks);
         At(back, back + 1, $"{old.Name} starts", () => _operations.Start(old, afterCrash: true));
         if (_scheduler.Chance(0.15))
+            At(back + 1500, back + 2000, $"{old.Name} crashes again", () => Restart(old, 3000));
+        else if (_scheduler.Chance(0.15))
             At(back, back + 15_000, $"{next.Name} crashes", () => Restart(next, 9000));
     }
 
