@@ -50,7 +50,10 @@ public sealed class CommandFenceTests
     [Fact]
     public async Task Command_Hangs_IsKilled() =>
         Assert.Equal(
-            StepResult.Failed("The command was killed after 1 s, and its effect is unknown."),
+            StepResult.Failed("The command was killed after 1 s, and its effect is unknown.") with
+            {
+                HasTimedOut = true,
+            },
             await Command("db1", "sleep", "600").RunAsync(TimeSpan.FromSeconds(1), TimeProvider.System, Cancellation)
         );
 
