@@ -172,6 +172,9 @@ internal sealed class EventScript(StackRun run, EventResult result)
 
     async Task LagAsync(double seconds)
     {
+        // By default, Patroni promotes no standby that lacks more than 1 MiB.
+        if (Stack is PatroniStack { Options.LosesAcrossSegments: true })
+            await Stack.ApproachSegmentEndAsync(Primary);
         await Hosts.CutAsync(Primary, Standbys);
         await DelayAsync(seconds / 2);
         if (Stack.Options.LosesAcrossSegments)

@@ -129,13 +129,29 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
         // Patroni's default for wal_keep_size is eight segments.
         for (var left = options.Manager is PeerKind.Patroni ? 10 : 2; left > 0; left--)
             await QueryAsync(primary, Switch);
+        await WaitForFlushAsync(primary);
+        await QueryAsync(primary, "CHECKPOINT");
+    }
+
+    /// <summary>Fills the current segment up to its last 400 kB, and lets the standbys receive that.</summary>
+    public async Task ApproachSegmentEndAsync(string primary)
+    {
+        const string Fill = """
+            SELECT pg_logical_emit_message(false, 'lab', repeat('x', 16 * 1024 * 1024 - 400000 - file_offset))::text
+              FROM pg_walfile_name_offset(pg_current_wal_insert_lsn())
+            """;
+        await QueryAsync(primary, Fill);
+        await WaitForFlushAsync(primary);
+    }
+
+    async Task WaitForFlushAsync(string primary)
+    {
         var end = (await QueryAsync(primary, "SELECT pg_current_wal_lsn()::text"))[0];
         var behind = $"SELECT application_name FROM pg_stat_replication WHERE flush_lsn < '{end}'";
         await hosts.UntilAsync(
             async () => !(await QueryAsync(primary, behind)).Intersect(Nodes).Any(),
             "the standbys have the WAL"
         );
-        await QueryAsync(primary, "CHECKPOINT");
     }
 
     public static NpgsqlConnection Connection(string host, int port, string role, string database) =>
