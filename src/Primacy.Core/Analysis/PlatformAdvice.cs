@@ -36,9 +36,7 @@ internal static class PlatformAdvice
             ClusterPlatform.Repmgr => "repmgrd and that server are stopped there",
             _ => "that server is stopped",
         };
-        var conninfo = security is null
-            ? "CONNINFO"
-            : $"'CONNINFO {security.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+        var conninfo = security is null ? "CONNINFO" : QuoteForShell($"CONNINFO {security}");
         return (
             $"Save the rows on the host of {member}, while {stopped}, and then run the merge that this prints",
             $"primacy rescue -D DIR --primary {conninfo} --export OUT"
@@ -88,7 +86,7 @@ internal static class PlatformAdvice
         );
         var rejoin =
             "as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
-            + $"'{conninfo.Replace("'", @"'\''", StringComparison.Ordinal)}'. It stops {loser}, keeps "
+            + $"{QuoteForShell(conninfo)}. It stops {loser}, keeps "
             + $"its changes, and makes it a standby of {keep.Id}."
             + (login.Any(one => one.Contains('/')) ? " If a file has another path on that host, use that path." : "")
             + (login.Contains(RejoinLogin.UnknownUser) ? " Take USER and DATABASE from repmgr.conf's conninfo." : "");
@@ -173,4 +171,6 @@ internal static class PlatformAdvice
         inPods
             ? $"create {role} on the primary with its password, and apply the privileges.sql of Primacy's manual"
             : "run the SQL of 'primacy init'";
+
+    static string QuoteForShell(string text) => $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 }
