@@ -45,7 +45,7 @@ internal sealed record AvailableActions(ActionAvailability BranchRecording, Equa
                 : FindUnknown(Fences.Select(fence => fence.Availability))
         );
 
-    /// <summary>The slow check of the fence that only blocks writes. It is no reason to use a harsher one.</summary>
+    /// <summary>The slow check of the fence that only blocks writes. It does not justify a harsher one.</summary>
     public ActionAvailability.Impossible? AwaitedBlock =>
         CanBlockWrites
             ? null

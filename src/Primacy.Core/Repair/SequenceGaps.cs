@@ -38,12 +38,12 @@ internal static class SequenceGaps
     public static TimeSpan PauseAfter(int failures) => new(Math.Min(failures * PauseStep.Ticks, PauseMax.Ticks));
 
     /// <summary>
-    /// The first attempt ends in time for a notification. Later ones may be long, as each reads the catalog anew.
+    /// The first attempt ends in time for a notification. Later ones may be long, as each reads the catalog again.
     /// </summary>
     public static TimeSpan LimitOfAttempt(GapProgress earlier) => earlier.IsAttempted ? RetryTime : ToleratedTime;
 
     /// <summary>
-    /// Returns the key of the alert whose receivers are told now that a gap is missing; null if none is due. That is a
+    /// Returns the key of the alert that now reports a missing gap to its receivers; null if none is due. That is a
     /// loss which was found since the promotion, however late. While the gap can still be left, any alert will do.
     /// </summary>
     /// <param name="last">The last attempt on a postmaster; null if there was none.</param>

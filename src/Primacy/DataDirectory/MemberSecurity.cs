@@ -5,7 +5,7 @@ namespace Primacy.DataDirectory;
 /// <summary>Makes a connection to the primary as strict as the members' replication has been so far.</summary>
 internal sealed class MemberSecurity(ConnectionSettings given, string dataDirectory, Action<string> report)
 {
-    /// <summary>The revocation lists that this host's settings name in vain, and that its libpq ignores.</summary>
+    /// <summary>The missing revocation lists in this host's settings, which its libpq ignores.</summary>
     readonly HashSet<string> _missingLists = [];
 
     public ConnectionSettings Primary { get; private set; } = given;

@@ -160,7 +160,7 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
         }
     }
 
-    /// <summary>An address to which a server has moved, as pods do, is no longer that of another.</summary>
+    /// <summary>When a server moves to an address, as pods do, other names lose that address.</summary>
     void Release(IPAddress[] taken)
     {
         if (taken is [])
