@@ -68,7 +68,11 @@ internal sealed record RouterReplacement(RepairTarget? Primary = null)
         [
             .. from pod in pods.Routers
             where IsSuspect(view, pod)
-            select known.Suspects.FirstOrDefault(one => one.Pod == pod.Name) ?? new(pod.Name, now),
+            let suspect = known.Suspects.FirstOrDefault(one => one.Pod == pod.Name) ?? new(pod.Name, now)
+            select suspect with
+            {
+                RefusesSince = FindReport(view, pod) is { RefusesSessions: true } ? suspect.RefusesSince ?? now : null,
+            },
         ];
         if (suspects.Count > 0)
             return known with { Suspects = suspects, SuspectedAt = now };
@@ -116,7 +120,9 @@ internal sealed record RouterReplacement(RepairTarget? Primary = null)
     /// <summary>A ready pod that is only silent is left alone, because it may reject no client but Primacy.</summary>
     string? FindFault(Suspect suspect, RouterPod pod, ManagerReport? report, DateTimeOffset now)
     {
-        if (suspect.Inspection is not { MayCarryCommits: false } found)
+        // The clients of the open sessions can connect to a new pgpool, but no others can connect to this one.
+        var refusesSessions = now - suspect.RefusesSince >= RecoveryTime;
+        if (suspect.Inspection is not { } found || (found.MayCarryCommits && !refusesSessions))
             return null;
         var lasted = now - suspect.UnchangedSince;
         if (found.State is RouterState.Hanging && lasted >= HangTime)
@@ -127,6 +133,8 @@ internal sealed record RouterReplacement(RepairTarget? Primary = null)
             return null;
         if (!pod.IsReady)
             return $"is not ready, although {Primary!.Instance} accepts writes";
+        if (refusesSessions)
+            return $"refuses new sessions, although {Primary!.Instance} accepts writes";
         return report is { Error: null } ? "has no primary" : null;
     }
 
@@ -141,6 +149,9 @@ internal sealed record RouterReplacement(RepairTarget? Primary = null)
 
         /// <summary>The first of the inspections in a row that have found this state.</summary>
         public DateTimeOffset UnchangedSince { get; init; }
+
+        /// <summary>The time since which it has refused each of Primacy's logins; null if not the last one.</summary>
+        public DateTimeOffset? RefusesSince { get; init; }
     }
 }
 

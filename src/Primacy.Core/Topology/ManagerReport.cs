@@ -70,6 +70,12 @@ internal sealed record ManagerReport
     /// </summary>
     public bool AcceptsNoClients { get; init; }
 
+    /// <summary>
+    /// True if this router has itself rejected that login, and not because it has too many clients. A full pool or a
+    /// lost packet never sets it. This is not stored.
+    /// </summary>
+    public bool RefusesSessions { get; init; }
+
     /// <summary>True if this router rejects new sessions until it is restarted. This is not stored.</summary>
     public bool IsStuck { get; init; }
 

@@ -52,6 +52,8 @@ internal abstract class SqlManagerClient(
                 Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}",
                 HasNeverAnswered = !_hasAnswered,
                 AcceptsNoClients = AffectsAllClients(e),
+                RefusesSessions =
+                    AffectsAllClients(e) && e is ServerErrorException { SqlState: not SqlStates.TooManyConnections },
             };
         }
     }

@@ -187,6 +187,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ManagerReport.MissesBackend))]
     [MapperIgnoreTarget(nameof(ManagerReport.IsStuck))]
     [MapperIgnoreTarget(nameof(ManagerReport.AcceptsNoClients))]
+    [MapperIgnoreTarget(nameof(ManagerReport.RefusesSessions))]
     [MapperIgnoreTarget(nameof(ManagerReport.HasNeverAnswered))]
     [MapperIgnoreTarget(nameof(ManagerReport.Promotion))]
     private static partial ManagerReport ToReport(StoredManagerReport stored);

@@ -59,6 +59,19 @@ public sealed class RouterReplacementTests
     }
 
     [Fact]
+    public void Pgpool_RefusesNewSessions_IsReplacedAlthoughAnOldOneCommits()
+    {
+        var inUse = Unknown with { State = RouterState.UsesPrimary, HasSessions = true };
+        var refusing = Whole with { Claims = [Silent with { RefusesSessions = true }] };
+
+        Assert.Equal(17, Follow(refusing, InPods, inUse)[0]);
+        Assert.Equal(17, Follow(refusing, Unready, inUse)[0]);
+        // A pool that is only full does not refuse, and a few refusals do not add up.
+        Assert.Empty(Follow(Whole, InPods, inUse));
+        Assert.Empty(Follow(second => second % 20 < 10 ? Whole : refusing, InPods, inUse));
+    }
+
+    [Fact]
     public void Pgpool_Hangs_IsLeftAloneWithoutPermissionOrAClearPrimary()
     {
         Assert.Empty(Follow(Whole, InPods with { Mode = RepairMode.Propose }, Hanging));
@@ -81,14 +94,29 @@ public sealed class RouterReplacementTests
         Assert.NotNull(RepairGate.Recheck(effect, InPods, view));
     }
 
+    static List<int> Follow(SplitCluster cluster, RepairContext context, RouterInspection found, int seconds = 100) =>
+        Follow(_ => cluster, context, found, seconds);
+
     /// <summary>Takes a step in each second, and returns those in which the pod is deleted.</summary>
-    static List<int> Follow(SplitCluster cluster, RepairContext context, RouterInspection found, int seconds = 100)
+    static List<int> Follow(
+        Func<int, SplitCluster> at,
+        RepairContext context,
+        RouterInspection found,
+        int seconds = 100
+    )
     {
-        var inputs = new RepairInputs(cluster.View, cluster.Assessment, cluster.Incidents, context, _ => Actions);
+        var inputs = new RepairInputs(at(0).View, at(0).Assessment, at(0).Incidents, context, _ => Actions);
         var (state, deletions) = (RepairState.Initial, new List<int>());
         for (var second = 0; second < seconds; second++)
         {
-            (state, _, var effects) = RepairStateMachine.Step(state, inputs, Noon.AddSeconds(second));
+            (state, _, var effects) = RepairStateMachine.Step(
+                state,
+                inputs with
+                {
+                    View = at(second).View,
+                },
+                Noon.AddSeconds(second)
+            );
             if (effects.Any(one => one.Action is RepairAction.ReplaceRouter))
                 deletions.Add(second);
             inputs = inputs with

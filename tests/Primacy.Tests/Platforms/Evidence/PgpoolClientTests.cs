@@ -96,7 +96,7 @@ public sealed class PgpoolClientTests : IClassFixture<PgpoolFixture>
         var report = await client.GetReportAsync(Cancellation);
 
         Assert.StartsWith("cannot be queried: ", report.Error, StringComparison.Ordinal);
-        Assert.False(report.AcceptsNoClients, report.Error);
+        Assert.False(report.AcceptsNoClients || report.RefusesSessions, report.Error);
     }
 
     static async Task<ManagerReport> UntilAsync(PgpoolClient client, Func<ManagerReport, bool> condition)

@@ -44,6 +44,21 @@ public sealed class DiscoveredPgpoolTests
     }
 
     [Fact]
+    public async Task Report_BackendCannotBeConnected_ShowsThatPgpoolRefusesSessions()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
+        await using var lab = await StartLabAsync();
+        await using var pgpool = await PgpoolServer.StartAsync(lab, Cancellation);
+        await pgpool.RestartWithSlowHealthCheckAsync(Cancellation);
+        await using var client = CreateClient(lab, pgpool);
+        await UntilAsync(client, report => report is { Error: null, RefusesSessions: false });
+
+        await lab.KillAsync(1, Cancellation);
+
+        await UntilAsync(client, report => report is { RefusesSessions: true, IsStuck: false });
+    }
+
+    [Fact]
     public async Task SmartShutdown_OfAQueriedPgpool_Ends()
     {
         ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
