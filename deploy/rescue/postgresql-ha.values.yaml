@@ -43,9 +43,13 @@ postgresql:
       # the pod starts as without the guard. The names of WAL files are plain words.
       # shellcheck disable=SC2010
       started=$1
-      # The chart's liveness probe ends the container 65 seconds after its start at the earliest, and the clone needs time.
+      # Waiting is an outage. Also, the chart's own liveness probe may end the container 65 seconds after its start.
       limit_seconds=35
+      # A first pod that was not the primary must outlast that wait in the primary's pod, that server's start and DNS's cache.
+      first_limit_seconds=120
       answer_seconds=4
+      # A wait that ends just before the promotion would cause the split, so an election must fit with this reserve.
+      reserve_seconds=10
 
       export LC_ALL=C PGUSER="${REPMGR_USERNAME:-repmgr}" PGPORT="${REPMGR_PORT_NUMBER:-5432}"
       export PGDATABASE="${REPMGR_DATABASE:-repmgr}" PGAPPNAME=primacy-guard
@@ -54,6 +58,8 @@ postgresql:
       elapsed() { echo $(($(date +%s) - started)); }
 
       list_partners() { echo "$REPMGR_PARTNER_NODES" | tr ',;' '  '; }
+
+      to_conninfo() { echo "host=$1" | sed 's/:/ port=/'; }
 
       start_as_before() {
           echo "primacy: guard: $*" >&2
@@ -75,7 +81,7 @@ postgresql:
       #   other                                any other member
       # FORK and REPLAYED are positions in the WAL, in bytes.
       ask() {
-          timeout $answer_seconds psql -XAtw -d "host=$(echo "$1" | sed 's/:/ port=/')" \
+          timeout $answer_seconds psql -XAtw -d "$(to_conninfo "$1")" \
               -v host="$1" -v self="$REPMGR_NODE_NAME" -v system="$system" -v timeline="$timeline" 2>/dev/null <<'END'
       WITH member AS (
           SELECT pg_is_in_recovery() AS is_standby,
@@ -116,10 +122,23 @@ postgresql:
       END
       }
 
-      # Asks all members at the same time. DNS may remember for 30 seconds that a pod had no name before it was ready, so
-      # this also asks the addresses of the headless Service.
+      # Succeeds if the member $1 neither answers nor refuses the connection, so that it is not known to be down. A pod has no
+      # name in DNS until it is ready, unless the headless Service publishes it earlier, and DNS remembers a missing name or
+      # a former address for up to 30 seconds. Meanwhile that member reaches the others, and so it can win an election.
+      is_hidden() {
+          timeout 2 pg_isready -q -t 9 -d "$(to_conninfo "$1")"
+          [ $? -gt 1 ] || return
+          # No exit code tells a refusal from a missing name or route. This is the C library's text for the error number.
+          ! timeout 2 psql -Xw -d "$(to_conninfo "$1")" -c '' 2>&1 | grep -q 'Connection refused'
+      }
+
+      # Asks all members at the same time, and adds the line "hidden NAME" for each hidden one. The name of the headless
+      # Service is cached apart from those of its pods, so this also asks the addresses of the Service.
       ask_members() (
-          for name in $(list_partners); do ask "$name" & done
+          for name in $(list_partners); do
+              ask "$name" &
+              is_hidden "$name" && echo "hidden $name" &
+          done
           service=${REPMGR_NODE_NETWORK_NAME#*.}
           for address in $(timeout 2 getent ahostsv4 "$service" 2>/dev/null | cut -d ' ' -f 1 | sort -u); do
               ask "$address" &
@@ -129,6 +148,8 @@ postgresql:
 
       # Prints the field $2 of the answers of the kinds $1.
       list() { echo "$answers" | grep -E "^($1)( |\$)" | cut -d ' ' -f "$2"; }
+
+      has_answer() { echo "$answers" | grep -qv -e '^hidden ' -e '^$'; }
 
       # Prints the name of the new primary. After two failovers, that is the one on the latest timeline.
       find_successor() {
@@ -153,15 +174,20 @@ postgresql:
           case $? in 2 | 124) true ;; *) false ;; esac
       }
 
+      # Succeeds if an election of the age $1 ends in time.
+      fits_election() { [ "$usual_seconds" -le "$latest" ] || [ $((now + usual_seconds - $1)) -le "$latest" ]; }
+
+      # Succeeds if a hidden member may have been elected, or may still be. A first installation has had no primary to lose.
+      may_hide_successor() { [ -n "$(list hidden 2)" ] && ! $is_new && $is_automatic && fits_election "$now"; }
+
       # Sets $reason to why no new primary can be expected from the standbys that elect; empty if one can.
       judge_election() {
-          # This server has been down for at least as long as the guard has run, and no election works without DNS.
+          # This server has been down for at least as long as the guard has run. An election may only have begun when the
+          # members could find each other again.
           age=$(list elector 4 | sort -n | head -n 1)
           [ "$age" -ge "$now" ] || age=$now
-          [ -z "$dns_down_at" ] || age=$((now - dns_down_at))
-          # A wait that ends just before the promotion would cause the split, so the election must fit with a reserve.
-          latest=$((limit_seconds - 10))
-          if [ "$usual_seconds" -gt $latest ] && [ $((now + usual_seconds - age)) -gt $latest ]; then
+          [ -z "$blind_at" ] || age=$((now - blind_at))
+          if ! fits_election "$age"; then
               # The earlier this server starts, the more certain the standbys are to reconnect before their election.
               reason='the standbys wait longer for this server than the guard may wait for them'
           elif [ "$age" -gt "$longest_seconds" ]; then
@@ -169,6 +195,10 @@ postgresql:
           elif [ "$age" -gt "$usual_seconds" ] &&
               [ "$(list 'elector|voter' 3 | sort -u | wc -l)" -lt "$(list elector 5 | sort -n | head -n 1)" ]; then
               reason='too few standbys are running to elect a new primary'
+          elif [ -n "$blind_at" ] && [ "$blind_at" -lt $limit_seconds ]; then
+              # An election that has begun so late gets its full time, too.
+              end=$((blind_at + usual_seconds + reserve_seconds))
+              deadline=$((end > limit_seconds ? end : limit_seconds))
           fi
       }
 
@@ -180,12 +210,12 @@ postgresql:
       }
 
       # A pod that was not the primary may join a primary on any timeline, and one without data that of any cluster.
-      system='' timeline=0 kind=primary expects_answer=true
+      system='' timeline=0 kind=primary is_new=false
       # This file tells a failed clone from a first installation.
       had_data=$PGDATA.rescue/guard-had-data
       if [ ! -f "$PGDATA/global/pg_control" ]; then
           is_first_of_several || start_as_before 'starting at once, because this pod has no data yet'
-          [ -e "$had_data" ] || expects_answer=false
+          [ -e "$had_data" ] || is_new=true
       else
           touch "$had_data" 2>/dev/null
           [ ! -e "$PGDATA/standby.signal" ] || is_first_of_several ||
@@ -196,8 +226,16 @@ postgresql:
               start_as_before "starting at once, because the control file or the WAL in $PGDATA cannot be read"
           fi
           if [ ! -e "$PGDATA/standby.signal" ]; then
-              timeline=$((0x${segment%????????????????})) kind='new primary' expects_answer=false
+              timeline=$((0x${segment%????????????????})) kind='new primary'
           fi
+      fi
+      expects_answer=false
+      if [ $timeline = 0 ] && ! $is_new; then
+          expects_answer=true limit_seconds=$first_limit_seconds
+          # A liveness probe may restart the container during this wait, which then continues.
+          began=${TMPDIR:-/tmp}/primacy-hook/guard-began
+          if [ -s "$began" ]; then started=$(cat "$began"); else echo "$started" >"$began"; fi
+          trap 'rm -f "$began"' EXIT
       fi
 
       [ "$(read_setting failover "${REPMGR_FAILOVER:-automatic}")" = automatic ] && is_automatic=true || is_automatic=false
@@ -208,8 +246,9 @@ postgresql:
       usual_seconds=$((usual_seconds + (attempts - 1) * interval))
       # If packets get lost, that check, each attempt, the election and the promotion may each wait for a timeout.
       longest_seconds=$((usual_seconds + (attempts + 3) * ${REPMGR_CONNECT_TIMEOUT:-5}))
+      latest=$((limit_seconds - reserve_seconds))
 
-      dns_down_at='' last_reason=''
+      blind_at='' last_reason='' deadline=$limit_seconds
       while :; do
           answers=$(ask_members)
           now=$(elapsed) successor=$(find_successor) reason=''
@@ -220,11 +259,15 @@ postgresql:
               printf '%s ' "$successor.${REPMGR_NODE_NETWORK_NAME#*.}"
               list successor 3,4 | while read -r name host; do [ "$name" != "$successor" ] || printf %s, "$host"; done
               exit 0
-          elif [ -z "$answers" ]; then
-              # Without DNS, no client finds this server either, and the election begins when DNS returns.
-              if is_dns_down; then dns_down_at=$(elapsed); else $expects_answer || reason='no other pod answers'; fi
           elif [ -n "$(list promoting 1)" ]; then
               :
+          elif ! has_answer && $expects_answer; then
+              :
+          elif may_hide_successor; then
+              blind_at=$now
+          elif ! has_answer; then
+              # Without DNS, no client finds this server either, and the election begins when DNS returns.
+              if is_dns_down; then blind_at=$(elapsed); else reason='no other pod answers'; fi
           elif $is_automatic && [ -n "$(list elector 1)" ]; then
               judge_election
           else
@@ -233,7 +276,7 @@ postgresql:
           # One round is not enough, because a standby refuses connections while it restarts to follow a new primary.
           if [ -n "$reason" ] && [ -n "$last_reason" ]; then start_as_before "starting after $now s, because $reason"; fi
           last_reason=$reason
-          [ "$(elapsed)" -lt $limit_seconds ] ||
+          [ "$(elapsed)" -lt $deadline ] ||
               start_as_before "starting after $(elapsed) s, because the guard may not wait longer for a primary to join"
           sleep 0.5
       done
