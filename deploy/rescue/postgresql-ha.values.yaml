@@ -290,23 +290,21 @@ postgresql:
       #   keep-wal mark         Patroni's callbacks: shows the hook to Primacy
       #   keep-wal stop [DATA]  Patroni's before_stop, which precedes a reinit: copies
       #   keep-wal run COMMAND  Bitnami's chart: copies, runs the guard beside this file, and then the image's entry point
-      # No failure keeps the real program from running. eng/generate/hooks puts this file into the manifests, where Helm
-      # would replace two braces.
+      # Only one failure keeps the real program from running: it would destroy commits that could not be copied.
+      # eng/generate/hooks puts this file into the manifests, where Helm would replace two braces.
       # dash and BusyBox have the tests -ef and -nt, and the names of WAL files are plain words. Each job runs in a
       # subshell, which keeps its errors and its variables from the real program.
       # shellcheck disable=SC3013,SC2010,SC2030,SC2031
       data=$PGDATA
       # This directory ends with the pod.
       scratch=${TMPDIR:-/tmp}/primacy-hook
-      # The pod cannot know whether Primacy has fetched a copy. It deletes one that may have lost commits only before it
-      # makes a new one, after this time, and if all copies are larger than this share of the free space.
-      kept_days=7
-      kept_percent=25
+      # The pod cannot know whether Primacy has fetched a copy, so it deletes only those without a lost commit.
       # Old copies must not keep out a new one, which gets half of the free space up to this size.
       assured_kib=262144
       rewind_seconds=60
       # Neither a liveness probe nor the end of a pod waits much longer.
       restart_seconds=20
+      retry_seconds=5
       use_archive='If commits stay missing, get them from the WAL archive: primacy recover CLUSTER --from DIR'
 
       # BEGIN shared.sh. To change this part, edit deploy/rescue/shared.sh and run eng/generate/hooks.
@@ -463,13 +461,6 @@ postgresql:
       # A repeated attempt may complete the copy of the first one, because it leaves changed files out.
       is_sealed() { [ -e "$1/sealed" ] && { ! $is_repeated || [ "$data.rescue/rewind-began" -nt "$1/sealed" ]; }; }
 
-      delete_expired() {
-          [ $(($(used_kib "$data.rescue") * 100)) -gt $(($(free_kib "$data.rescue") * kept_percent)) ] || return 0
-          find "$data.rescue" -path "$data.rescue/rescue-*/*" -type f -mmin +$((kept_days * 24 * 60)) -print -delete |
-              sed 's/^/primacy: deleted an expired copy of WAL to free space: /'
-          find "$data.rescue" -path "$data.rescue/rescue-*" -type d -empty -delete
-      }
-
       # Fails if the copy has files from before a clone or a rewind. Two servers can write different WAL on one timeline.
       is_own_copy() { ! $is_repeated && older=$(find "$out" -type f ! -newer "$data/PG_VERSION") && [ -z "$older" ]; }
 
@@ -487,9 +478,9 @@ postgresql:
           done
       }
 
-      # Succeeds if no transaction has ended since the fork, and one of some servers has our bytes before it.
-      is_lossless() {
-          [ -n "$fork" ] && [ $((fork % segment_bytes)) -gt 0 ] && is_own_copy || return
+      # Succeeds if no transaction has ended since the fork. Sets $file to the segment of the fork.
+      has_no_later_commit() {
+          [ -n "$fork" ] || return
           file=$(printf %.8s%08X%08X "$newest" $((fork >> 32)) $(((fork & 0xFFFFFFFF) / segment_bytes)))
           # pg_waldump reports the end of the WAL as an error, with the position of the last record.
           ending=$(timeout 2 "$(find_real pg_waldump)" --rmgr=Transaction "$file" "$newest" 2>&1 | tail -n 2)
@@ -499,7 +490,12 @@ postgresql:
           [ "$(echo "$ending" | wc -l)" -gt 1 ] || last_commit=0/0
           [ -n "$last_record" ] && [ -n "$last_commit" ] || return
           locate "$newest"
-          [ "$(to_number "$last_record")" -ge $start ] && [ "$(to_number "$last_commit")" -lt "$fork" ] || return
+          [ "$(to_number "$last_record")" -ge $start ] && [ "$(to_number "$last_commit")" -lt "$fork" ]
+      }
+
+      # Succeeds if no transaction has ended since the fork, and one of some servers has our bytes before it.
+      is_lossless() {
+          has_no_later_commit && [ $((fork % segment_bytes)) -gt 0 ] && is_own_copy || return
           digest=$(head -c $((fork % segment_bytes)) "$file" | sha256sum | cut -c 1-64)
           ask_all "SET search_path = pg_catalog;
               SELECT encode(sha256(pg_read_binary_file('pg_wal/' || name, 0, $((fork % segment_bytes)))), 'hex')
@@ -514,7 +510,7 @@ postgresql:
               for note in "$data".rescue/rescue-*/lossless; do
                   [ "$(cat "$note" 2>/dev/null)" = "$system $position" ] || continue
                   # After a rollback, an older script may have added to the copy.
-                  newer=$(find "${note%/*}" -type f -newer "$note") && [ -z "$newer" ] && rm -rf "${note%/*}"
+                  newer=$(find "${note%/*}" -type f ! -name sealed -newer "$note") && [ -z "$newer" ] && rm -rf "${note%/*}"
               done
           done
       }
@@ -611,26 +607,32 @@ postgresql:
           echo "$reached" >"$directory/reached"
       }
 
-      # Makes the copy before a rewind, a stop or a start ($1). The other arguments are servers that may know the fork.
-      # The marker of version 0.5 looks for this name, in pods that get this script while they run.
-      keep_wal() {
+      # Reads the WAL before a rewind, a stop or a start ($1). The other arguments are servers that may know the fork.
+      # Sets $out to the directory for the copy.
+      inspect_wal() {
           occasion=$1
           shift
-          umask 077
           export LC_ALL=C
           if is_rewound; then is_repeated=true; else is_repeated=false; fi
           data=$(cd "$data" && pwd) && cd "$data/pg_wal" && list_segments || return
           system=$(read_control 'Database system identifier')
           history=$(cat "${newest%????????????????}.history" 2>/dev/null)
           find_fork "$@"
-          # A standby that follows its primary has nothing of its own.
-          if [ "$occasion" = stop ] && [ -z "$fork" ]; then return; fi
-          if is_switchover; then return; fi
-          mkdir -p "$data.rescue" && delete_expired
           # Each history has one directory, so that a restart loop does not fill the volume.
           directory=$data.rescue/rescue-$(echo "$system $history" | sha256sum | cut -c 1-16)
           if is_sealed "$directory"; then directory=$directory-again; fi
           out=$directory/pg_wal
+      }
+
+      # Makes the copy, and fails if a needed segment is missing. The arguments are those of inspect_wal.
+      # The marker of version 0.5 looks for this name, in pods that get this script while they run.
+      keep_wal() {
+          umask 077
+          inspect_wal "$@" || return
+          shift
+          # A standby that follows its primary has nothing of its own.
+          if [ "$occasion" = stop ] && [ -z "$fork" ]; then return; fi
+          if is_switchover; then return; fi
           mkdir -p "$out" && sync "$directory" "$data.rescue" || return
           rm -f "$directory/lossless"
           remember_answers
@@ -641,11 +643,10 @@ postgresql:
           # Before a promotion, the fork will be near the standbys' position.
           if copy_segments "${fork:-$reached}"; then
               say "saved the WAL in $out. Primacy's service reads it there, and alerts if commits were lost."
-              if [ "$occasion" = start ] && is_lossless "$@" 2>/dev/null; then
-                  echo "$system $fork" >"$directory/lossless"
-              fi
+              if is_lossless "$@" 2>/dev/null; then echo "$system $fork" >"$directory/lossless"; fi
           else
-              say "not all WAL could be saved in $out. Check the free space of this volume. $use_archive"
+              say "not all WAL could be saved in $out. Check the free space of this volume."
+              return 1
           fi
       }
 
@@ -660,10 +661,48 @@ postgresql:
           worker=$!
           while kill -0 $worker 2>/dev/null && [ "$(date +%s)" -lt $deadline ]; do sleep 0.1; done
           if kill -KILL $worker 2>/dev/null; then
-              say "saving the WAL took too long and was stopped, so the copy may be incomplete. $use_archive"
+              say "saving the WAL took too long and was stopped, so the copy may be incomplete."
           fi
           cat "$log" >&2
           rm -f "$data".rescue/rescue-*/pg_wal/.copy
+          wait $worker 2>/dev/null
+      }
+
+      # Succeeds if the server may have commits that neither its copy nor its successor has. The arguments are those of
+      # inspect_wal. $has_successor is true if the data will be replaced even if no server answers now.
+      has_unsaved_commits() (
+          exec 2>/dev/null
+          # An earlier attempt to rewind has changed the data already.
+          inspect_wal "$@" && ! $is_repeated || return
+          [ -n "$fork" ] || $has_successor || return
+          for segment in $segments; do
+              if ends_after "$segment" "${fork:-0}" && [ ! "$out/$segment" -nt "$segment" ]; then
+                  ! has_no_later_commit
+                  return
+              fi
+          done
+          return 1
+      )
+
+      # Repeats a failed copy until no commit is in danger. It waits instead of failing, because Patroni may delete the data
+      # after a failed rewind, and because nobody can run a command in a container that has ended.
+      wait_until_saved() {
+          # A permission from an earlier wait was not meant for these commits.
+          rm -f "$scratch/discard"
+          say "the data is not replaced, because this server may have commits that the new primary lacks," \
+              "and their WAL could not be saved. Enlarge the volume, or delete earlier copies in $data.rescue" \
+              "whose commits are back. The copy is repeated every $retry_seconds seconds." \
+              "To discard these commits instead, run in this container: touch $scratch/discard"
+          has_successor=true
+          while sleep $retry_seconds; do
+              if [ -e "$scratch/discard" ]; then
+                  say "continuing without a complete copy of the WAL, as $scratch/discard allows. $use_archive"
+                  return
+              elif keep_within $rewind_seconds "$@" 2>/dev/null || ! has_unsaved_commits "$@"; then
+                  say "continuing, because the commits are saved in $data.rescue now"
+                  return
+              fi
+          done
       }
 
       before_rewind() (
@@ -680,7 +719,10 @@ postgresql:
           done
           [ -n "$primary" ] || return
           data=${data%/}
-          keep_within $rewind_seconds rewind "$primary"
+          has_successor=true
+          if ! keep_within $rewind_seconds rewind "$primary" && has_unsaved_commits rewind "$primary"; then
+              wait_until_saved rewind "$primary"
+          fi
           seal_copies 2>/dev/null
       )
 
@@ -689,28 +731,60 @@ postgresql:
           # A primary must stop at once: it may have lost its lock.
           [ -e "$data/standby.signal" ] || return
           primary=$(timeout 4 "$(find_real postgres)" -D "$data" -C primary_conninfo)
-          [ -z "$primary" ] || keep_within $restart_seconds stop "$primary"
+          [ -z "$primary" ] || keep_within $restart_seconds stop "$primary" || say "$use_archive"
       )
 
+      # Runs a command with the arguments of inspect_wal for a start in Bitnami's chart, unless this server was a standby.
       before_start() (
-          [ -f "$data/global/pg_control" ] && [ ! -e "$data/standby.signal" ] || return
+          [ -f "$data/global/pg_control" ] && [ ! -e "$data/standby.signal" ] || return 0
           export PGUSER="${REPMGR_USERNAME:-repmgr}" PGPORT="${REPMGR_PORT_NUMBER:-5432}"
           export PGPASSWORD="${REPMGR_PASSWORD:-$(cat "${REPMGR_PASSWORD_FILE:-/dev/null}")}"
-          set --
+          set -- "$@" start
           for node in $(echo "$REPMGR_PARTNER_NODES" | tr ',;' '  '); do
               set -- "$@" "host=$(echo "$node" | sed 's/:/ port=/')"
           done
-          keep_within $restart_seconds start "$@"
+          "$@"
       )
 
-      # Makes Bitnami's script join the primary $1, which the hosts $2 name.
-      join_primary() {
-          # The fork is known now, and shows whether the copy has lost commits. The copy itself is done and reported.
-          restart_seconds=10
-          before_start 2>/dev/null
+      # Runs the guard, whose time began at $1. If it finds a primary to join, this succeeds, and $found is its output.
+      run_guard() { found=$(sh "${0%/*}/guard" "$1") && [ -n "$found" ]; }
+
+      # Copies the WAL and runs the guard. If that finds a primary, this makes Bitnami's script join it.
+      prepare_start() {
+          started=$(date +%s) has_successor=false is_saved=true
+          before_start keep_within $restart_seconds || is_saved=false
+          if run_guard "$started"; then
+              # The fork is known now, and shows whether the copy has lost commits. The copy itself is done and reported.
+              has_successor=true is_saved=true
+              before_start keep_within 10 2>/dev/null || is_saved=false
+          fi
+          if ! $is_saved && before_start has_unsaved_commits; then
+              before_start wait_until_saved
+              # Another member may have been promoted meanwhile.
+              if run_guard "$(date +%s)"; then has_successor=true; else has_successor=false; fi
+          fi
+          $has_successor || return 0
           # The script would start a second primary if one partner still named the old one, or if none answered.
-          export REPMGR_PARTNER_NODES="$2" REPMGR_PRIMARY_HOST="$1"
+          export REPMGR_PRIMARY_HOST="${found% *}" REPMGR_PARTNER_NODES="${found#* }"
           rm -f "${POSTGRESQL_VOLUME_DIR:-/bitnami/postgresql}/lock/master.lock"
+      }
+
+      # Replaces this process with the image's entry point and its arguments. The values name Bitnami's scripts, which other
+      # builds of the image, such as that of Chainguard, have in another directory of /opt.
+      run_entry_point() {
+          for word; do
+              if [ "${word#/opt/bitnami/}" != "$word" ] && [ ! -e "$word" ]; then
+                  for path in /opt/*/"${word#/opt/bitnami/}"; do [ ! -e "$path" ] || word=$path; done
+              fi
+              shift
+              set -- "$@" "$word"
+          done
+          if ! command -v "$1" >/dev/null; then
+              say "this image has no $1. Set postgresql.args to the entry point and the command of your image," \
+                  "and delete this pod. Until it is ready, Kubernetes updates no other pod."
+              exit 127
+          fi
+          exec "$@"
       }
 
       # Makes $scratch a configuration directory, whose files Patroni merges. Spilo has removed the variables that could set
@@ -749,12 +823,14 @@ postgresql:
           'keep-wal run')
               # Process 1 ignores signals without a handler, so a pod that is deleted meanwhile would still start its server.
               trap 'exit 1' INT TERM
-              started=$(date +%s)
               mark "$scratch/proof" installed
-              before_start
-              if found=$(sh "${0%/*}/guard" "$started") && [ -n "$found" ]; then join_primary "${found% *}" "${found#* }"; fi
+              # The liveness probe in the file 'probe' spares the container while this file exists.
+              mkdir -p "$scratch" && touch "$scratch/waiting"
+              prepare_start
+              # /tmp outlives a killed container. repmgrd is process 1 in each one, so its old file always looks valid.
+              rm -f "$scratch/waiting" "${TMPDIR:-/tmp}/repmgrd.pid"
               shift
-              exec "$@"
+              run_entry_point "$@"
               ;;
       esac
       real=$(find_real "${0##*/}") || exit 127

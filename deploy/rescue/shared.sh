@@ -2,7 +2,7 @@
 # The functions that the hooks pg_rewind and keep-wal share. A hook must be one file, so eng/generate/hooks copies
 # everything after this comment into both. The limits on syntax at the top of keep-wal apply here, too.
 # The hook sets $data (the data directory), $out (the directory of the copy) and $segment_bytes.
-# It also decides what a failure means: a host may refuse the rewind, while a pod always continues.
+# It also decides what a failure means: a host refuses the rewind, while a pod waits and tries again.
 
 say() { echo "primacy: $*" >&2; }
 

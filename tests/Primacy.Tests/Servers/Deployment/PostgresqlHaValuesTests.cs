@@ -39,18 +39,16 @@ public sealed class PostgresqlHaValuesTests
         Assert.Equal(kept, KeptFiles());
 
         foreach (var file in kept)
-            File.SetLastWriteTimeUtc(file, File.GetLastWriteTimeUtc(file).AddDays(-8));
-        await StartContainerAsync(data, hasRoom: false);
-        Assert.Equal(kept, KeptFiles());
+            File.SetLastWriteTimeUtc(file, File.GetLastWriteTimeUtc(file).AddDays(-400));
 
         // The pod has been a primary again.
         Directory.Move($"{data}/away", $"{data}/global");
         await File.WriteAllTextAsync($"{data}/pg_wal/00000002.history", "another history", Cancellation);
+        await StartContainerAsync(data, hasRoom: false);
+        Assert.Empty(kept.Except(KeptFiles()));
         await StartContainerAsync(data);
         Assert.Empty(kept.Except(KeptFiles()));
-        await StartContainerAsync(data, hasRoom: false);
-        Assert.Equal([$"{data}.rescue/hooks/rewind"], kept.Where(File.Exists));
-        Assert.Single(Directory.GetDirectories($"{data}.rescue", "rescue-*"));
+        Assert.Equal(2, Directory.GetDirectories($"{data}.rescue", "rescue-*").Length);
 
         string[] KeptFiles() =>
             [
@@ -79,15 +77,23 @@ public sealed class PostgresqlHaValuesTests
         {
             // Helm would replace these.
             Assert.DoesNotContain("{{", $"{text}", StringComparison.Ordinal);
-            var script = hasRoom
-                ? $"{text}"
-                : $"{text}".Replace("kept_percent=25", "kept_percent=0", StringComparison.Ordinal);
-            await File.WriteAllTextAsync(mounted[$"{name}"], script, Cancellation);
+            await File.WriteAllTextAsync(mounted[$"{name}"], $"{text}", Cancellation);
         }
+        if (!hasRoom)
+        {
+            await File.WriteAllTextAsync(mounted["df"], "#!/bin/sh\necho volume 0 0 1\n", Cancellation);
+            File.SetUnixFileMode(mounted["df"], UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        }
+        string[] variables =
+        [
+            $"PGDATA={data}",
+            $"TMPDIR={Path.GetDirectoryName(data)}",
+            $"PATH={mounted.Path}:{Environment.GetEnvironmentVariable("PATH")}",
+        ];
         string[] command = ["bash", mounted["keep-wal"], "run"];
 
         var result = await ExternalProgram
-            .Command("env", [$"PGDATA={data}", $"TMPDIR={Path.GetDirectoryName(data)}", .. command, "echo", "started"])
+            .Command("env", [.. variables, .. command, "echo", "started"])
             .ExecuteBufferedAsync(Cancellation);
 
         Assert.Equal("started\n", result.StandardOutput);

@@ -13,9 +13,19 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
     const string Continued = "the manager continues";
 
     /// <summary>A volume that takes four segments, and reports twice as much as free.</summary>
-    const string TightVolume = """
+    const string SmallVolume = """
         stub df 'echo volume 0 0 $((9000 - $(du -sk $PGDATA.rescue | cut -f 1)))'
         stub cp '[ $(find $PGDATA.rescue $TMPDIR -size +900k | wc -l) -lt 4 ] && exec /bin/cp "$@"'
+        """;
+
+    /// <summary>While a pod waits, a person allows it to continue without a complete copy.</summary>
+    const string Discard = "stub sleep '[ $1 != 5 ] && exec /bin/sleep $1; touch $TMPDIR/primacy-hook/discard'";
+
+    const string TightVolume = $"{SmallVolume}\n{Discard}";
+
+    const string HangingCopy = """
+        stub cp 'exec tail --pid $SHELL_ID --follow /dev/null'
+        sed -i 's/^restart_seconds=.*/restart_seconds=2/; s/$rewind_seconds rewind/2 rewind/' pod/*
         """;
 
     const string Rewind = """pg_rewind -N -D $PGDATA --source-server "$PRIMARY" """;
@@ -133,14 +143,41 @@ public sealed class HookContractTests(HookContractTests.Crash crash) : IClassFix
 
     [Theory]
     [MemberData(nameof(InPods))]
-    public async Task Pod_WhoseCopyHangs_Continues(string hook)
+    public async Task Pod_WhoseCopyHangs_ContinuesIfAPersonAllowsIt(string hook)
     {
-        const string Hang = """
-            stub cp 'exec tail --pid $SHELL_ID --follow /dev/null'
-            sed -i 's/^\(re[a-z]*_seconds\)=.*/\1=2/' pod/*
+        var output = await RunAsync(hook, $"{HangingCopy}\n{Discard}");
+
+        Assert.Matches($"(?s)took too long.*primacy recover.*{Continued}", output);
+    }
+
+    /// <summary>The stub of sleep stands for the person who mends the volume while the hook waits.</summary>
+    [Theory]
+    [InlineData("rewind in a pod", SmallVolume)]
+    [InlineData("start of a pod", SmallVolume)]
+    [InlineData("start of a pod", HangingCopy)]
+    [InlineData("start of a pod", "touch data.rescue")]
+    public async Task Pod_WhoseCopyFails_KeepsItsDataUntilEveryCommitIsSaved(string hook, string fault)
+    {
+        const string Mend = """
+            mkdir tmp/primacy-hook && echo 'from an earlier wait' >tmp/primacy-hook/discard
+            stub sleep '[ $1 != 5 ] && exec /bin/sleep $1
+                cd $PGDATA/.. && rm -f stubs/df stubs/cp && { [ -d data.rescue ] || rm data.rescue; }
+                echo the volume is mended'
             """;
 
-        Assert.Matches($"(?s)took too long.*primacy recover.*{Continued}", await RunAsync(hook, Hang));
+        var output = await RunAsync(hook, $"{fault}\n{Mend}");
+
+        Assert.Matches($"(?s)the data is not replaced.*touch \\S+/discard.*the volume is mended.*{Continued}", output);
+        Assert.Equal(Enumerable.Range(1, Orders), ListKept());
+    }
+
+    [Fact]
+    public async Task Pod_WhoseCopyFails_StartsIfNoSuccessorWouldReplaceItsData()
+    {
+        var output = await RunAsync("start of a pod", $"{SmallVolume}\nREPMGR_PARTNER_NODES=$PWD/down:1");
+
+        Assert.Matches($"(?s)not all WAL could be saved.*{Continued}", output);
+        Assert.DoesNotContain("not replaced", output, StringComparison.Ordinal);
     }
 
     [Fact]
