@@ -5,9 +5,11 @@
 #
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
 #
-# The first time, these values RESTART THE DATABASE PODS. A later version of this file restarts none, unless you have
-# set initdbScriptsCM.
+# The first time, these values RESTART THE DATABASE PODS. Installing Primacy's service later does not restart them again.
 postgresql:
+  # Otherwise a restarted pod has no name in DNS until it is ready, and DNS remembers that for up to 30 seconds. Neither
+  # repmgr nor pgpool finds it then. Helm changes the Service before the StatefulSet, so this precedes the restarts.
+  headlessWithNotReadyAddresses: true
   # Any change of this command restarts the database pods of every user. The scripts are in a ConfigMap instead.
   command:
     - bash
@@ -16,7 +18,7 @@ postgresql:
       scripts=/docker-entrypoint-initdb.d
       {{- if .Values.postgresql.initdbScriptsCM }}
       scripts=/tmp/primacy-scripts && mkdir -p $scripts
-      {{- range list "guard" "keep-wal" }}
+      {{- range list "guard" "keep-wal" "probe" }}
       echo {{ index $.Values.postgresql.initdbScripts . | b64enc }} | base64 -d >$scripts/{{ . }}
       {{- end }}
       {{- end }}
@@ -27,6 +29,34 @@ postgresql:
   args:
     - /opt/bitnami/scripts/postgresql-repmgr/entrypoint.sh
     - /opt/bitnami/scripts/postgresql-repmgr/run.sh
+  # The script 'probe' below explains these two. They are templates, so that they keep the timing of your release.
+  # Ignore Helm's warning that they overwrite a table. If you have custom probes of your own, leave these out.
+  customLivenessProbe: |
+    {{- if .Values.postgresql.livenessProbe.enabled }}
+    {{- omit .Values.postgresql.livenessProbe "enabled" | toYaml }}
+    exec:
+      command:
+        - bash
+        - -c
+        - |
+          for script in /tmp/primacy-scripts/probe /docker-entrypoint-initdb.d/probe; do
+              [ ! -s $script ] || exec sh $script liveness
+          done
+          exec pg_isready -U postgres -h 127.0.0.1 -p "$POSTGRESQL_PORT_NUMBER"
+    {{- end }}
+  customReadinessProbe: |
+    {{- if .Values.postgresql.readinessProbe.enabled }}
+    {{- omit .Values.postgresql.readinessProbe "enabled" | toYaml }}
+    exec:
+      command:
+        - bash
+        - -c
+        - |
+          for script in /tmp/primacy-scripts/probe /docker-entrypoint-initdb.d/probe; do
+              [ ! -s $script ] || exec sh $script readiness
+          done
+          exec pg_isready -U postgres -h 127.0.0.1 -p "$POSTGRESQL_PORT_NUMBER"
+    {{- end }}
   # Helm merges this map with yours, which it would not do with a list of volumes. The image runs only the files that
   # end in .sh or .sql. If you have set initdbScriptsCM, the chart ignores the map, so the command gets the scripts.
   initdbScripts:
@@ -835,3 +865,45 @@ postgresql:
       esac
       real=$(find_real "${0##*/}") || exit 127
       exec "$real" "$@"
+    probe: |
+      #!/bin/sh
+      # The probes of the database pods in Bitnami's chart. Usage: probe liveness | readiness
+      #
+      # From version 16.3.0 on, the chart's probes end a split: after about a minute, they restart the primary that has the
+      # clients. That is better than a split that nobody notices, but it can erase the data that Primacy's service would keep.
+      # So the chart's probes apply only while no service watches this pod. Otherwise the server only has to answer.
+      # The pod makes this choice, because a change of its probes would restart it. See docs/design/kubernetes.md.
+      # This directory ends with the pod.
+      scratch=${TMPDIR:-/tmp}/primacy-hook
+      # DNS remembers the former address of a pod for up to 30 seconds, and then pgpool's probe has to attach the server.
+      settle_seconds=40
+      export PGHOST=127.0.0.1 PGPORT="${POSTGRESQL_PORT_NUMBER:-5432}"
+
+      # Primacy's commands have the same name as its service, but end sooner.
+      has_session() {
+          PGPASSWORD="${REPMGR_PASSWORD:-$(cat "${REPMGR_PASSWORD_FILE:-/dev/null}")}" PGCONNECT_TIMEOUT=2 \
+              psql -XAtw -U "${REPMGR_USERNAME:-repmgr}" -d "${REPMGR_DATABASE:-repmgr}" 2>/dev/null -c "
+                  SELECT 1 FROM pg_catalog.pg_stat_activity
+                   WHERE application_name = 'primacy' AND backend_start < pg_catalog.now() - interval '3 s'" | grep -q 1
+      }
+
+      was_seen_within_minutes() { [ -n "$(find "$scratch/has-service" -mmin "-$1" 2>/dev/null)" ]; }
+
+      # The service counts for an hour after its last session, so that its restart during a split changes nothing.
+      has_service() {
+          if ! was_seen_within_minutes 5 && has_session; then touch "$scratch/has-service"; fi
+          was_seen_within_minutes 60
+      }
+
+      # keep-wal writes this file at the first start in a pod.
+      is_new_pod() { [ -e "$scratch/proof" ] && [ $(($(date +%s) - $(stat -c %Y "$scratch/proof"))) -lt $settle_seconds ]; }
+
+      # A rolling update stops the next pod as soon as this one is ready. This one could then be elected, and not be found.
+      if [ "$1" = readiness ] && is_new_pod; then
+          echo "a new pod is ready after $settle_seconds seconds, when DNS and pgpool know it"
+          exit 1
+      fi
+      # keep-wal waits for an election, or for room to save commits. A restart would only repeat that.
+      if [ "$1" = liveness ] && [ -e "$scratch/waiting" ]; then exit 0; fi
+      if [ -x "/$1-probe.sh" ] && ! has_service; then exec "/$1-probe.sh"; fi
+      exec pg_isready -U postgres

@@ -369,7 +369,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             yield return new(
                 "probes",
                 "In a split, the database pods' probes may restart the primary to keep, which can erase its data. "
-                    + "Upgrade their Helm release with Primacy's deploy/rescue/postgresql-ha.probes.yaml."
+                    + PlatformAdvice.InstallHook(ClusterPlatform.Pods, View.Cluster)
             );
     }
 

@@ -49,7 +49,7 @@ internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions option
             using var connection = KubernetesConnection.Open(options);
             var lines = await new PodHooksCommand(call, options, connection).WriteAsync(name, removes);
             await call.Output.WriteLineAsync(string.Join('\n', lines));
-            call.Report("nothing is changed yet. Read the output, and apply it. That restarts the database pods");
+            call.Report("nothing is changed yet. Read the output, and apply it. That can restart the database pods");
             return ExitCodes.Success;
         }
         catch (Exception fault)

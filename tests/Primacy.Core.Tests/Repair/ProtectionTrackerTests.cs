@@ -146,7 +146,7 @@ public sealed class ProtectionTrackerTests
         _context = Protect with { Options = Protect.Options.WithSplitTolerance(TimeSpan.FromSeconds(50)) };
 
         Assert.Equal("Partly Absent", Check(1));
-        Assert.Contains("postgresql-ha.probes.yaml", _tracker.State!.Advice, StringComparison.Ordinal);
+        Assert.Contains("primacy hooks install", _tracker.State!.Advice, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -32,8 +32,8 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         const string ShellCheck = "/usr/bin/shellcheck";
         Assert.Equal(Script, $"{ReadManifest("cloudnative-pg.yaml")["data"]!["wrapper"]}");
         var scripts = ReadManifest("postgresql-ha.values.yaml")["postgresql"]!["initdbScripts"]!;
-        Assert.Equal(Script, $"{scripts["keep-wal"]}");
-        Assert.Equal(await File.ReadAllTextAsync($"{Scripts}/guard", Cancellation), $"{scripts["guard"]}");
+        foreach (var name in (string[])["keep-wal", "guard", "probe"])
+            Assert.Equal(await File.ReadAllTextAsync($"{Scripts}/{name}", Cancellation), $"{scripts[name]}");
         var spec = new ResourceSpec([]);
         new CloudNativePgPatch().AddHook(spec);
         var shipped = PatroniFile.Read("patch", $"{ReadManifest("cloudnative-pg.yaml")["data"]!["patch"]}").Value!;
@@ -41,7 +41,7 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         Assert.SkipUnless(File.Exists(ShellCheck), "ShellCheck is not installed");
 
         await new Command("sh")
-            .WithArguments(["-c", $"{ShellCheck} keep-wal guard pg_rewind check-pgpool >&2"])
+            .WithArguments(["-c", $"{ShellCheck} keep-wal guard probe pg_rewind check-pgpool >&2"])
             .WithWorkingDirectory(Scripts)
             .ExecuteBufferedAsync(Cancellation);
     }
@@ -114,14 +114,20 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         static string WithEmptyScripts(JsonNode values)
         {
             var copy = values.DeepClone();
-            copy["initdbScripts"] = new JsonObject { ["guard"] = "", ["keep-wal"] = "" };
+            copy["initdbScripts"] = new JsonObject
+            {
+                ["guard"] = "",
+                ["keep-wal"] = "",
+                ["probe"] = "",
+            };
             return $"{copy}";
         }
 
         async Task<JsonNode> ChangeAsync(string verb, JsonNode values)
         {
             var container = values.DeepClone().AsObject();
-            container.Remove("initdbScripts");
+            foreach (var key in container.Select(one => one.Key).Except(["command", "args"]).ToArray())
+                container.Remove(key);
             (container["name"], container["image"]) = ("postgresql", "postgresql");
             var patch = Parse("spec: { template: { spec: { containers: [] } } }");
             patch["spec"]!["template"]!["spec"]!["containers"]!.AsArray().Add(container);
@@ -131,9 +137,9 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
     }
 
     [Theory]
-    [InlineData("/readiness-probe.sh", "7")]
-    [InlineData("/own", null)]
-    public async Task Bitnami_ReplacesAndRestoresOnlyTheProbesOfTheChart(string readiness, string? period)
+    [InlineData("/readiness-probe.sh", true)]
+    [InlineData("/own", false)]
+    public async Task Bitnami_ReplacesAndRestoresOnlyTheProbesOfTheChart(string readiness, bool isReplaced)
     {
         var cluster = OperatorClusters.Bitnami;
         await CreateAsync(cluster);
@@ -150,24 +156,29 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         var printed = await PrintAsync("install", cluster);
 
         var values = Parse(printed)["postgresql"]!;
-        var shipped = ReadManifest("postgresql-ha.probes.yaml")["postgresql"]!;
-        Assert.Equal($"{shipped["customLivenessProbe"]!["exec"]}", $"{values["customLivenessProbe"]!["exec"]}");
-        Assert.Equal("1800", $"{values["customLivenessProbe"]!["initialDelaySeconds"]}");
-        Assert.Equal(period, values["customReadinessProbe"] is { } probe ? $"{probe["periodSeconds"]}" : null);
+        var shipped = ReadManifest("postgresql-ha.values.yaml")["postgresql"]!;
+        Assert.Equal($"{shipped["customLivenessProbe"]}", $"{values["customLivenessProbe"]}");
+        Assert.Equal(isReplaced ? $"{shipped["customReadinessProbe"]}" : "", $"{values["customReadinessProbe"]}");
 
         var installed = JsonNode.Parse(patch)!.AsObject();
         var container = installed["spec"]!["template"]!["spec"]!["containers"]![0]!;
         (container["command"], container["args"]) = (values["command"]!.DeepClone(), values["args"]!.DeepClone());
-        container["livenessProbe"]!["exec"] = values["customLivenessProbe"]!["exec"]!.DeepClone();
+        container["livenessProbe"]!["exec"] = ReadAction(values["customLivenessProbe"]!);
         if (values["customReadinessProbe"] is { } replaced)
-            container["readinessProbe"]!["exec"] = replaced["exec"]!.DeepClone();
+            container["readinessProbe"]!["exec"] = ReadAction(replaced);
         await _plane.PatchAsync(path, installed);
 
         Assert.Equal(printed, await PrintAsync("install", cluster));
         var removal = await PrintAsync("remove", cluster);
         // With --reuse-values, Helm keeps the former probe in place of null or an empty map.
         Assert.Contains("customLivenessProbe: \"\"", removal, StringComparison.Ordinal);
-        Assert.Equal(period is not null, removal.Contains("customReadinessProbe", StringComparison.Ordinal));
+        Assert.Equal(isReplaced, removal.Contains("customReadinessProbe", StringComparison.Ordinal));
+
+        static JsonNode ReadAction(JsonNode template)
+        {
+            var lines = $"{template}".Split('\n').Where(line => !line.StartsWith("{{", StringComparison.Ordinal));
+            return Parse(string.Join('\n', lines))["exec"]!.DeepClone();
+        }
     }
 
     [Fact]
@@ -282,7 +293,7 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
     {
         var run = await CliRun.Of(["hooks", verb, $"{_ns}.{cluster.Cluster}", "--kubeconfig", _files["kubeconfig"]]);
         Assert.True(run.Exit == 0, run.Error);
-        Assert.Contains("restarts the database pods", run.Error, StringComparison.Ordinal);
+        Assert.Contains("can restart the database pods", run.Error, StringComparison.Ordinal);
         return run.Out;
     }
 
