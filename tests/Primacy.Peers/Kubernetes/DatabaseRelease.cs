@@ -82,6 +82,24 @@ internal sealed class DatabaseRelease(KubernetesNode node, Func<IEnumerable<stri
         await TryInPodAsync(pod, "kill", "-INT", "1");
     }
 
+    /// <summary>Ends a pod's container as the kernel does when memory runs out. Its process 1 cannot do that.</summary>
+    public async Task KillFromOutsideAsync(string pod)
+    {
+        var container = await KubectlAsync(
+            "get",
+            "pod",
+            pod,
+            "--output=jsonpath={.status.containerStatuses[0].containerID}"
+        );
+        await node.RunAsync("ctr", "tasks", "kill", "--signal", "SIGKILL", container.Split('/')[^1]);
+    }
+
+    /// <summary>Checks whether another pod finds a pod's name in DNS.</summary>
+    public async Task<bool> HasNameAsync(string pod) =>
+        (
+            await TryInPodAsync("application", "getent", "hosts", $"{pod}.orders-postgresql-ha-postgresql-headless")
+        ).IsSuccess;
+
     /// <summary>Returns the lines of a pod's present and previous container.</summary>
     public IEnumerable<string> ReadLog(string pod) => node.ReadLogs($"shop_{pod}_*");
 

@@ -4,3 +4,8 @@ postgresql:
   args: []
   initdbScripts: {}
   initdbScriptsCM: ""
+  headlessWithNotReadyAddresses: false
+  livenessProbe: { enabled: true, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 6 }
+  readinessProbe: { enabled: true, initialDelaySeconds: 5, timeoutSeconds: 5, failureThreshold: 6 }
+  customLivenessProbe: ""
+  customReadinessProbe: ""

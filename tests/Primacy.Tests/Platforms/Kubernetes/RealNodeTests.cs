@@ -64,7 +64,9 @@ public sealed class RealNodeTests
         await database.ApplyAsync("--values", Values);
         await database.WaitUntilWholeAsync();
 
-        var former = await RestartDuringElectionAsync(database);
+        var former = await database.FindPrimaryAsync();
+        await database.KubectlAsync("exec", former, "--", "touch", "/volume/hold-readiness");
+        await RestartDuringElectionAsync(database, former);
 
         var roles = await database.ReadRolesAsync();
         Assert.Equal("streaming", roles[Array.IndexOf(DatabaseRelease.Pods, former)]);
@@ -72,7 +74,10 @@ public sealed class RealNodeTests
         // On a slow machine, the liveness probe may end a container, so the line need not be in the newest one's log.
         Assert.Contains(database.ReadLog(former), line => Has(line, "guard: joining the new primary"));
 
+        await FailOverToUnreadyPodAsync(database, former);
+
         await release.InstallServiceAsync();
+        // The chart's probe still fails in one pod, so this also shows that it no longer applies beside the service.
         await release.WaitUntilWholeAsync();
         Assert.Contains(await database.CountRowsAsync(), row => row.Count == 0);
         await database.UntilAsync(
@@ -84,8 +89,15 @@ public sealed class RealNodeTests
         Assert.DoesNotContain(await database.CountRowsAsync(), row => row.Count != 1);
         Assert.DoesNotContain("guard is missing", await release.PrimacyAsync("status"), StringComparison.Ordinal);
 
-        var template = await ReadTemplateAsync();
-        await database.ApplyAsync("--values", Values, "--set", "postgresql.initdbScripts.guard=exit 1");
+        // Neither the values that the service prints nor a new version of a script restart the pods.
+        var (template, printed) = (await ReadTemplateAsync(), Path.Combine(node.Directory, "hook.values.yaml"));
+        const string Print = "kubectl --namespace primacy exec primacy-0 -- primacy hooks install shop.orders";
+        await File.WriteAllTextAsync(
+            printed,
+            await node.RunAsync(Print.Split(' ')),
+            TestContext.Current.CancellationToken
+        );
+        await database.ApplyAsync("--values", printed, "--set", "postgresql.initdbScripts.guard=exit 1");
 
         Assert.Equal(template, await ReadTemplateAsync());
 
@@ -106,12 +118,11 @@ public sealed class RealNodeTests
 
     /// <summary>
     /// Restarts a primary whose standbys lag. Its container asks them before the promotion, and its server starts
-    /// after it. Returns its pod once that server has a role.
+    /// after it. Returns once that server has a role.
     /// </summary>
-    static async Task<string> RestartDuringElectionAsync(DatabaseRelease database)
+    static async Task RestartDuringElectionAsync(DatabaseRelease database, string former)
     {
         const string PromotionHold = "hold-promotion";
-        var former = await database.FindPrimaryAsync();
         database.Mark(PromotionHold);
         await database.LagAsync(former);
         await database.KillAndHoldAsync(former);
@@ -128,7 +139,30 @@ public sealed class RealNodeTests
             async () => (await database.ReadRolesAsync()).All(role => role is "primary" or "streaming"),
             "all servers run"
         );
-        return former;
+    }
+
+    /// <summary>Kills the primary with SIGKILL while a standby, which has just rejoined, is not ready yet.</summary>
+    static async Task FailOverToUnreadyPodAsync(DatabaseRelease database, string unready)
+    {
+        await database.ApplyAsync("--values", Values, "--set", "postgresql.headlessWithNotReadyAddresses=false");
+        await database.UntilAsync(async () => !await database.HasNameAsync(unready), "the chart hides an unready pod");
+        await database.ApplyAsync("--values", Values);
+        await database.UntilAsync(() => database.HasNameAsync(unready), "the values give an unready pod its name");
+        await database.UntilAsync(() => RunsRepmgrdAsync(unready), "the unready pod can be elected");
+        var killed = await database.FindPrimaryAsync();
+
+        await database.KillFromOutsideAsync(killed);
+
+        await database.UntilAsync(
+            async () =>
+                database.ReadLog(killed).Count(line => Has(line, "starting monitoring")) > 1
+                && (await database.ReadRolesAsync()).All(role => role is "primary" or "streaming"),
+            "all servers run again"
+        );
+        Assert.NotEqual(killed, await database.FindPrimaryAsync());
+
+        async Task<bool> RunsRepmgrdAsync(string pod) =>
+            Has((await database.TryInPodAsync(pod, "cat", "/proc/1/comm")).StandardOutput, "repmgrd");
     }
 
     /// <summary>Recovers by the manual's commands, which move the report and the decisions through kubectl.</summary>

@@ -22,7 +22,11 @@ items:
         app.kubernetes.io/name: postgresql-ha
         app.kubernetes.io/instance: orders
         app.kubernetes.io/component: postgresql
-    spec: { clusterIP: None, selector: *database, ports: [{ name: postgresql, port: 5432 }] }
+    spec:
+      clusterIP: None
+      publishNotReadyAddresses: {{ .Values.postgresql.headlessWithNotReadyAddresses }}
+      selector: *database
+      ports: [{ name: postgresql, port: 5432 }]
   - apiVersion: v1
     kind: Service
     metadata:
@@ -75,14 +79,21 @@ items:
                 - { name: REPMGR_RECONNECT_ATTEMPTS, value: "2" }
                 - { name: REPMGR_RECONNECT_INTERVAL, value: "3" }
               ports: [{ name: postgresql, containerPort: 5432 }]
-              livenessProbe:
-                { exec: { command: [/liveness-probe.sh] }, initialDelaySeconds: 30, timeoutSeconds: 5, failureThreshold: 6 }
-              readinessProbe:
-                { exec: { command: [/readiness-probe.sh] }, initialDelaySeconds: 5, timeoutSeconds: 5, failureThreshold: 6 }
+              {{- range $kind := list "liveness" "readiness" }}
+              {{ $kind }}Probe:
+                {{- with get $.Values.postgresql (printf "custom%sProbe" (title $kind)) }}
+                {{- tpl . $ | nindent 16 }}
+                {{- else }}
+                {{- omit (get $.Values.postgresql (printf "%sProbe" $kind)) "enabled" | toYaml | nindent 16 }}
+                exec: { command: [/{{ $kind }}-probe.sh] }
+                {{- end }}
+              {{- end }}
               volumeMounts:
                 - { name: data, mountPath: /volume }
+                - { name: tmp, mountPath: /tmp }
                 - { name: custom-init-scripts, mountPath: /docker-entrypoint-initdb.d/ }
           volumes:
+            - { name: tmp, emptyDir: {} }
             - name: custom-init-scripts
               configMap:
                 name: {{ .Values.postgresql.initdbScriptsCM | default "orders-postgresql-ha-postgresql-initdb-scripts" }}
