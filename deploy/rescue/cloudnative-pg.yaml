@@ -444,8 +444,9 @@ data:
         # A permission from an earlier wait was not meant for these commits.
         rm -f "$scratch/discard"
         say "the data is not replaced, because this server may have commits that the new primary lacks," \
-            "and their WAL could not be saved. Enlarge the volume, or delete earlier copies in $data.rescue" \
-            "whose commits are back. The copy is repeated every $retry_seconds seconds." \
+            "and their WAL could not be saved. Correct the error above. If the volume is full, enlarge it, or delete" \
+            "earlier copies in $data.rescue whose commits are back." \
+            "The copy is repeated every $retry_seconds seconds." \
             "To discard these commits instead, run in this container: touch $scratch/discard"
         has_successor=true
         while sleep $retry_seconds; do

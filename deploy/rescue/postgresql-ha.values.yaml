@@ -266,6 +266,7 @@ postgresql:
           began=${TMPDIR:-/tmp}/primacy-hook/guard-began
           if [ -s "$began" ]; then started=$(cat "$began"); else echo "$started" >"$began"; fi
           trap 'rm -f "$began"' EXIT
+          echo "primacy: this pod was not the primary, and waits up to $limit_seconds s for another pod to name one" >&2
       fi
 
       [ "$(read_setting failover "${REPMGR_FAILOVER:-automatic}")" = automatic ] && is_automatic=true || is_automatic=false
@@ -720,8 +721,9 @@ postgresql:
           # A permission from an earlier wait was not meant for these commits.
           rm -f "$scratch/discard"
           say "the data is not replaced, because this server may have commits that the new primary lacks," \
-              "and their WAL could not be saved. Enlarge the volume, or delete earlier copies in $data.rescue" \
-              "whose commits are back. The copy is repeated every $retry_seconds seconds." \
+              "and their WAL could not be saved. Correct the error above. If the volume is full, enlarge it, or delete" \
+              "earlier copies in $data.rescue whose commits are back." \
+              "The copy is repeated every $retry_seconds seconds." \
               "To discard these commits instead, run in this container: touch $scratch/discard"
           has_successor=true
           while sleep $retry_seconds; do
