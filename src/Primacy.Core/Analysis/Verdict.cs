@@ -9,7 +9,7 @@ internal sealed record Verdict
 
     public required VerdictCode Code { get; init; }
 
-    /// <summary>True for a loss that is merely possible, which is a warning.</summary>
+    /// <summary>True for a loss or an outage that is merely possible, which is a warning.</summary>
     public bool IsUnconfirmed { get; init; }
 
     public Severity Severity => IsUnconfirmed ? Severity.Warning : Code.Severity;
@@ -19,6 +19,9 @@ internal sealed record Verdict
 
     /// <summary>The cause; null if the code has no sub-kinds or the cause is unknown.</summary>
     public SubKind? SubKind { get; init; }
+
+    /// <summary>The known reasons, from the client inwards.</summary>
+    public EquatableArray<Cause> Causes { get; init; }
 
     /// <summary>The verdict in one sentence, written for the on-call engineer.</summary>
     public required string Summary { get; init; }
@@ -44,6 +47,11 @@ internal sealed record Verdict
     /// <summary>True in the notification of a split of which a server no longer answers as a primary.</summary>
     public bool IsInterruptedSplit =>
         Code is VerdictCode.MultiplePrimaries && Split is null && Primaries.Count < Subjects.Count;
+
+    /// <summary>True if there is evidence that writes fail.</summary>
+    public bool IsOutage => Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !IsUnconfirmed;
+
+    public bool Has(CauseCode cause) => Causes.Any(one => one.Code == cause);
 
     /// <summary>Checks whether clients commit on a primary in spite of its fence.</summary>
     public bool IsLeaking(InstanceId primary) =>

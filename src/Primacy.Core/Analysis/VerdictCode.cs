@@ -79,9 +79,10 @@ internal static class VerdictCodes
             VerdictCode.ForeignPrimary => (20, ForeignPrimary.Descriptor),
             VerdictCode.UnexpectedPrimary => (30, UnexpectedPrimary.Descriptor),
             VerdictCode.SwitchoverInProgress => (40, SwitchoverInProgress.Descriptor),
-            VerdictCode.IsolatedPrimarySuspected => (50, IsolatedPrimarySuspected.Descriptor),
             VerdictCode.NoPrimary => (60, NoPrimary.Descriptor),
             VerdictCode.WritesBlocked => (70, WritesBlocked.Descriptor),
+            // What blocks clients now comes before what may be happening elsewhere.
+            VerdictCode.IsolatedPrimarySuspected => (72, IsolatedPrimarySuspected.Descriptor),
             VerdictCode.OutdatedPrimary => (75, OutdatedPrimary.Descriptor),
             VerdictCode.StandbyOnLosingBranch => (80, StandbyOnLosingBranch.Descriptor),
             VerdictCode.PrimaryUnreachable => (90, PrimaryUnreachable.Descriptor),

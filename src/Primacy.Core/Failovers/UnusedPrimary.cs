@@ -6,8 +6,9 @@ using Primacy.Topology;
 namespace Primacy.Failovers;
 
 /// <summary>
-/// Finds a new primary that the clients have not reached. It needs no state of its own, because the WAL has the commits
-/// before and after the promotion.
+/// Warns of a new primary without a commit, in a cluster whose addresses Primacy cannot ask. An idle application looks
+/// the same, so this is never an outage. It needs no state of its own, because the WAL has the commits before and after
+/// the promotion.
 /// </summary>
 internal static class UnusedPrimary
 {
@@ -27,11 +28,12 @@ internal static class UnusedPrimary
     public static bool IsReported(EquatableArray<Incident> incidents) =>
         incidents.Count > 0 && incidents.Any(one => WritesBlocked.IsUnused(one.Verdict));
 
-    /// <summary>Reports the outage, unless a detector has found a reason for it.</summary>
+    /// <summary>Adds the warning, unless there is better evidence.</summary>
     public static Assessment Apply(Assessment assessment, EquatableArray<Incident> incidents, ClusterView view)
     {
         if (
             view.Primaries is not [{ LastKnown.RoleChanged: true } primary]
+            || AddressFaults.AreWatched(view)
             || assessment.Of(VerdictCode.WritesBlocked) is Detection.Present
             || assessment.Of(VerdictCode.NoPrimary) is Detection.Present
             || (view.Evidence.CommitPause is null or { FirstAfter: not null } && incidents.Count == 0)
@@ -42,14 +44,11 @@ internal static class UnusedPrimary
         var isReported = IsReported(incidents);
         var isAwaited =
             isReported || (WasInterrupted(view, promotion) && view.At - promotion.SeenAt < CommitPause.SearchTime);
-        if (isAwaited && IsOverdue(promotion))
+        // The end of an outage is notified first, because the warning would otherwise take over its incident.
+        var hasOutage = incidents.Any(one => one is { Code: VerdictCode.WritesBlocked, Verdict.IsOutage: true });
+        if (isAwaited && !hasOutage && IsOverdue(promotion))
             return assessment.WithFault(WritesBlocked.DescribeUnused(view, primary));
-        return
-            isReported
-            || (
-                isAwaited
-                && incidents.Any(one => one is { Code: VerdictCode.WritesBlocked, Phase: IncidentPhase.Firing })
-            )
+        return isReported
             ? assessment.With(
                 VerdictCode.WritesBlocked,
                 new Detection.Undetermined("no commit of a client was read yet")
@@ -57,7 +56,7 @@ internal static class UnusedPrimary
             : assessment;
     }
 
-    /// <summary>Makes the resolution of an outage agree with the first commit on the new primary.</summary>
+    /// <summary>Adds to the resolution of an outage that nothing shows yet whether clients can write again.</summary>
     public static IncidentEvent AddToResolution(IncidentEvent change, ClusterView view)
     {
         if (
@@ -67,16 +66,9 @@ internal static class UnusedPrimary
         )
             return change;
         var incident = change.Incident;
-        // Without a primary to name, the message says that Primacy cannot confirm the end.
-        if (WritesBlocked.IsUnused(incident.Verdict) && view.Evidence.CommitPause is { IsUnreadable: true })
-            return change with { Incident = incident with { Kept = null } };
-        if (WritesBlocked.IsUnused(incident.Verdict) && promotion.FirstCommit is { } first && first < incident.LastSeen)
-            return change with
-            {
-                Incident = incident with { LastSeen = first < incident.Since ? incident.Since : first },
-            };
         if (
-            incident.Code is not VerdictCode.NoPrimary
+            !incident.Verdict.IsOutage
+            || AddressFaults.AreWatched(view)
             || promotion.FirstCommit is not null
             || !WasInterrupted(view, promotion)
         )

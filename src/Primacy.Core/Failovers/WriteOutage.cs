@@ -1,5 +1,4 @@
 using Primacy.Analysis;
-using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 
 namespace Primacy.Failovers;
@@ -30,26 +29,13 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
         var measured = parts.Where(one => one.Bound is not OutageBound.AtLeast).SelectMany(one => one.Periods).ToList();
         foreach (var outage in group.Outages)
         {
-            var period = PeriodOf(outage, observed, now);
+            var period = new Period(outage.Since, outage.ResolvedAt is null ? now : outage.LastSeen);
             if (!measured.Exists(one => Includes(one, period, outage)))
                 parts.Add(AtLeast(period, observed));
         }
         return parts is []
             ? null
             : new(Period.Unite(parts.SelectMany(one => one.Periods)), parts.Max(one => one.Bound));
-    }
-
-    /// <summary>The alert about an unused primary ends some seconds after the first commit there.</summary>
-    static Period PeriodOf(Incident outage, EventObservations observed, DateTimeOffset now)
-    {
-        var until = outage.ResolvedAt is null ? now : outage.LastSeen;
-        return
-            WritesBlocked.IsUnused(outage.Verdict)
-            && observed.Promotions.Where(one => one.SeenAt <= outage.Since).MaxBy(one => one.SeenAt)?.FirstCommit
-                is { } first
-            && first < until
-            ? new(first < outage.Since ? first : outage.Since, first)
-            : new(outage.Since, until);
     }
 
     /// <summary>A primary that Primacy cannot reach may serve clients. A commit that waits is in the WAL.</summary>

@@ -19,7 +19,7 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
 
     public IEnumerable<Incident> Splits => Members.Where(one => one.Code is VerdictCode.MultiplePrimaries);
 
-    public IEnumerable<Incident> Outages => Members.Where(IsOutage);
+    public IEnumerable<Incident> Outages => Members.Where(one => one.Verdict.IsOutage);
 
     public IEnumerable<Incident> Failovers => Members.Where(one => one.Code is VerdictCode.Failover);
 
@@ -61,11 +61,13 @@ internal sealed record IncidentGroup(IReadOnlyList<Incident> Members, IReadOnlyL
         || one.Loss is not null
         || (one.Code is VerdictCode.PrimaryUnreachable or VerdictCode.IsolatedPrimarySuspected && !IsWithdrawn(one));
 
-    static bool IsOutage(Incident one) => one.Code is VerdictCode.NoPrimary or VerdictCode.WritesBlocked;
-
     static bool IsDisruption(Incident one) =>
-        IsOutage(one)
-        || one.Code is VerdictCode.Failover or VerdictCode.MultiplePrimaries or VerdictCode.OutdatedPrimary;
+        one.Code
+            is VerdictCode.NoPrimary
+                or VerdictCode.WritesBlocked
+                or VerdictCode.Failover
+                or VerdictCode.MultiplePrimaries
+                or VerdictCode.OutdatedPrimary;
 
     static bool Overlap(Incident one, Incident other) =>
         IsDisruption(one)

@@ -16,6 +16,9 @@ internal sealed record IncidentPolicy
     /// <summary>Another site is not read a second time, so its next polls confirm its primary.</summary>
     static TimeSpan SiteConfirmationTime => TimeSpan.FromSeconds(2);
 
+    /// <summary>An address is tried every two seconds, and a proxy restarts within a few.</summary>
+    static TimeSpan AddressTime => TimeSpan.FromSeconds(8);
+
     static readonly TimeSpan PlannedOutageMax = TimeSpan.FromMinutes(1);
 
     /// <summary>
@@ -82,9 +85,10 @@ internal sealed record IncidentPolicy
             return StandbyReconnectTime;
         if (UnexpectedPrimary.IsBetweenSites(incident.Verdict))
             return SiteConfirmationTime;
-        return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
-            ? PlannedOutageMax
-            : incident.Code.Descriptor.FiresAfter;
+        var isAddress = incident is { Code: VerdictCode.WritesBlocked } && incident.Verdict.Has(CauseCode.AddressFails);
+        if (incident.Since < RestartsUntil && (isAddress || IsEffectOfRestart(incident.Code)))
+            return PlannedOutageMax;
+        return isAddress ? AddressTime : incident.Code.Descriptor.FiresAfter;
     }
 
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>

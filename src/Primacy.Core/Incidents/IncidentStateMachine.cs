@@ -84,7 +84,7 @@ internal static class IncidentStateMachine
         verdict.Code switch
         {
             VerdictCode.NoPrimary => NoPrimary.HasCause(verdict),
-            VerdictCode.WritesBlocked => !WritesBlocked.IsUnused(verdict),
+            VerdictCode.WritesBlocked => WritesBlocked.HasCause(verdict),
             _ => false,
         };
 
@@ -124,6 +124,7 @@ internal static class IncidentStateMachine
 
     static bool IsDifferent(Verdict before, Verdict after) =>
         before.Subjects != after.Subjects
+        || after.Severity > before.Severity
         || before.Primaries != after.Primaries
         || (IsLeaking(after) && !IsLeaking(before))
         // An operator's choice is notified as the progress of its repair.

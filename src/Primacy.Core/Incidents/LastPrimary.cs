@@ -40,8 +40,16 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
             return assessment;
         var cause = $"{Instance} was failing to archive its WAL before it stopped answering: check its free space.";
         // The reason why no standby is promoted comes first, because removing it ends the outage.
-        var summary = OutageCause.Find(view) is null ? $"{cause} {outage.Summary}" : $"{outage.Summary} {cause}";
-        return assessment.WithFault(outage with { Summary = summary });
+        var summary = outage.Has(CauseCode.PromotionWithheld)
+            ? $"{outage.Summary} {cause}"
+            : $"{cause} {outage.Summary}";
+        return assessment.WithFault(
+            outage with
+            {
+                Summary = summary,
+                Causes = [.. outage.Causes, new(CauseCode.ArchivingFailed, [Instance])],
+            }
+        );
     }
 
     /// <summary>
@@ -61,11 +69,9 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
             return assessment.With(VerdictCode.NoPrimary, Detection.None);
         if (!PrimaryUnreachable.IsSilentToAll(view))
             return assessment;
-        var detail =
-            $"{NoPrimary.NoAnswer} {Instance}, which was writing steadily, and no standby has received anything "
-            + $"from it since. {NoPrimary.MayStillRun}";
+        const string Proof = "which was writing steadily, and no standby has received anything from it since";
         return assessment
             .With(VerdictCode.PrimaryUnreachable, Detection.None)
-            .WithFault(NoPrimary.DescribeOutage(view, detail));
+            .WithFault(NoPrimary.DescribeSilence(view, Proof));
     }
 }

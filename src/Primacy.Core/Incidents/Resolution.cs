@@ -8,13 +8,7 @@ internal static class Resolution
 {
     /// <summary>Checks for an outage at whose end there was not exactly one primary that accepts writes.</summary>
     public static bool IsInconclusive(Incident incident) =>
-        incident
-            is {
-                Phase: IncidentPhase.Resolved,
-                Code: VerdictCode.NoPrimary or VerdictCode.WritesBlocked,
-                Kept: null,
-                IsClusterRemoved: false,
-            };
+        incident is { Phase: IncidentPhase.Resolved, Verdict.IsOutage: true, Kept: null, IsClusterRemoved: false };
 
     /// <summary>Returns the end of an incident without <see cref="Incident.Kept"/>, as a sentence.</summary>
     public static string DescribeWithoutPrimary(Incident resolved) =>
@@ -28,7 +22,7 @@ internal static class Resolution
         resolved.Code switch
         {
             VerdictCode.NoPrimary => $"{primary} is the primary",
-            VerdictCode.WritesBlocked => $"{primary} accepts writes",
+            VerdictCode.WritesBlocked when resolved.Verdict.IsOutage => $"{primary} accepts writes",
             VerdictCode.PrimaryUnreachable => $"{primary} is the primary, and Primacy reaches it",
             var code => $"{primary} is the primary, and the alert {code.Slug} has ended",
         };
@@ -37,14 +31,13 @@ internal static class Resolution
     public static string Describe(Incident resolved, string primary)
     {
         var title = TitleOf(resolved, primary);
-        if (resolved.Code is not (VerdictCode.NoPrimary or VerdictCode.WritesBlocked))
+        if (!resolved.Verdict.IsOutage)
             return resolved.Verdict.Subjects is [_, ..] subjects
                 ? $"{title}. The alert was about {HumanReadable.List(subjects)}."
                 : $"{title}.";
         // A primary that was only cut off may have served the clients on its side, and its silence shows late.
         var effect =
-            resolved.Verdict.Summary.Contains(NoPrimary.NoAnswer, StringComparison.Ordinal)
-                ? "No reachable member accepted writes for at least"
+            resolved.Verdict.Has(CauseCode.MembersUnreachable) ? "No reachable member accepted writes for at least"
             : WritesBlocked.SparesOpenSessions(resolved.Verdict) ? "New connections failed for at least"
             : "Writes failed for at least";
         var loss = resolved switch

@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Detectors;
 using Primacy.Topology;
 
 namespace Primacy.Incidents;
@@ -18,6 +19,12 @@ internal sealed class Story(
 {
     /// <summary>The time that an HA manager gets to replace a silent primary, and the members to follow.</summary>
     public static TimeSpan SettleTime { get; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>The time that a router gets to find a new primary, before the delay of the alert begins.</summary>
+    static TimeSpan RouterTime => TimeSpan.FromSeconds(10);
+
+    /// <summary>That time ends early in an outage of this age, so that none lasts for 30 s without a page.</summary>
+    static TimeSpan UnpagedMax => TimeSpan.FromSeconds(17);
 
     bool IsSettling => settlingSince is not null;
 
@@ -72,8 +79,19 @@ internal sealed class Story(
     /// </summary>
     public Detection Continue(Incident? incident, Detection detection)
     {
-        if (incident is not { Phase: IncidentPhase.Firing, Verdict: var verdict } || detection is not Detection.Absent)
+        if (incident is not { Verdict: var verdict } || detection is not Detection.Absent)
             return detection;
+        // The failures add up if a load balancer sends only some logins to the wrong server.
+        if (incident.Phase is not IncidentPhase.Firing)
+            return
+                verdict is { Code: VerdictCode.WritesBlocked }
+                && verdict.Has(CauseCode.AddressFails)
+                && view.Primaries.Count > 0
+                && AddressFaults.HaveFailedLately(view)
+                ? new Detection.Undetermined("the application's address has only just worked again")
+                : detection;
+        if (verdict.IsOutage && (AddressFaults.FindBroken(view) is not [] || AddressFaults.AreUnknown(view)))
+            return new Detection.Undetermined("the application's address does not work yet");
         var subjects = view.Members.Where(member => verdict.Subjects.Contains(member.Id)).ToArray();
         if (verdict.Code is VerdictCode.PrimaryUnreachable && subjects.Any(member => member.State is null))
             return verdict with
@@ -112,10 +130,24 @@ internal sealed class Story(
 
     static bool IsRecent(DateTimeOffset time, ClusterView view) => (view.At - time).Duration() < SettleTime;
 
-    /// <summary>A warning about silent members adds nothing to the critical alert that writes fail.</summary>
+    /// <summary>A warning about silent members or about a router adds nothing to the alert that writes fail.</summary>
     static bool RepeatsOutage(Verdict finding, List<Incident> open) =>
-        finding.Code is VerdictCode.Blind or VerdictCode.PrimaryUnreachable
-        && open.Exists(one => one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing });
+        finding.Code switch
+        {
+            VerdictCode.Blind or VerdictCode.PrimaryUnreachable => open.Exists(one =>
+                one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing }
+            ),
+            VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable => open.Exists(one =>
+                one.Verdict.Has(CauseCode.AddressFails)
+            ),
+            _ => false,
+        };
+
+    /// <summary>Checks whether a failing address may only be following a primary that has just appeared.</summary>
+    bool AwaitsRouter() =>
+        view.Primaries is [var primary]
+        && view.At - AddressStatus.AppearedAt(primary) < RouterTime
+        && !AddressFaults.FindBroken(view).Any(one => view.At - one.Report.FailingSince >= UnpagedMax);
 
     /// <summary>A standby on the losing branch cannot replicate, and its own alert names the remedy.</summary>
     bool RepeatsDivergence(Verdict finding, List<Incident> open) =>
@@ -128,6 +160,7 @@ internal sealed class Story(
         finding.Code switch
         {
             VerdictCode.PrimaryUnreachable => AwaitsFailover,
+            VerdictCode.WritesBlocked => finding.Has(CauseCode.AddressFails) && AwaitsRouter(),
             VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable or VerdictCode.ReplicationBroken => IsSettling
                 || LacksPrimary,
             // A standby that streams looks healthy, so no manager will rewind it.

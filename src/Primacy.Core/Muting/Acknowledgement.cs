@@ -1,5 +1,4 @@
 using Primacy.Analysis;
-using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 
 namespace Primacy.Muting;
@@ -62,8 +61,6 @@ internal static class VerdictEscalation
         || now.Severity > known.Severity
         || now.Primaries.Except(known.Primaries).Any()
         || now.Subjects.Except(known.Subjects).Any()
-        // A person may have stopped the application, but has not filled the disk.
-        || (WritesBlocked.IsUnused(known) && !WritesBlocked.IsUnused(now))
         || HasMoreToLose(known, now)
         || HasOtherRecommendation(known.Recommendation, now.Recommendation);
 

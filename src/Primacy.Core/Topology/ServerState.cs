@@ -73,8 +73,11 @@ internal sealed record ServerState
     /// <summary>Connections and waiting commits; null if the role may not see them.</summary>
     public ConnectionUsage? Usage { get; init; }
 
-    /// <summary>True if new connections to a primary keep timing out, although the probe's session works.</summary>
-    public bool AreLoginsTimingOut { get; init; }
+    /// <summary>True if new connections to a primary keep failing, although the probe's session works.</summary>
+    public bool AreLoginsFailing { get; init; }
+
+    /// <summary>The error of those logins; null if they time out, or do not fail.</summary>
+    public string? LoginError { get; init; }
 
     /// <summary>Primacy's own sessions on this server, which show whether two names lead to one server.</summary>
     public ProbeSessions? Sessions { get; init; }

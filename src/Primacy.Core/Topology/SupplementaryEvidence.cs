@@ -1,6 +1,8 @@
 namespace Primacy.Topology;
 
-/// <summary>Evidence beyond probes: timeline histories, WAL comparisons and reports of HA managers.</summary>
+/// <summary>
+/// Evidence beyond probes: timeline histories, WAL comparisons, and reports of HA managers and addresses.
+/// </summary>
 internal sealed record SupplementaryEvidence
 {
     public static SupplementaryEvidence None { get; } = new();
@@ -13,6 +15,9 @@ internal sealed record SupplementaryEvidence
 
     /// <summary>The newest report of each HA manager.</summary>
     public EquatableArray<ManagerReport> ManagerReports { get; init; }
+
+    /// <summary>The newest report of each address at which the application writes.</summary>
+    public EquatableArray<AddressReport> Addresses { get; init; }
 
     /// <summary>The commits around the last promotion; null if they were not read.</summary>
     public CommitPause? CommitPause { get; init; }

@@ -168,7 +168,11 @@ internal static class FilePermissions
     )
     {
         var files = clusters
-            .SelectMany(c => c.Instances.Select(i => i.Connection).Concat(c.Managers.Connections))
+            .SelectMany(c =>
+                c.Instances.Select(i => i.Connection)
+                    .Concat(c.Managers.Connections)
+                    .Concat(c.WriteAddresses.Select(a => a.Connection))
+            )
             .Concat(discovered is null ? [] : [discovered.Connection])
             .Select(connection => connection.PasswordFile ?? connection.PassFile)
             .Concat(clusters.Select(cluster => cluster.RepairLogin?.PasswordFile))

@@ -89,20 +89,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
     /// Only a failed login counts: SHOW POOL_NODES also waits for detached backends, which clients do not.
     /// </summary>
     protected override bool AffectsAllClients(Exception error) =>
-        Connection.LoggedInAt is null && !IsAboutOwnLogin(error);
-
-    /// <summary>pgpool reports most rejected credentials as internal errors, always in English.</summary>
-    bool IsAboutOwnLogin(Exception error) =>
-        (
-            error is ServerErrorException rejection
-            && rejection.MessageText.Contains("authenticat", StringComparison.Ordinal)
-        )
-        || Connection.Classify(error).Failure
-            is ProbeFailure.Authentication
-                or ProbeFailure.Tls
-                or ProbeFailure.Configuration
-                or ProbeFailure.Permission
-                or ProbeFailure.DatabaseMissing;
+        Connection.LoggedInAt is null && !LoginErrors.IsAboutOwnLogin(error);
 
     protected override string? Explain(Exception error) =>
         error switch

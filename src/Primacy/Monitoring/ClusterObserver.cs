@@ -9,8 +9,8 @@ using Primacy.Topology;
 namespace Primacy.Monitoring;
 
 /// <summary>
-/// Observes one cluster: it probes the members at every check, and collects manager reports and WAL evidence in the
-/// background. Not thread-safe.
+/// Observes one cluster: it probes the members at every check, and collects the reports of managers and addresses,
+/// and WAL evidence, in the background. Not thread-safe.
 /// </summary>
 internal sealed class ClusterObserver(
     ClusterOptions cluster,
@@ -23,6 +23,7 @@ internal sealed class ClusterObserver(
 {
     readonly ClusterProbes _probes = new(cluster, admission, time, handover, defects);
     readonly ManagerPoller _managers = new(cluster, time, defects);
+    readonly AddressPoller _addresses = new(cluster, time, defects);
     readonly EvidenceCollector _evidenceCollector = new(
         new WalEvidenceReader(cluster.Instances.ToDictionary(i => i.Instance.Id, i => i.Connection), time)
         {
@@ -51,7 +52,12 @@ internal sealed class ClusterObserver(
     public Task NextEvidence =>
         _evidenceCollector.NextComparison is { } comparison ? Task.WhenAny(comparison, _nextQuorum) : _nextQuorum;
 
-    public void Start() => _managers.Start();
+    /// <inheritdoc cref="AddressPoller.Start"/>
+    public void Start(EquatableArray<AddressReport> earlier = default)
+    {
+        _managers.Start();
+        _addresses.Start(earlier);
+    }
 
     /// <summary>
     /// Checks the cluster once: probes all members, analyses the result and, if the analysis asks for it, probes some
@@ -76,6 +82,7 @@ internal sealed class ClusterObserver(
             // The first result is kept: a member that does not answer the second time may still be a primary.
             step = Analyze(ClusterStateMachine.Confirm, step.State);
         }
+        _addresses.Follow(step.View);
         if (step.View.Primaries.Count > 1 && ManagerVotes.PendingQuorum(step.View, step.View.Primaries) is not null)
             _managers.PollQuorumsNow(ManagerVotes.Since(step.View.Primaries));
         if (cluster.Managers.ReportFeed is { } feed && ManagerVotes.NeedsQuorumSince(step.View) is { } since)
@@ -101,7 +108,9 @@ internal sealed class ClusterObserver(
     /// </summary>
     public async Task<ClusterStep> ReevaluateAsync(ClusterState state, TimeSpan timeout, CancellationToken cancellation)
     {
+        var asking = _addresses.PollOnceAsync(cancellation);
         var reports = await _managers.PollOnceAsync(cancellation);
+        await asking;
         await _evidenceCollector.WaitUntilIdleAsync(timeout, cancellation);
         _evidence = CollectEvidence(reports);
         var step = Analyze(ClusterStateMachine.Confirm, state);
@@ -124,6 +133,7 @@ internal sealed class ClusterObserver(
     {
         await _evidenceCollector.DisposeAsync();
         await _managers.DisposeAsync();
+        await _addresses.DisposeAsync();
         await _probes.DisposeAsync();
     }
 
@@ -142,16 +152,21 @@ internal sealed class ClusterObserver(
             _policy
         );
 
-    SupplementaryEvidence CollectEvidence(EquatableArray<ManagerReport> reports) =>
-        _evidenceCollector.TakeResults() || reports != _evidence.ManagerReports
+    SupplementaryEvidence CollectEvidence(EquatableArray<ManagerReport> reports)
+    {
+        var addresses = _addresses.Latest;
+        return
+            _evidenceCollector.TakeResults() || reports != _evidence.ManagerReports || addresses != _evidence.Addresses
             ? new()
             {
                 TimelineHistories = _evidenceCollector.Histories,
                 WalComparisons = _evidenceCollector.Comparisons,
                 ManagerReports = reports,
+                Addresses = addresses,
                 CommitPause = _evidenceCollector.CommitPause,
             }
             : _evidence;
+    }
 
     delegate ClusterStep AnalysisStep(
         string cluster,

@@ -55,7 +55,7 @@ internal sealed partial class ClusterWatcher(
         await handover.CloseAsync();
         using var timer = new PeriodicTimer(cluster.Interval, time);
         var (state, interval) = (journal.Load(), cluster.Interval);
-        observer.Start();
+        observer.Start(cluster.Addresses.Any() ? journal.LoadAddresses() : []);
         for (var cycle = 1L; ; cycle++)
         {
             var started = time.GetTimestamp();

@@ -14,6 +14,9 @@ internal interface IJournal
     /// </summary>
     ClusterState Load(string cluster);
 
+    /// <summary>Returns the newest stored view of a cluster; null if there is none.</summary>
+    ClusterView? LoadView(string cluster);
+
     /// <summary>
     /// Writes, in one transaction, the last known state of the members, the open incidents, the events that led to them
     /// with a delivery to each receiver concerned, and the observation itself if it is given.

@@ -41,6 +41,7 @@ internal sealed partial class JournalWriter(
     LastKnownCluster _written = LastKnownCluster.Empty;
     BranchTracker _writtenBranches = BranchTracker.None;
     ClusterView? _view;
+    EquatableArray<AddressReport>? _addresses;
 
     /// <summary>The members of all sites at the last observation; null if there are no other sites.</summary>
     ClusterView? _sites;
@@ -100,6 +101,20 @@ internal sealed partial class JournalWriter(
         }
     }
 
+    /// <summary>Returns the newest reports of the application's addresses, also from before a restart.</summary>
+    public EquatableArray<AddressReport> LoadAddresses()
+    {
+        try
+        {
+            return _addresses ?? journal.LoadView(cluster)?.Evidence.Addresses ?? [];
+        }
+        catch (JournalException fault)
+        {
+            LogUnreadable(cluster, fault.Message);
+            return [];
+        }
+    }
+
     BranchTracker LoadBranches(ClusterState state)
     {
         var stored = state.LastKnown.Instances is [] ? null : Losses?.Store.LoadBranches(cluster);
@@ -119,7 +134,7 @@ internal sealed partial class JournalWriter(
     {
         var before = _newest?.LastKnown ?? LastKnownCluster.Empty;
         var sitesBefore = _sites;
-        (_newest, _sites) = (step.State, step.Sites?.View);
+        (_newest, _sites, _addresses) = (step.State, step.Sites?.View, step.View.Evidence.Addresses);
         var isDue =
             step.Events.Count > 0
             || _waiting.Count > 0

@@ -4,31 +4,37 @@ using Primacy.Topology;
 namespace Primacy.Monitoring;
 
 /// <summary>
-/// Finds a primary that admits no new sessions while open ones work, as when its postmaster hangs. It starts one
-/// connection at a time, no more often when they fail, and none while clients log in.
+/// Finds a primary that admits no new sessions while open ones work, as when its postmaster hangs or cannot start
+/// a process. It starts one connection at a time, no more often when they fail, and none while clients log in.
 /// </summary>
 internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, TimeProvider time)
 {
     /// <summary>One attempt may have been lost, or have met a short stall.</summary>
-    const int TimeoutsMin = 2;
+    const int FailuresMin = 2;
 
     /// <summary>With two attempts and the delay of the alert, an outage is reported within a minute.</summary>
     static readonly TimeSpan Interval = TimeSpan.FromSeconds(12);
 
-    Task<bool>? _attempt;
+    Task<ProbeOutcome.Failed?>? _attempt;
 
     /// <summary>The start of the last attempt, or a later login of a client.</summary>
     long _checkedAt = time.GetTimestamp();
 
-    int _timeouts;
+    int _failures;
 
-    public bool AreTimingOut => _timeouts >= TimeoutsMin;
+    ProbeOutcome.Failed? _lastFailure;
+
+    public bool AreFailing => _failures >= FailuresMin;
+
+    /// <inheritdoc cref="ServerState.LoginError"/>
+    public string? Error =>
+        AreFailing && _lastFailure is { Failure: not ProbeFailure.TimedOut } ? _lastFailure.Detail : null;
 
     /// <summary>Notes the age of the newest session. One that is newer than the last attempt replaces it.</summary>
     public void NoteLogin(TimeSpan age)
     {
         if (age < time.GetElapsedTime(_checkedAt))
-            (_checkedAt, _timeouts) = (time.GetTimestamp() - (long)(age.TotalSeconds * time.TimestampFrequency), 0);
+            (_checkedAt, _failures) = (time.GetTimestamp() - (long)(age.TotalSeconds * time.TimestampFrequency), 0);
     }
 
     /// <summary>Called with each probe. It does not wait for the new connection.</summary>
@@ -37,11 +43,14 @@ internal sealed class LoginWatch(ConnectionSettings settings, bool isEncrypted, 
         if (_attempt is { IsCompleted: false })
             return;
         if (_attempt is { } ended)
-            (_timeouts, _attempt) = (await ended ? _timeouts + 1 : 0, null);
+        {
+            (_lastFailure, _attempt) = (await ended, null);
+            _failures = _lastFailure is null ? 0 : _failures + 1;
+        }
         // A fenced or full server would only log another rejection.
         if (state is not { Role: ServerRole.Primary, IsFenced: false, Usage: null or { Free: > 0 } })
-            _timeouts = 0;
+            _failures = 0;
         else if (time.GetElapsedTime(_checkedAt) >= Interval)
-            (_checkedAt, _attempt) = (time.GetTimestamp(), ServerPing.TimesOutAsync(settings, isEncrypted));
+            (_checkedAt, _attempt) = (time.GetTimestamp(), ServerPing.FindCommonFailureAsync(settings, isEncrypted));
     }
 }

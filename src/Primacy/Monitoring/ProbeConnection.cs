@@ -139,7 +139,7 @@ internal sealed class ProbeConnection(
     bool AreDetailsDue(ProbeScope scope) =>
         scope is ProbeScope.Everything
         || IsOlder(_detailsReadAt, DetailsAgeMax)
-        || _logins.AreTimingOut != _state!.AreLoginsTimingOut
+        || _logins.AreFailing != _state!.AreLoginsFailing
         || (_areDetailsRequested && IsOlder(_detailsReadAt, _detailsTook * DetailsPauseFactor));
 
     /// <summary>Takes two round trips: the statements of the second depend on the role of the server.</summary>
@@ -177,7 +177,8 @@ internal sealed class ProbeConnection(
                     ReadOnlyDatabases = slow.ReadOnlyDatabases,
                     Rollbacks = rollbacks,
                 },
-            AreLoginsTimingOut = _logins.AreTimingOut,
+            AreLoginsFailing = _logins.AreFailing,
+            LoginError = _logins.Error,
             ReplayWait = usage.ReplayWait,
             IsPausedByLimit = isPausedByLimit is null ? null : isPausedByLimit == "true",
             Setup = state.Setup! with

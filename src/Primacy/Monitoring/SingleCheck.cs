@@ -37,7 +37,7 @@ internal sealed class SingleCheck
             step = await observer.ObserveAgainAsync(step, cancellation);
         }
         var timeout = 2 * cluster.Timeout;
-        var isManaged = cluster.Managers != ManagerOptions.None;
+        var isManaged = cluster.Managers != ManagerOptions.None || cluster.WriteAddresses.Count > 0;
         for (var round = 0; round < RoundsMax && ((isManaged && round == 0) || NeedsMoreEvidence(step)); round++)
             step = await observer.ReevaluateAsync(step.State, timeout, cancellation);
         return new ClusterSnapshot

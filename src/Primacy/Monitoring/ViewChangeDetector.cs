@@ -88,6 +88,7 @@ internal static class ViewChangeDetector
             HasChanged(evidence.TimelineHistories, before.TimelineHistories, IgnoreVolatile)
             || HasChanged(evidence.WalComparisons, before.WalComparisons, IgnoreVolatile)
             || HasChanged(evidence.ManagerReports, before.ManagerReports, IgnoreVolatile)
+            || HasChanged(evidence.Addresses, before.Addresses, IgnoreVolatile)
             || evidence.CommitPause?.Fork != before.CommitPause?.Fork
             || evidence.CommitPause?.FirstAfter != before.CommitPause?.FirstAfter
         );
@@ -116,6 +117,8 @@ internal static class ViewChangeDetector
             At = default,
             Postmasters = member.Postmasters is { } known ? known with { SeenAt = null } : null,
         };
+
+    static AddressReport IgnoreVolatile(AddressReport report) => report with { At = default };
 
     static ManagerReport IgnoreVolatile(ManagerReport report) => report with { At = default };
 }

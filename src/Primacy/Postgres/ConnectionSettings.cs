@@ -102,6 +102,9 @@ internal sealed record ConnectionSettings
     public TimeSpan? ConnectTimeout { get; init; }
 
     /// <summary>Omits all secrets.</summary>
+    /// <summary>The address as in a URL: "db1:5432" or "[::1]:5432".</summary>
+    public string HostAndPort => $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}";
+
     public override string ToString() => $"host={Host} port={Port} user={User} dbname={Database}";
 }
 

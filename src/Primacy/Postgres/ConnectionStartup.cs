@@ -63,7 +63,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
                 cancellation
             );
         }
-        catch (ConnectionFailureException)
+        catch (ConnectionFailureException refusal) when (refusal.Failure is ProbeFailure.Authentication)
         {
             await connection.AbandonLoginAsync();
         }

@@ -1,4 +1,4 @@
-using System.Net.Sockets;
+using Primacy.Topology;
 
 namespace Primacy.Postgres;
 
@@ -21,11 +21,21 @@ internal static class ServerPing
         await TryAsync(settings, isEncrypted, networkTimeout: null)
             is ServerErrorException { SqlState: SqlStates.CannotConnectNow };
 
-    /// <summary>Checks for a server that does not respond. Once its queue is full, the kernel drops packets.</summary>
-    public static async Task<bool> TimesOutAsync(ConnectionSettings settings, bool isEncrypted) =>
-        await TryAsync(settings, isEncrypted, Timeout)
-            is TimeoutException
-                or SocketException { SocketErrorCode: SocketError.TimedOut };
+    /// <summary>
+    /// Returns the failure of a login that every client would have; null if there is none. A name that Primacy cannot
+    /// resolve shows nothing about them, and a shutdown is reported as such.
+    /// </summary>
+    public static async Task<ProbeOutcome.Failed?> FindCommonFailureAsync(
+        ConnectionSettings settings,
+        bool isEncrypted
+    ) =>
+        await TryAsync(settings, isEncrypted, Timeout) is { } error
+        && error is not OperationCanceledException
+        && !LoginErrors.IsAboutOwnLogin(error)
+        && ProbeFailureClassifier.Classify(error, "")
+            is { Failure: not (ProbeFailure.NameNotFound or ProbeFailure.ShuttingDown) } failed
+            ? failed
+            : null;
 
     /// <summary>Returns the error; null if the server would admit a session.</summary>
     static async Task<Exception?> TryAsync(ConnectionSettings settings, bool isEncrypted, TimeSpan? networkTimeout)

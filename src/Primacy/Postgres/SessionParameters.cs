@@ -35,6 +35,13 @@ internal sealed record SessionParameters(SessionKind Kind, TimeSpan ConnectTimeo
         yield return ("database", settings.Database);
         yield return ("application_name", IsWalSender ? WalReaderName : settings.ApplicationName);
         yield return ("client_encoding", "UTF8");
+        if (Kind is SessionKind.Application)
+        {
+            // PgBouncer rejects the other parameters.
+            if (!string.IsNullOrEmpty(settings.Options))
+                yield return ("options", settings.Options);
+            yield break;
+        }
         yield return ("DateStyle", "ISO, MDY");
         if (Kind is not SessionKind.Scraping)
         {
@@ -68,6 +75,9 @@ internal enum SessionKind
 
     /// <summary>Queries of users, which need the role's own search_path and must not change anything.</summary>
     Scraping,
+
+    /// <summary>A session through the application's proxy or pooler, with the settings of its role.</summary>
+    Application,
 
     /// <summary>The replication protocol and queries. It matches the lines of pg_hba.conf that admit probes.</summary>
     Replication,

@@ -49,6 +49,9 @@ internal sealed class SqliteJournal(JournalFile file, TimeProvider time) : IJour
             IncidentRows.Open(connection, cluster)
         ));
 
+    public ClusterView? LoadView(string cluster) =>
+        file.Read(connection => ClusterViewRows.At(connection, cluster, DateTimeOffset.MaxValue).View);
+
     public void Append(
         string cluster,
         LastKnownCluster lastKnown,

@@ -105,7 +105,9 @@ internal sealed record StoredServerState
     public StoredConnectionUsage? Usage { get; init; }
 
     [JsonPropertyName("logins_time_out"), JsonIgnore(Condition = WhenWritingDefault)]
-    public bool AreLoginsTimingOut { get; init; }
+    public bool AreLoginsFailing { get; init; }
+
+    public string? LoginError { get; init; }
 
     public IReadOnlyList<string>? NameAddresses { get; init; }
 

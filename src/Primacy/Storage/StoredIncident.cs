@@ -134,7 +134,8 @@ internal sealed record StoredVerdict(
     string? SubKind = null,
     StoredSplit? Split = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Situation = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsUnconfirmed = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsUnconfirmed = false,
+    [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<StoredCause>? Causes = null
 )
 {
     /// <summary>Version 0.1 stored only the whole summary, which ends with the advice in these fixed words.</summary>
@@ -154,6 +155,8 @@ internal sealed record StoredVerdict(
         return advice is null ? null : Summary[..^advice.Length];
     }
 }
+
+internal sealed record StoredCause(CauseCode Code, IReadOnlyList<string> Subjects);
 
 internal sealed record StoredVote(
     string Voter,

@@ -26,6 +26,7 @@ internal static partial class StoredMapper
     public static partial StoredVerdict ToStored(this Verdict verdict);
 
     [MapPropertyFromSource(nameof(Verdict.Situation), Use = nameof(SituationOf))]
+    [MapPropertyFromSource(nameof(Verdict.Causes), Use = nameof(CausesOf))]
     [MapperIgnoreTarget(nameof(Verdict.LazyEvidence))]
     public static partial Verdict ToVerdict(this StoredVerdict stored);
 
@@ -206,6 +207,21 @@ internal static partial class StoredMapper
     private static partial StoredAlias ToStored(ServerAlias alias);
 
     private static partial ServerAlias ToAlias(StoredAlias stored);
+
+    private static partial StoredAddressReport ToStored(AddressReport report);
+
+    static IReadOnlyList<StoredAddressReport>? ToStored(EquatableArray<AddressReport> reports) =>
+        NullIfEmpty(reports, ToStored);
+
+    private static partial StoredCause ToStored(Cause cause);
+
+    private static partial Cause ToCause(StoredCause stored);
+
+    static IReadOnlyList<StoredCause>? ToStored(EquatableArray<Cause> causes) => NullIfEmpty(causes, ToStored);
+
+    [UserMapping(Default = false)]
+    static EquatableArray<Cause> CausesOf(StoredVerdict stored) =>
+        [.. (stored.Causes ?? FormerCauses.Of(stored)).Select(ToCause)];
 
     private static partial StoredStandby ToStored(StandbyLink link);
 

@@ -7,8 +7,22 @@ internal sealed record StoredSupplementaryEvidence(
     [property: JsonPropertyName("lineages")] IReadOnlyList<StoredTimelineHistory> TimelineHistories,
     [property: JsonPropertyName("comparisons")] IReadOnlyList<StoredWalComparison> WalComparisons,
     [property: JsonPropertyName("claims")] IReadOnlyList<StoredManagerReport> ManagerReports,
-    StoredCommitPause? CommitPause = null
+    StoredCommitPause? CommitPause = null,
+    IReadOnlyList<StoredAddressReport>? Addresses = null
 );
+
+internal sealed record StoredAddressReport(
+    string Address,
+    AddressOrigin Origin,
+    DateTimeOffset? At = null,
+    StoredReachedServer? Server = null,
+    string? Error = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsOwnLoginRejected = false,
+    bool HasWorked = false,
+    DateTimeOffset? FailingSince = null
+);
+
+internal sealed record StoredReachedServer(DateTimeOffset StartedAt, bool IsInRecovery);
 
 internal sealed record StoredCommitPause(
     string Instance,

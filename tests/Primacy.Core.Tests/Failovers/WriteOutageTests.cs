@@ -44,11 +44,10 @@ public sealed class WriteOutageTests
         Assert.Equal((92, "AtLeast"), Measure(Observed(99, 131), Of(VerdictCode.WritesBlocked, 140, 200)));
 
     [Fact]
-    public void AlertAboutAnUnusedPrimary_EndsWithTheFirstCommit()
+    public void WarningAboutAnUnusedPrimary_DoesNotProlongTheOutage()
     {
         var alert = Of(VerdictCode.WritesBlocked, 140, 505);
-        const string Summary = "No client has committed on db2 since it became the primary.";
-        alert = alert with { Verdict = alert.Verdict with { Summary = Summary, Subjects = [new("db2")] } };
+        alert = alert with { Verdict = alert.Verdict with { IsUnconfirmed = true } };
 
         Assert.Equal((391, "Exact"), Measure(Observed(99, 490), alert));
     }

@@ -20,7 +20,7 @@ public sealed class IncidentStateMachineTests
     public void Cause_that_shows_after_the_alert_is_notified()
     {
         var bare = Verdict with { Summary = "No reachable member accepts writes." };
-        var caused = new Detection.Present(bare with { Summary = $"Patroni is paused. {bare.Summary}" });
+        var caused = new Detection.Present(bare with { Causes = [new(CauseCode.PromotionWithheld)] });
 
         var (next, kind) = IncidentStateMachine.Step(
             Current("firing")! with

@@ -177,7 +177,7 @@ public sealed class OutageMessagesTests
     }
 
     [Fact]
-    public void UnusedPrimary_ThatGetsClientsWhilePrimacyIsDown_EndsWithTheirFirstCommit()
+    public void UnusedPrimary_ThatGetsClientsWhilePrimacyIsDown_EndsAsAWarning()
     {
         Write(70);
         Pass(60, Switchover);
@@ -186,11 +186,11 @@ public sealed class OutageMessagesTests
         Pass(6);
 
         Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
-        Assert.Equal(_firstCommit, _sent[1].Incident.LastSeen);
+        Assert.All(_sent, one => Assert.Equal(Severity.Warning, one.Incident.Verdict.Severity));
     }
 
     [Fact]
-    public void UnusedPrimary_WhoseWalIsGoneAfterARestart_EndsWithoutClaimingThatWritesWork()
+    public void UnusedPrimary_WhoseWalIsGoneAfterARestart_EndsWithoutAClaimAboutWrites()
     {
         Write(70);
         Pass(60, Switchover);
@@ -198,7 +198,10 @@ public sealed class OutageMessagesTests
         _isReadable = false;
         Pass(6);
 
-        Assert.True(Resolution.IsInconclusive(_sent[^1].Incident));
+        Assert.Equal(
+            "b is the primary, and the alert writes-blocked has ended. The alert was about b.",
+            Resolution.Describe(_sent[^1].Incident, "b")
+        );
     }
 
     [Fact]

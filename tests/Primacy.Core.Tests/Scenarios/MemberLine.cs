@@ -149,7 +149,7 @@ sealed record MemberLine
     public int? Receiver { get; init; }
 
     /// <summary>True if new connections get no response; "logins=timeout".</summary>
-    public bool AreLoginsTimingOut { get; init; }
+    public bool AreLoginsFailing { get; init; }
 
     public bool IsAnswer => Kind is Primary or Standby;
 
@@ -206,7 +206,7 @@ sealed record MemberLine
         {
             "free" => this with { Free = int.Parse(value, CultureInfo.InvariantCulture) },
             "disk" => this with { IsDiskFull = value is "full" },
-            "logins" => this with { AreLoginsTimingOut = value is "timeout" },
+            "logins" => this with { AreLoginsFailing = value is "timeout" },
             "waiting" => this with { Waiting = int.Parse(value, CultureInfo.InvariantCulture) },
             "waited" => this with { Waited = ScenarioDuration.Parse(value) },
             "sync-names" => this with { SynchronousNames = value.Replace('+', ' ') },

@@ -27,6 +27,9 @@ sealed class PollingSequence(string instances)
     /// <summary>The result of reading a new primary's WAL.</summary>
     public CommitPause? CommitPause { get; set; }
 
+    /// <summary>The reports of the application's addresses.</summary>
+    public EquatableArray<AddressReport> Addresses { get; set; }
+
     /// <param name="isMeasured">False for a step while Primacy is down.</param>
     public void StepClock(TimeSpan step, bool isMeasured) =>
         (Now, _clockStep) = (Now + step, isMeasured ? step : TimeSpan.Zero);
@@ -41,7 +44,14 @@ sealed class PollingSequence(string instances)
             _cluster.Apply(MemberLine.Parse(line));
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
-        var seen = new ClusterObservations(_cluster.Observe(Now), _evidence.At(Now) with { CommitPause = CommitPause })
+        var seen = new ClusterObservations(
+            _cluster.Observe(Now),
+            _evidence.At(Now) with
+            {
+                CommitPause = CommitPause,
+                Addresses = Addresses,
+            }
+        )
         {
             ClockStep = _clockStep,
         };

@@ -112,7 +112,7 @@ static class ObservationBuilder
             Version = line.Major * 10_000 + 4,
             Address = line.Address,
             Clients = line.Clients,
-            AreLoginsTimingOut = line.AreLoginsTimingOut,
+            AreLoginsFailing = line.AreLoginsFailing,
             Managers = line.HasPatroni ? HaManagers.Patroni : HaManagers.None,
             HasArchive = line.HasArchive,
             Usage = line.IsHidden

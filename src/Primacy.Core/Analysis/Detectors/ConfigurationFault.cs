@@ -3,7 +3,10 @@ using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
 
-/// <summary>The declared members are not the servers of the cluster, so that a split could go undetected.</summary>
+/// <summary>
+/// The declared members are not the servers of the cluster, so that a split could go undetected, or a declared address
+/// cannot be checked.
+/// </summary>
 internal static class ConfigurationFault
 {
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
@@ -13,12 +16,15 @@ internal static class ConfigurationFault
             // A standby that was just added is declared a little later.
             FiresAfter = TimeSpan.FromMinutes(1),
             Title = VerdictTitles.Fixed("configuration-fault"),
-            NextStep = _ => "Correct the configuration as described; until then, a split may go undetected.",
+            NextStep = _ =>
+                "Correct the configuration as described; until then, a split or an outage may go undetected.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         var faults = ConfigurationFaults.Find(view, policy);
+        if (view.Evidence.Addresses.Count > 0 && view.Primaries.Count > 0)
+            faults = [.. faults, .. AddressFaults.FindMisconfigured(view)];
         if (faults.Count == 0)
             return DetectGap(view, policy);
         return new Verdict

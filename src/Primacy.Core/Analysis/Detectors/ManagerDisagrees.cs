@@ -91,6 +91,13 @@ internal static class ManagerDisagreements
         }
         foreach (var manager in managers)
             CompareWithView(view, manager, disagreements);
+        if (view.Primaries is [var only] && view.IsPatroniSilent(only.Id))
+            disagreements.Add(
+                new(
+                    only.Id,
+                    $"Patroni on {only.Id} does not answer, so a load balancer that asks it drops the primary."
+                )
+            );
         for (var i = 0; i < managers.Count; i++)
         {
             for (var j = i + 1; j < managers.Count; j++)

@@ -5,12 +5,6 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>No member accepts writes.</summary>
 internal static class NoPrimary
 {
-    internal const string MayStillRun = "Its host is down, or it is cut off and may still accept writes";
-
-    internal const string NoAnswer = "; no answer from";
-
-    const string Outage = "No reachable member accepts writes";
-
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("no-primary", Severity.Critical, Detect)
@@ -20,10 +14,11 @@ internal static class NoPrimary
             NextStep = NextStep,
         };
 
-    static bool IsOnlySilent(Verdict verdict) => verdict.Summary.Contains(MayStillRun, StringComparison.Ordinal);
+    static bool IsOnlySilent(Verdict verdict) => verdict.Has(CauseCode.PrimarySilent);
 
-    /// <summary>A summary begins with the outage itself unless a cause is known.</summary>
-    public static bool HasCause(Verdict verdict) => verdict.Summary.IndexOf(Outage, StringComparison.Ordinal) > 0;
+    /// <summary>Checks for a reason why the primary has stopped, or why none follows.</summary>
+    public static bool HasCause(Verdict verdict) =>
+        verdict.Has(CauseCode.PromotionWithheld) || verdict.Has(CauseCode.ArchivingFailed);
 
     static string NextStep(Verdict verdict) =>
         IsOnlySilent(verdict)
@@ -45,18 +40,45 @@ internal static class NoPrimary
             return Detection.None;
         if (view.Members.All(view.IsUnreachable))
             return new Detection.Undetermined("no member is reachable");
-        if (view.Unreachable.Count > 0 && !IsLostToStandbys(view))
-            return Detection.NoneUnlessSilent(view.Unreachable);
-        var unreachable =
-            view.Unreachable.Count > 0
-                ? $"{NoAnswer} {HumanReadable.List(view.Unreachable.Select(m => m.Id))}, and no standby streams from there"
-                : "";
-        return DescribeOutage(view, unreachable);
+        if (view.Unreachable.Count == 0)
+            return DescribeOutage(view, "", []);
+        if (IsLostToStandbys(view))
+            return DescribeUnreachable(view, "and no standby streams from there");
+        // A primary that answers with an error is reported as blocked writes.
+        if (WritesBlocked.FindObstacle(view) is null && AddressFaults.FindBesideSilentPrimary(view) is { } address)
+            return DescribeSilence(view, $"and {address.Name} {address.Sentence}", new Cause(CauseCode.AddressFails));
+        return Detection.NoneUnlessSilent(view.Unreachable);
+    }
+
+    /// <summary>Describes an outage that the standbys have not noticed yet.</summary>
+    /// <param name="proof">The evidence for it, as the end of a sentence about the unreachable primary.</param>
+    internal static Verdict DescribeSilence(ClusterView view, string proof, params Cause[] causes) =>
+        DescribeUnreachable(
+            view,
+            $"{proof}. Its host is down, or it is cut off and may still accept writes",
+            [.. causes, new(CauseCode.PrimarySilent, [.. view.UnreachablePrimaries.Select(m => m.Id)])]
+        );
+
+    static Verdict DescribeUnreachable(ClusterView view, string detail, params Cause[] causes)
+    {
+        EquatableArray<InstanceId> members = [.. view.Unreachable.Select(m => m.Id)];
+        return DescribeOutage(
+            view,
+            $"; no answer from {HumanReadable.List(members)}, {detail}",
+            [.. causes, new(CauseCode.MembersUnreachable, members)]
+        );
     }
 
     /// <param name="detail">The end of the sentence that states the outage.</param>
-    internal static Verdict DescribeOutage(ClusterView view, string detail) =>
-        Describe(view, $"{OutageCause.Find(view)} {Outage}{detail}.{MostAdvanced.Describe(view)}".TrimStart(), []);
+    static Verdict DescribeOutage(ClusterView view, string detail, EquatableArray<Cause> causes)
+    {
+        var withheld = OutageCause.Find(view);
+        var summary = $"{withheld} No reachable member accepts writes{detail}.{MostAdvanced.Describe(view)}";
+        return Describe(view, summary.TrimStart(), []) with
+        {
+            Causes = withheld is null ? causes : [.. causes, new(CauseCode.PromotionWithheld)],
+        };
+    }
 
     static Verdict ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>
         Describe(
@@ -71,7 +93,10 @@ internal static class NoPrimary
                         : ""
                 ),
             [.. primaries.Select(m => m.Id)]
-        );
+        ) with
+        {
+            Causes = [new(CauseCode.PrimaryReadOnly, [.. primaries.Select(m => m.Id)])],
+        };
 
     static Verdict Describe(ClusterView view, string summary, EquatableArray<InstanceId> primaries) =>
         new()

@@ -27,6 +27,9 @@ internal static class PrimaryUnreachable
         // It answers, with an error that affects clients as well.
         if (WritesBlocked.FindObstacle(view) is not null)
             return Detection.None;
+        // The application cannot reach it either, which is reported as an outage.
+        if (AddressFaults.FindBesideSilentPrimary(view) is not null)
+            return Detection.None;
         var streaming = view.Standbys.Where(m => StreamsFromPrimary(view, m)).ToArray();
         if (streaming.Length == 0)
             return view.Standbys.Count > 0 ? Detection.None : new Detection.Undetermined("no standby is reachable");

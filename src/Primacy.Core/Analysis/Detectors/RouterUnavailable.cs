@@ -5,6 +5,9 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>A pgpool opens no new sessions, although the cluster has a primary.</summary>
 internal static class RouterUnavailable
 {
+    internal const string Remedy =
+        "Read pgpool's log. If it has detached the primary or hangs, restart it with -D, or delete its pod.";
+
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     public static VerdictDescriptor Descriptor { get; } =
         new("router-unavailable", Severity.Warning, Detect)
@@ -12,8 +15,7 @@ internal static class RouterUnavailable
             // A restart of pgpool takes a few seconds.
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.Fixed("pgpool accepts no clients"),
-            NextStep = _ =>
-                "Read pgpool's log. If it has detached the primary or hangs, restart it with -D, or delete its pod.",
+            NextStep = _ => Remedy,
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)

@@ -16,30 +16,49 @@ internal static class WritesBlocked
         {
             // Connections are counted every few seconds.
             FiresAfter = TimeSpan.FromSeconds(15),
-            Title = VerdictTitles.Fixed("writes-blocked"),
+            Title = (verdict, name) =>
+                IsUnused(verdict) ? $"no commit on {name(verdict.Subjects[0])} yet" : "writes-blocked",
             NextStep = verdict =>
-                $"Follow the advice in the summary; {(SparesOpenSessions(verdict) ? "new " : "")}clients cannot write until then.",
+                IsUnused(verdict)
+                    ? "Check whether the application can write. Set 'writeAddresses', so that Primacy can check that."
+                    : $"Follow the advice in the summary; {(SparesOpenSessions(verdict) ? "new " : "")}clients cannot write until then.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
-        if (FindObstacle(view) is { } obstacle)
-            return Describe(view, obstacle);
-        return view.Primaries.Count == 0 ? Detection.NoneUnlessSilent(view.UnreachablePrimaries) : Detection.None;
+        if (FindFirstBlockage(view) is { } blockage)
+            return Describe(view, blockage);
+        if (view.Primaries.Count == 0)
+            return Detection.NoneUnlessSilent(view.UnreachablePrimaries);
+        return AddressFaults.AreUnknown(view)
+            ? new Detection.Undetermined("the application's address has not been tried yet")
+            : Detection.None;
+    }
+
+    /// <summary>An address comes before the server, unless it fails because the server admits no session.</summary>
+    static Blockage? FindFirstBlockage(ClusterView view)
+    {
+        var obstacle = FindObstacle(view);
+        return
+            view.Evidence.Addresses.Count > 0
+            && obstacle is not { Code: CauseCode.LoginsFail }
+            && ListUnfenced(view) is [{ State.IsReadOnly: false } primary]
+            ? AddressFaults.Describe(view, primary) ?? obstacle
+            : obstacle;
     }
 
     /// <summary>Returns the reason why clients cannot write to the only open primary; otherwise null.</summary>
-    internal static EvidenceItem? FindObstacle(ClusterView view) =>
+    internal static Blockage? FindObstacle(ClusterView view) =>
         ListUnfenced(view) switch
         {
             [] when view.Primaries is [var fenced, ..] => DescribeFence(view, fenced),
             [{ State: { Usage: { } usage } state } primary] => DescribeRefusal(primary.Id, usage)
                 ?? WaitingCommits.Describe(primary.Id, state, usage)
                 ?? DescribeFullServer(primary.Id, usage)
-                ?? DescribeTimeouts(primary),
-            [var primary] => DescribeTimeouts(primary),
+                ?? DescribeFailingLogins(primary),
+            [var primary] => DescribeFailingLogins(primary),
             [] => FindPossiblePrimaries(view)
                 .Select(member => DescribeRejection(view, member))
                 .FirstOrDefault(found => found is not null),
@@ -53,10 +72,12 @@ internal static class WritesBlocked
         var text =
             $"Writes fail: clients still arrive at the fence of {HumanReadable.List(fenced)}, and none commits on "
             + $"{split.Split.OnlyWriter!.Instance}. {FenceDescription.Reroute(split)}.";
-        return Describe(view, new(fenced[0], text)) with { Subjects = fenced };
+        return Describe(view, new(fenced[0], text, CauseCode.Fenced)) with { Subjects = fenced };
     }
 
-    /// <summary>Describes a new primary that the clients have not reached, which only several polls can show.</summary>
+    /// <summary>
+    /// Describes a new primary without a commit. That is only a warning, because the clients may be idle.
+    /// </summary>
     internal static Verdict DescribeUnused(ClusterView view, Member primary)
     {
         var clients = view
@@ -72,22 +93,21 @@ internal static class WritesBlocked
             : primary.State!.Clients is 0 ? " Primacy sees no client on any member that answers."
             : "";
         var text =
-            $"{Unused(primary.Id)}, although the cluster was writing steadily before.{where} Check that the virtual "
-            + $"address, DNS name, proxy or pooler of the application leads to {primary.Id}.";
-        return Describe(view, new(primary.Id, text));
+            $"No client has committed on {primary.Id} since it became the primary, although the cluster was writing "
+            + $"steadily before.{where} Unless the application is idle, check that its virtual address, DNS name, "
+            + $"proxy or pooler leads to {primary.Id}.";
+        return Describe(view, new(primary.Id, text, CauseCode.NoCommitSeen)) with { IsUnconfirmed = true };
     }
 
     /// <summary>Checks for a result of <see cref="DescribeUnused"/>.</summary>
-    internal static bool IsUnused(Verdict verdict) =>
-        verdict is { Code: VerdictCode.WritesBlocked, Subjects: [var primary] }
-        && verdict.Summary.StartsWith(Unused(primary), StringComparison.Ordinal);
+    internal static bool IsUnused(Verdict verdict) => verdict.Has(CauseCode.NoCommitSeen);
 
     /// <summary>Checks for an outage of new connections only.</summary>
-    internal static bool SparesOpenSessions(Verdict verdict) =>
-        verdict.Code is VerdictCode.WritesBlocked
-        && verdict.Summary.StartsWith(CannotConnect, StringComparison.Ordinal);
+    internal static bool SparesOpenSessions(Verdict verdict) => verdict.Has(CauseCode.LoginsFail);
 
-    static string Unused(InstanceId primary) => $"No client has committed on {primary} since it became the primary";
+    /// <summary>Checks for a reason that is more than the observation that clients do not commit.</summary>
+    internal static bool HasCause(Verdict verdict) =>
+        verdict.Causes is not [{ Code: CauseCode.NoCommitSeen or CauseCode.AddressFails }];
 
     /// <summary>The usual case allocates nothing, because every poll asks.</summary>
     static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
@@ -104,7 +124,7 @@ internal static class WritesBlocked
         : view.Unreachable is [{ LastKnown: null } only] && view.Standbys.Count == view.Members.Count - 1 ? [only]
         : [];
 
-    static Verdict Describe(ClusterView view, EvidenceItem obstacle) =>
+    static Verdict Describe(ClusterView view, Blockage obstacle) =>
         new()
         {
             Code = VerdictCode.WritesBlocked,
@@ -113,7 +133,8 @@ internal static class WritesBlocked
                     ? $"{obstacle.Text} Lift no fence: a fenced server has to rejoin as a standby."
                     : obstacle.Text,
             Primaries = view.Primaries.Select(m => m.Id).ToEquatableArray(),
-            Subjects = [obstacle.Instance!.Value],
+            Subjects = [obstacle.Instance],
+            Causes = obstacle.Causes,
             LazyEvidence = () =>
                 [
                     .. view.Primaries.Select(m => MemberEvidence.Primary(view, m)),
@@ -125,17 +146,18 @@ internal static class WritesBlocked
                 ],
         };
 
-    static EvidenceItem DescribeFence(ClusterView view, Member primary)
+    static Blockage DescribeFence(ClusterView view, Member primary)
     {
         var which = view.Primaries.Count == 1 ? "the only primary that answers" : "like every primary";
         return new(
             primary.Id,
             $"No client can write: {primary.Id}, {which}, {FenceDescription.Of(primary.State!)}. "
-                + ReopenAdvice.Describe(view, isAlert: true)
+                + ReopenAdvice.Describe(view, isAlert: true),
+            CauseCode.Fenced
         );
     }
 
-    static EvidenceItem? DescribeRefusal(InstanceId primary, ConnectionUsage usage)
+    static Blockage? DescribeRefusal(InstanceId primary, ConnectionUsage usage)
     {
         var reason = usage switch
         {
@@ -148,26 +170,36 @@ internal static class WritesBlocked
                 + "Find out why before you reset it",
             _ => null,
         };
-        return reason is null ? null : new(primary, $"Writes fail on {primary}: {reason}.");
+        return reason is null ? null : new(primary, $"Writes fail on {primary}: {reason}.", CauseCode.WritesRefused);
     }
 
-    static EvidenceItem? DescribeFullServer(InstanceId primary, ConnectionUsage usage) =>
+    static Blockage? DescribeFullServer(InstanceId primary, ConnectionUsage usage) =>
         usage.Free > 0
             ? null
-            : new(primary, $"{CannotConnect} to {primary}: all its connections are in use. {FreeConnections}");
+            : new(
+                primary,
+                $"{CannotConnect} to {primary}: all its connections are in use. {FreeConnections}",
+                CauseCode.LoginsFail
+            );
 
-    static EvidenceItem? DescribeTimeouts(Member primary) =>
-        primary.State!.AreLoginsTimingOut
+    static Blockage? DescribeFailingLogins(Member primary) =>
+        primary.State!.AreLoginsFailing
             ? new(
                 primary.Id,
-                $"{CannotConnect} to {primary.Id}: new logins keep timing out, although open sessions work. "
-                    + "Check whether its postmaster hangs, its host is overloaded, or a firewall drops new "
-                    + "connections. An HA manager may not notice this."
+                $"{CannotConnect} to {primary.Id}: {DescribeLogins(primary.State.LoginError)} An HA manager may not notice this.",
+                CauseCode.LoginsFail
             )
             : null;
 
+    static string DescribeLogins(string? error) =>
+        error is null
+            ? "new logins keep timing out, although open sessions work. Check whether its postmaster hangs, its host "
+                + "is overloaded, or a firewall drops new connections."
+            : $"new logins keep failing ({error}), although open sessions work. Read its log, and check its limits "
+                + "of processes, memory and open files.";
+
     /// <summary>Describes a primary that runs but rejects new sessions.</summary>
-    static EvidenceItem? DescribeRejection(ClusterView view, Member member)
+    static Blockage? DescribeRejection(ClusterView view, Member member)
     {
         var failure = member.Newest?.Failure;
         if (failure is not (ProbeFailure.TooManyClients or ProbeFailure.ServerError))
@@ -177,7 +209,11 @@ internal static class WritesBlocked
             : view.Members.Count > 1 ? ", the only member that is not a standby"
             : "";
         var remedy = failure is ProbeFailure.TooManyClients ? $" {FreeConnections}" : "";
-        return new(member.Id, $"{CannotConnect} to {member.Id}{role}: it {member.NoAnswerReason}.{remedy}");
+        return new(
+            member.Id,
+            $"{CannotConnect} to {member.Id}{role}: it {member.NoAnswerReason}.{remedy}",
+            CauseCode.LoginsFail
+        );
     }
 
     const string CannotConnect = "Clients cannot connect";
@@ -185,38 +221,13 @@ internal static class WritesBlocked
     const string FreeConnections = "End idle sessions, use a connection pooler, or raise max_connections.";
 }
 
-/// <summary>Detects commits that wait for synchronous standbys without end.</summary>
-internal static class WaitingCommits
+/// <summary>A reason why clients cannot write to a member.</summary>
+/// <param name="Text">The finding and its remedy.</param>
+internal sealed record Blockage(InstanceId Instance, string Text, CauseCode Code)
 {
-    /// <summary>Commits usually wait for milliseconds.</summary>
-    public const double WaitSecondsMax = 5;
+    /// <summary>The next link of the chain, if it is known to be broken, too.</summary>
+    public Cause? FurtherCause { get; init; }
 
-    public static EvidenceItem? Describe(InstanceId primary, ServerState state, ConnectionUsage usage)
-    {
-        if (usage.WaitingForStandbys == 0 && (!state.CommitsWaitForStandbys || state.SynchronousStandbyNames is ""))
-            return null;
-        var required = SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required;
-        // Without commits, a standby may be silent for as long as its wal_receiver_status_interval.
-        var responding = state.Standbys.Count(s =>
-            s.SyncState is "sync" or "quorum" && (s.HasRecentReply || usage.WaitingForStandbys == 0)
-        );
-        if (responding >= required && usage.LongestWaitSeconds < WaitSecondsMax)
-            return null;
-        var sessions = usage.WaitingForStandbys switch
-        {
-            0 => "each would wait",
-            1 => "1 session waits",
-            var count => $"{count} sessions wait",
-        };
-        var remedy =
-            responding < required
-                ? $"{responding} of {required} {(responding == 1 ? "responds" : "respond")}. Start the missing standby"
-                : "but a connected standby does not confirm them. Check its network, disk and replay";
-        return new(
-            primary,
-            $"No commit ends on {primary}: {sessions} for synchronous standbys (synchronous_standby_names = "
-                + $"'{state.SynchronousStandbyNames}'), {remedy}, or remove it from synchronous_standby_names and run SELECT "
-                + "pg_reload_conf()."
-        );
-    }
+    public EquatableArray<Cause> Causes =>
+        FurtherCause is null ? [new(Code, [Instance])] : [new(Code, [Instance]), FurtherCause];
 }

@@ -26,7 +26,7 @@ internal sealed record ServerAddress(string? Name, string Host, string? Address,
 /// </summary>
 internal static class ServerAddressReader
 {
-    const int PortDefault = 5432;
+    public const int PortDefault = 5432;
 
     /// <summary>The default directory of Unix sockets on Debian.</summary>
     const string SocketDirectory = "/var/run/postgresql";

@@ -45,6 +45,7 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
         {
             Name = name?.Value ?? "",
             Managers = new ManagersReader(sources, environment, problems).Read(reader),
+            WriteAddresses = new NeighbourReader(sources, environment, problems).ReadWriteAddresses(reader),
             Instances = ClusterMembers.Make(servers, ConnectionReader.Read(layers, problems), problems),
             Labels = [.. reader.TakePairs("labels").Select(label => new ClusterLabel(label.Name, label.Value))],
             Policy = template.Policy with { Analysis = analysis },

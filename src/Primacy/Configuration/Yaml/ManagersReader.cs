@@ -17,8 +17,7 @@ internal sealed class ManagersReader(
     /// <summary>The default port of pgpool, whose host may also run PostgreSQL.</summary>
     const string PgpoolPortDefault = "9999";
 
-    /// <summary>Parameters that a pgpool does not inherit from the members of the cluster.</summary>
-    static readonly string[] AddressKeywords = ["host", "hostaddr", "port"];
+    readonly NeighbourReader _neighbours = new(layers, environment, problems);
 
     public ManagerOptions Read(MappingReader cluster)
     {
@@ -103,12 +102,8 @@ internal sealed class ManagersReader(
         if (managers.TakeList("pgpool") is not { } list)
             return [];
         var port = ConnectionLayer.Of("port", PgpoolPortDefault, list.At);
-        ConnectionLayer[] inherited = [.. layers.Select(layer => layer.Without(AddressKeywords)), port];
         var texts = managers.ToTexts(list, "a pgpool");
-        return
-        [
-            .. texts.SelectMany(text => ReadConnections(managers, text, inherited, "pgpool", "host=pool1 port=9999")),
-        ];
+        return [.. texts.SelectMany(text => _neighbours.Read(managers, text, port, "pgpool", "host=pool1 port=9999"))];
     }
 
     /// <summary>Reads <c>pgAutoFailover: host=monitor</c>, or a mapping with further keys.</summary>
@@ -124,33 +119,13 @@ internal sealed class ManagersReader(
             return null;
         }
         var database = ConnectionLayer.Of("dbname", PgAutoFailoverOptions.DatabaseDefault, monitor.At);
-        var members = layers.Select(layer => layer.Without([.. AddressKeywords, "dbname"]));
-        ConnectionLayer[] inherited = [.. members, database];
-        ConnectionSettings[] servers = [.. ReadConnections(reader, monitor, inherited, "the monitor", "host=monitor")];
+        ConnectionSettings[] servers =
+        [
+            .. _neighbours.Read(reader, monitor, database, "the monitor", "host=monitor", "dbname"),
+        ];
         if (servers.Length > 1)
             problems.Add(monitor.At, "pg_auto_failover has one monitor: give one host");
         return servers.Length == 0 ? null : new PgAutoFailoverOptions(servers[0], formation, group);
-    }
-
-    /// <summary>Reads the servers of a connection string, which overrides the settings of the cluster.</summary>
-    IEnumerable<ConnectionSettings> ReadConnections(
-        MappingReader reader,
-        Setting text,
-        ConnectionLayer[] inherited,
-        string name,
-        string example
-    )
-    {
-        var own = ConnectionLayer.FromString(text, problems);
-        ConnectionKeysReader.ResolvePaths(own, reader.Directory);
-        var all = new ConnectionLayers([own.AddService(environment, problems), .. inherited], environment, problems);
-        if (all.FindExplicit("host") is null && all.FindExplicit("hostaddr") is null)
-        {
-            problems.Add(text.At, $"the host of {name} is required: use a connection string such as '{example}'");
-            return [];
-        }
-        var settings = ConnectionReader.Read(all, problems);
-        return ServerAddressReader.Read(all, problems).Select(server => server.ApplyTo(settings));
     }
 }
 

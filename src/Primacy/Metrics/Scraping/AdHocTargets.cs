@@ -45,7 +45,7 @@ internal sealed class AdHocTargets(
             {
                 Connection = settings,
             }
-            : new ScrapeTarget("", Address(settings), settings.Host, settings);
+            : new ScrapeTarget("", settings.HostAndPort, settings.Host, settings);
         return Add(target, plan);
     }
 
@@ -108,9 +108,6 @@ internal sealed class AdHocTargets(
     }
 
     static TargetAdmission Reject(string reason) => new(null, $"cannot be scraped: {reason}");
-
-    static string Address(ConnectionSettings settings) =>
-        $"{(settings.Host.Contains(':') ? $"[{settings.Host}]" : settings.Host)}:{settings.Port}";
 
     sealed record Entry(Scraper Scraper, long RequestedAt);
 }

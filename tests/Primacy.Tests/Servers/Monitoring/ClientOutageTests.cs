@@ -19,7 +19,7 @@ public sealed class ClientOutageTests
         await using var servers = await ProbeLab.StartAsync();
         var time = new FakeTimeProvider();
         await using var probe = ProbeExtensions.Of(servers.Settings(1), time: time);
-        Assert.False((await probe.ObserveStateAsync()).AreLoginsTimingOut);
+        Assert.False((await probe.ObserveStateAsync()).AreLoginsFailing);
 
         servers.Lab.FreezePostmaster(1);
         try
@@ -39,7 +39,7 @@ public sealed class ClientOutageTests
         async Task<bool> AreTimingOutAsync()
         {
             time.Advance(TimeSpan.FromSeconds(1));
-            return (await probe.ObservePositionAsync()).AreLoginsTimingOut;
+            return (await probe.ObservePositionAsync()).AreLoginsFailing;
         }
     }
 

@@ -329,6 +329,8 @@ public sealed class JournalWriterRegistryTests : IDisposable
 /// <summary>A journal in memory that can fail.</summary>
 sealed class InMemoryJournal : IJournal
 {
+    public ClusterView? LoadView(string cluster) => null;
+
     ClusterState _state = ClusterState.Initial;
 
     public List<ClusterView> Observations { get; } = [];

@@ -1,0 +1,52 @@
+using Primacy.Topology;
+
+namespace Primacy.Analysis;
+
+/// <summary>
+/// One reason for a verdict. Code decides by it, because a verdict's sentences are made last, and may be reworded while
+/// its incident is open.
+/// </summary>
+/// <param name="Subjects">The members that it is about; empty if it is about none.</param>
+internal sealed record Cause(CauseCode Code, EquatableArray<InstanceId> Subjects = default);
+
+/// <summary>The kinds of cause. They are stored by name, so a name never changes.</summary>
+internal enum CauseCode
+{
+    /// <summary>no-primary: members do not answer, and one of them may serve the clients on its side.</summary>
+    MembersUnreachable,
+
+    /// <summary>no-primary: the standbys still wait for a primary that is down or cut off.</summary>
+    PrimarySilent,
+
+    /// <summary>no-primary: every primary has default_transaction_read_only.</summary>
+    PrimaryReadOnly,
+
+    /// <summary>no-primary: the HA manager reports why it promotes no standby.</summary>
+    PromotionWithheld,
+
+    /// <summary>no-primary: the last primary was failing to archive its WAL.</summary>
+    ArchivingFailed,
+
+    /// <summary>writes-blocked: every primary is fenced, or the clients arrive at a fenced one.</summary>
+    Fenced,
+
+    /// <summary>writes-blocked: the primary refuses writes, as with a full disk.</summary>
+    WritesRefused,
+
+    /// <summary>writes-blocked: commits wait for synchronous standbys.</summary>
+    CommitsWait,
+
+    /// <summary>writes-blocked: the primary admits no new session, while open ones may work.</summary>
+    LoginsFail,
+
+    /// <summary>writes-blocked: no client has committed since the promotion. They may be idle.</summary>
+    NoCommitSeen,
+
+    /// <summary>An address of the application leads to no primary that accepts writes.</summary>
+    AddressFails,
+
+    /// <summary>
+    /// A router or an HA manager leads clients away from the primary, which explains a failing address.
+    /// </summary>
+    Misrouted,
+}

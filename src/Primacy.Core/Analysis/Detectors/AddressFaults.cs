@@ -1,0 +1,87 @@
+using Primacy.Topology;
+
+namespace Primacy.Analysis.Detectors;
+
+/// <summary>
+/// Judges the addresses at which the application writes. It is the only evidence of what clients see.
+/// </summary>
+internal static class AddressFaults
+{
+    /// <summary>
+    /// Returns the addresses whose failure is an outage. With several pgpools, the application may use a virtual
+    /// address that leads to any of them, so they count only if all fail.
+    /// </summary>
+    public static AddressStatus[] FindBroken(ClusterView view)
+    {
+        var all = AddressStatus.OfAll(view);
+        var hasOtherPgpool = Array.Exists(
+            all,
+            one => one.Report is { Origin: AddressOrigin.Pgpool, HasWorked: true } && !one.IsBroken
+        );
+        return Array.FindAll(
+            all,
+            one => one.IsBroken && !(hasOtherPgpool && one.Report.Origin is AddressOrigin.Pgpool)
+        );
+    }
+
+    /// <summary>Checks whether some address shows if clients can write.</summary>
+    public static bool AreWatched(ClusterView view) =>
+        Array.Exists(
+            AddressStatus.OfAll(view),
+            one => one is { Report.HasWorked: true, State: not AddressState.LoginRejected }
+        );
+
+    /// <summary>
+    /// Checks for an address that has worked before, and has not been tried since the primary appeared.
+    /// </summary>
+    public static bool AreUnknown(ClusterView view) =>
+        Array.Exists(AddressStatus.OfAll(view), one => one is { Report.HasWorked: true, State: AddressState.Unknown });
+
+    /// <summary>Checks for an address that has failed within its last few logins.</summary>
+    public static bool HaveFailedLately(ClusterView view) =>
+        view.Evidence.Addresses.Any(one => one is { HasWorked: true, FailingSince: not null });
+
+    /// <summary>
+    /// Describes an outage beside a primary that accepts writes, with the first link that is known to be broken.
+    /// </summary>
+    public static Blockage? Describe(ClusterView view, Member primary)
+    {
+        if (FindBroken(view) is not [var first, .. var others])
+            return null;
+        var finding =
+            $"Clients cannot write through {first.Name}: it {first.Sentence}."
+            + string.Concat(others.Select(one => $" Neither can they through {one.Name}: it {one.Sentence}."));
+        var link = ManagerDisagreements.Find(view).FirstOrDefault();
+        var advice =
+            link is not null ? link.Text
+            : first.Report.Origin is AddressOrigin.Pgpool ? RouterUnavailable.Remedy
+            : $"Check the proxy, pooler, virtual address or DNS name that has to lead to {primary.Id}.";
+        return new(primary.Id, $"{finding} {primary.Id} accepts writes. {advice}", CauseCode.AddressFails)
+        {
+            FurtherCause = link is null ? null : new(CauseCode.Misrouted, [link.Instance ?? primary.Id]),
+        };
+    }
+
+    /// <summary>
+    /// Returns a broken address that shows the end of a silent primary; null if there is none. An address that is only
+    /// silent, too, may be behind the same cut as the primary, so it does not count while a standby hears from that.
+    /// </summary>
+    public static AddressStatus? FindBesideSilentPrimary(ClusterView view) =>
+        view.UnreachablePrimaries is [{ LastKnown: { } known }] && !PrimaryUnreachable.IsHeardAfter(view, known.SeenAt)
+            ? Array.Find(FindBroken(view), one => one.Report.At > known.SeenAt)
+            : null;
+
+    /// <summary>
+    /// Describes the configured addresses that show nothing about the application. Primacy has found the other ones
+    /// itself, and the operator may never have meant it to reach them.
+    /// </summary>
+    public static IEnumerable<EvidenceItem> FindMisconfigured(ClusterView view) =>
+        from one in AddressStatus.OfAll(view)
+        where one is { Report.Origin: AddressOrigin.Configured, IsBroken: false }
+        where one.State is not (AddressState.Works or AddressState.Unknown)
+        select new EvidenceItem(
+            null,
+            $"Primacy cannot check whether clients can write through {one.Name}: it {one.Sentence}. "
+                + "Correct it in 'writeAddresses', or admit Primacy's role there."
+        );
+}

@@ -1,0 +1,95 @@
+namespace Primacy.Topology;
+
+/// <summary>Where an address of the application leads, judged by its report and by the members' own answers.</summary>
+/// <param name="Member">The member that it has reached; null if it has reached none.</param>
+internal sealed record AddressStatus(AddressReport Report, AddressState State, Member? Member = null)
+{
+    /// <summary>An older report shows nothing about the present.</summary>
+    static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(30);
+
+    /// <summary>The address with its kind: "pgpool (pool1:9999)".</summary>
+    public string Name =>
+        Report.Origin switch
+        {
+            AddressOrigin.Pgpool => $"pgpool ({Report.Address})",
+            AddressOrigin.Service => $"the Service {Report.Address}",
+            _ => Report.Address,
+        };
+
+    /// <summary>The state, as the end of a sentence that starts with the address.</summary>
+    public string Sentence =>
+        State switch
+        {
+            AddressState.Works => $"leads to {Member!.Id}, which accepts writes",
+            AddressState.ReadOnly when Member is null => "leads to a standby that is not a declared member",
+            AddressState.ReadOnly when Report.Server!.IsInRecovery => $"leads to {Member.Id}, which is a standby",
+            AddressState.ReadOnly => $"leads to {Member.Id}, which is fenced or read-only",
+            AddressState.Elsewhere => "leads to a primary that is not a declared member",
+            AddressState.Unreachable or AddressState.LoginRejected => Report.Error!,
+            _ => Report.At is null ? "has not been tried yet" : "has not been tried since the primary appeared",
+        };
+
+    /// <summary>True if no client can write through it, although one could before.</summary>
+    public bool IsBroken => Report.HasWorked && State is (AddressState.ReadOnly or AddressState.Unreachable);
+
+    /// <summary>Returns the status of each address of a cluster.</summary>
+    public static AddressStatus[] OfAll(ClusterView view) =>
+        view.Evidence.Addresses.Count == 0
+            ? []
+            : view.GetOrCompute(static view => view.Evidence.Addresses.Select(one => Of(one, view)).ToArray());
+
+    static AddressStatus Of(AddressReport report, ClusterView view)
+    {
+        if (!IsCurrent(report, view))
+            return new(report, AddressState.Unknown);
+        if (report.Server is not { } server)
+            return new(report, report.IsOwnLoginRejected ? AddressState.LoginRejected : AddressState.Unreachable);
+        // Copies of a running virtual machine have the same start, and only a primary of them can have answered so.
+        var member = view
+            .Members.Where(one => one.KnownStart == server.StartedAt)
+            .OrderBy(one => view.Primaries.Contains(one) == server.IsInRecovery)
+            .FirstOrDefault();
+        // The session's own settings are those of Primacy's role, so the member's state shows whether it can write.
+        if (server.IsInRecovery || member?.State is { IsFenced: true } or { IsReadOnly: true })
+            return new(report, AddressState.ReadOnly, member);
+        return new(report, member is null ? AddressState.Elsewhere : AddressState.Works, member);
+    }
+
+    static bool IsCurrent(AddressReport report, ClusterView view) =>
+        report.At is { } at
+        && (view.At - at).Duration() <= AgeMax
+        && !(view.Primaries is [var primary] && at < AppearedAt(primary));
+
+    /// <summary>
+    /// Returns the time at which Primacy has seen a primary start or be promoted; null if it has not.
+    /// </summary>
+    public static DateTimeOffset? AppearedAt(Member primary) =>
+        primary.LastKnown switch
+        {
+            { RoleChanged: true } known when !(known.RoleSince < known.StartObservedAt) => known.RoleSince,
+            { PreviousPostmasterSeenAt: not null } known => known.StartObservedAt,
+            _ => null,
+        };
+}
+
+/// <summary>The end of the way through an address.</summary>
+internal enum AddressState
+{
+    /// <summary>There is no current report.</summary>
+    Unknown,
+
+    /// <summary>A member that accepts writes.</summary>
+    Works,
+
+    /// <summary>A standby, or a primary that is fenced or read-only.</summary>
+    ReadOnly,
+
+    /// <summary>No session can be opened, or its query fails.</summary>
+    Unreachable,
+
+    /// <summary>Primacy's login is rejected, which shows nothing about that of the application.</summary>
+    LoginRejected,
+
+    /// <summary>A primary that is not declared, as after a move to a new cluster. Clients can write there.</summary>
+    Elsewhere,
+}

@@ -1,0 +1,238 @@
+using Primacy.Analysis;
+using Primacy.Scenarios;
+using Primacy.Topology;
+using Xunit;
+
+namespace Primacy.Incidents;
+
+/// <summary>
+/// What the person on call gets when an address of the application fails. It is tried every two seconds.
+/// </summary>
+public sealed class WriteAddressTests
+{
+    const string Refused = "refused";
+    const string Rejected = "rejected";
+    const string Undeclared = "undeclared";
+
+    static readonly string[] Crash = ["a refused", "b standby tl=1 lsn=0/5000", "c standby tl=1 lsn=0/5000"];
+
+    static readonly string[] Promotion =
+    [
+        "b primary tl=2 lsn=0/6000",
+        "lineage b tl=2 from=1@0/5000",
+        "c standby of=b tl=2 lsn=0/6000",
+        "a standby of=b tl=2 lsn=0/6000",
+    ];
+
+    readonly PollingSequence _polls = new("a,b,c");
+    readonly List<IncidentEvent> _sent = [];
+    ClusterStep _step;
+    AddressReport[] _reports = [new("vip:5432", AddressOrigin.Configured)];
+
+    /// <summary>Returns the member that an address reaches, or the kind of its failure.</summary>
+    Func<int, string> _target = _ => "a";
+
+    int _logins;
+    int _successes;
+
+    public WriteAddressTests() => _step = _polls.Look("a primary tl=1 lsn=0/5000", "b standby of=a", "c standby of=a");
+
+    string Sent => string.Join(", ", _sent.Select(one => $"{one.Kind} {one.Incident.Code}"));
+
+    Verdict Page => _sent[0].Incident.Verdict;
+
+    [Theory]
+    [InlineData(Refused, "Clients cannot write through vip:5432: it refuses connections. a accepts writes.")]
+    [InlineData("b", "Clients cannot write through vip:5432: it leads to b, which is a standby. a accepts writes.")]
+    public void Address_Fails_PagesOnceWithinTwelveSeconds_AndResolvesWhenItWorks(string target, string finding)
+    {
+        Pass(10, "a");
+        Pass(12, target);
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Assert.StartsWith(finding, Page.Summary, StringComparison.Ordinal);
+        Assert.Equal(Severity.Critical, Page.Severity);
+
+        Pass(600, target);
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Pass(8, "a");
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void Proxy_RestartsNowAndThen_SendsNothing()
+    {
+        for (var round = 0; round < 20; round++)
+        {
+            Pass(10, "a");
+            Pass(5, Refused);
+        }
+
+        Assert.Equal("", Sent);
+    }
+
+    [Fact]
+    public void LoadBalancer_SendsEverySecondLoginToAStandby_PagesAndStaysOpen()
+    {
+        Pass(10, "a");
+        _target = _ => _logins % 2 == 0 ? "a" : "b";
+
+        Pass(20);
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Pass(300);
+        Assert.Equal("Fired WritesBlocked", Sent);
+    }
+
+    [Theory]
+    [InlineData(false, Refused)]
+    [InlineData(false, "b")]
+    [InlineData(true, Rejected)]
+    [InlineData(true, Undeclared)]
+    public void Address_ShowsNothingAboutTheApplication_IsAFaultOfTheConfiguration(bool hasWorked, string target)
+    {
+        Pass(hasWorked ? 10 : 0, "a");
+        Pass(70, target);
+
+        Assert.Equal("Fired ConfigurationFault", Sent);
+        Assert.Contains("vip:5432", Page.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(15, "")]
+    [InlineData(22, "Fired WritesBlocked")]
+    public void Switchover_GivesTheRouterTimeToFollow(int seconds, string expected)
+    {
+        Pass(10, "a");
+        Pass(2, Refused, Crash);
+        Pass(seconds, "a", Promotion);
+
+        Assert.Equal(expected, Sent);
+    }
+
+    [Fact]
+    public void SlowFailover_WhoseRouterDoesNotFollow_IsPagedWithinThirtySeconds()
+    {
+        Pass(10, "a");
+        Pass(9.5, Refused, Crash);
+        Pass(19, Refused, Promotion);
+
+        Assert.Equal("Fired WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void Outage_IsResolvedOnlyWhenTheAddressWorksAgain()
+    {
+        Pass(10, "a");
+        Pass(15, Refused, Crash);
+        Pass(120, Refused, Promotion);
+        Assert.Equal("Fired NoPrimary, Fired WritesBlocked", Sent);
+
+        Pass(8, "b");
+        Assert.Equal("Fired NoPrimary, Fired WritesBlocked, Resolved NoPrimary, Resolved WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void Outage_OutlastsARestartOfPrimacy()
+    {
+        Pass(10, "a");
+        Pass(12, Refused);
+
+        (_polls.State, _polls.Addresses) = (
+            new(_polls.State.LastKnown, _polls.State.Incidents),
+            [new("vip:5432", AddressOrigin.Configured) { HasWorked = true }]
+        );
+        for (var end = _polls.Now.AddSeconds(10); _polls.Now < end; )
+            Look();
+
+        Assert.Equal("Fired WritesBlocked", Sent);
+    }
+
+    [Fact]
+    public void Page_NamesTheRouterThatIsWrong_InPlaceOfALaterWarning()
+    {
+        Pass(10, "a");
+        Pass(200, "b", "claim pgpool a=standby b=primary c=standby");
+
+        Assert.Equal("Fired WritesBlocked", Sent);
+        Assert.Matches("pgpool .* reports b as a primary", Page.Summary);
+        Assert.Equal([CauseCode.AddressFails, CauseCode.Misrouted], Page.Causes.Select(one => one.Code));
+    }
+
+    [Theory]
+    [InlineData("a", "")]
+    [InlineData(Refused, "Fired WritesBlocked")]
+    public void SeveralPgpools_PageOnlyIfAllFail(string second, string expected)
+    {
+        _reports = [new("one:9999", AddressOrigin.Pgpool), new("two:9999", AddressOrigin.Pgpool)];
+        Pass(10, "a");
+        _target = index => index == 0 ? Refused : second;
+
+        Pass(100);
+
+        Assert.Equal(expected, Sent);
+    }
+
+    [Fact]
+    public void IdlePrimary_LosesItsPower_IsPagedBeforeItsStandbysNoticeIt()
+    {
+        Pass(10, "a");
+        Pass(15, Refused, "a timed-out", "b standby of=a heard=30s", "c standby of=a heard=30s");
+
+        Assert.Equal("Fired NoPrimary", Sent);
+        Assert.True(Page.Has(CauseCode.PrimarySilent), Page.Summary);
+    }
+
+    [Fact]
+    public void Primacy_IsCutOffFromThePrimaryAndItsAddress_DoesNotPageWhileAStandbyHearsFromIt()
+    {
+        Pass(10, "a");
+        Pass(100, Refused, "a timed-out", "b standby of=a heard=0s", "c standby of=a heard=0s");
+
+        Assert.Equal("Fired PrimaryUnreachable", Sent);
+    }
+
+    void Pass(double seconds, string? target = null, params string[] changes)
+    {
+        if (target is not null)
+            _target = _ => target;
+        for (var end = _polls.Now.AddSeconds(seconds); _polls.Now < end; changes = [])
+        {
+            Look(changes);
+            if (!(_polls.Now - _reports[0].At < TimeSpan.FromSeconds(2)))
+                LogIn();
+        }
+    }
+
+    void Look(params string[] changes)
+    {
+        _step = _polls.Look(changes);
+        _sent.AddRange(_step.Events.Where(one => one.IsNotified));
+    }
+
+    /// <summary>Keeps the history of each address as the service does.</summary>
+    void LogIn()
+    {
+        _logins++;
+        _reports = [.. _reports.Select((report, index) => Ask(report, _target(index)))];
+        _polls.Addresses = [.. _reports];
+
+        AddressReport Ask(AddressReport last, string target)
+        {
+            var server =
+                target is Undeclared ? new(DateTimeOffset.UnixEpoch, IsInRecovery: false)
+                : _step.View[new(target)]?.State is { } state
+                    ? new ReachedServer(state.StartedAt, state.Role is ServerRole.Standby)
+                : null;
+            var works = server is { IsInRecovery: false };
+            _successes = works ? _successes + 1 : 0;
+            return last with
+            {
+                At = _polls.Now,
+                Server = server,
+                Error = server is null ? "refuses connections" : null,
+                IsOwnLoginRejected = target is Rejected,
+                HasWorked = last.HasWorked || works,
+                FailingSince = _successes >= 3 ? null : last.FailingSince ?? (works ? null : _polls.Now),
+            };
+        }
+    }
+}
