@@ -5,7 +5,79 @@
 #
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
 #
-# The first time, these values RESTART THE DATABASE PODS. Installing Primacy's service later does not restart them again.
+# The first time, these values RESTART THE DATABASE PODS AND PGPOOL. Installing Primacy's service later restarts
+# only pgpool.
+pgpool:
+  # pgpool can miss a quick failover, and then sends writes to a standby for ever. The chart's own probe does not notice
+  # that. The timing is the chart's default. Older charts ignore a custom probe while their own is enabled.
+  livenessProbe: { enabled: false }
+  customLivenessProbe:
+    initialDelaySeconds: 30
+    periodSeconds: 10
+    timeoutSeconds: 5
+    failureThreshold: 3
+    exec:
+      command:
+        - sh
+        - -c
+        - |
+          #!/bin/sh
+          # The liveness probe of pgpool in Bitnami's chart. It fails if pgpool does not lead to a primary, and attaches the
+          # servers that stream from that primary. The chart's own probe attaches a second primary, or restarts pgpool because of
+          # it. After either, pgpool may send clients to the wrong server.
+          set -eu
+          directory=${PGPOOL_TMP_DIR:-/opt/bitnami/pgpool/tmp}
+          export PGPORT="${PGPOOL_PORT_NUMBER:-5432}" PGCONNECT_TIMEOUT=15
+          export PGUSER="$PGPOOL_POSTGRES_USERNAME" PGDATABASE=postgres PCPPASSFILE="$directory/check-pgpool.pass"
+          export PGPASSWORD="${PGPOOL_POSTGRES_PASSWORD:-$(cat "$PGPOOL_POSTGRES_PASSWORD_FILE")}"
+
+          query() { psql -XAtw -v ON_ERROR_STOP=1 "$@"; }
+
+          # pgpool can lose its socket, and still serve clients. With client certificates, only the socket admits the probe.
+          ask_pgpool() { query -h 127.0.0.1 "$@" || query -h "$directory" "$@"; }
+
+          list_silent_servers() {
+              for backend in $(echo "${PGPOOL_BACKEND_NODES:-}" | tr ',;' '  '); do
+                  echo "$backend" | {
+                      IFS=: read -r _ host port _
+                      timeout 2 pg_isready -q -t 9 -h "$host" -p "${port:-5432}" || case $? in 124 | 143) echo "$host" ;; esac
+                  } &
+              done
+              wait
+          }
+
+          # The primary lists a standby for a minute after losing it, so the server itself is asked. An ordinary role cannot see
+          # a standby's source. But only a standby of this primary receives the WAL that the primary has written in the meantime.
+          streams_from_primary() {
+              received=$(PGCONNECT_TIMEOUT=2 query -h "$1" -p "$2" -c 'SELECT pg_sleep(0.3)' -c "SELECT pg_last_wal_receive_lsn()
+                  FROM pg_stat_wal_receiver WHERE pg_is_in_recovery() AND pg_last_wal_receive_lsn() >= '$written'" | grep /) &&
+                  [ "$(ask_pgpool -c "/*NO LOAD BALANCE*/ SELECT pg_current_wal_lsn() >= '$received'")" = t ]
+          }
+
+          attach() {
+              umask 077
+              printf '%s\n' "${PGPOOL_ADMIN_PASSWORD:-$(cat "$PGPOOL_ADMIN_PASSWORD_FILE")}" |
+                  sed 's/[\\:]/\\&/g; s/^/*:*:*:/' >"$PCPPASSFILE"
+              pcp_attach_node -h 127.0.0.1 -U "$PGPOOL_ADMIN_USERNAME" -w -n "$1"
+          }
+
+          # SHOW pool_nodes waits for a frozen server, even if detached. So does a pgpool that starts, so a restart is useless.
+          silent=$(list_silent_servers)
+          [ -z "$silent" ] || { echo "pgpool is not checked while $silent does not answer" && exit; }
+
+          # repmgr gives each standby the name of its pod.
+          state=$(ask_pgpool -c "/*NO LOAD BALANCE*/ SELECT 'primary ' || pg_current_wal_flush_lsn() WHERE NOT pg_is_in_recovery()
+              UNION ALL SELECT 'standby ' || application_name FROM pg_stat_replication" -c 'SHOW pool_nodes')
+          has() { echo "$state" | grep -qxF "$1"; }
+          written=$(echo "$state" | sed -n '1s/^primary //p')
+          [ -n "$written" ] || { echo 'pgpool sends writes to a standby' >&2 && exit 1; }
+          echo "$state" | while IFS='|' read -r number host port status _; do
+              if [ "$status" = down ] && has "standby ${host%%.*}" && streams_from_primary "$host" "$port"; then
+                  # pgpool rejects the request while it handles another one. The next probe repeats it.
+                  attach "$number" || true
+              fi
+          done
+        - check-pgpool
 postgresql:
   # Otherwise a restarted pod has no name in DNS until it is ready, and DNS remembers that for up to 30 seconds. Neither
   # repmgr nor pgpool finds it then. Helm changes the Service before the StatefulSet, so this precedes the restarts.

@@ -34,6 +34,8 @@ public sealed class PodPatchTests(ControlPlaneFixture kube) : IDisposable
         var scripts = ReadManifest("postgresql-ha.values.yaml")["postgresql"]!["initdbScripts"]!;
         foreach (var name in (string[])["keep-wal", "guard", "probe"])
             Assert.Equal(await File.ReadAllTextAsync($"{Scripts}/{name}", Cancellation), $"{scripts[name]}");
+        var probe = ReadManifest("postgresql-ha.values.yaml")["pgpool"]!["customLivenessProbe"]!["exec"]!["command"]!;
+        Assert.Equal(await File.ReadAllTextAsync($"{Scripts}/check-pgpool", Cancellation), $"{probe[2]}");
         var spec = new ResourceSpec([]);
         new CloudNativePgPatch().AddHook(spec);
         var shipped = PatroniFile.Read("patch", $"{ReadManifest("cloudnative-pg.yaml")["data"]!["patch"]}").Value!;
