@@ -115,6 +115,7 @@ internal static class DiscoveredClusterOptions
                 }
                 : null,
             Managers = managers,
+            WriteAddresses = defaults.ReachesServices ? [.. ListAddresses(cluster, defaults, connection)] : [],
             OperatorWrites = cluster.OperatorWrites,
         };
     }
@@ -159,6 +160,33 @@ internal static class DiscoveredClusterOptions
         $"the server requests a password, and the configured one is not sent to the namespace {cluster.Key.Namespace}: "
         + "add it to 'namespaces' of 'kubernetes', or use 'secret'";
 
+    /// <summary>Returns null if pgpool is not to be asked.</summary>
+    static ConnectionSettings? FindPgpoolLogin(
+        ClusterTarget cluster,
+        DiscoveredClusterDefaults defaults,
+        ConnectionSettings connection
+    ) =>
+        !(defaults.QueriesPgpool ?? (cluster.Credentials ?? cluster.PgpoolCredentials) is not null) ? null
+        : cluster.PgpoolCredentials is { } login ? Connection(cluster with { Credentials = login }, defaults)
+        : connection;
+
+    static IEnumerable<WriteAddress> ListAddresses(
+        ClusterTarget cluster,
+        DiscoveredClusterDefaults defaults,
+        ConnectionSettings connection
+    ) =>
+        from service in cluster.WriteServices
+        let login = service.IsPgpool ? FindPgpoolLogin(cluster, defaults, connection) : connection
+        where login is not null
+        let address = login with
+        {
+            Host = service.Host,
+            Port = service.Port,
+        }
+        select service.IsPgpool
+            ? WriteAddress.OfPgpool(address, AddressOrigin.Service)
+            : new(address, AddressOrigin.Service);
+
     static ManagerOptions Managers(
         ClusterTarget cluster,
         DiscoveredClusterDefaults defaults,
@@ -168,16 +196,15 @@ internal static class DiscoveredClusterOptions
     {
         var hasSecret = cluster.Credentials is not null;
         var database = defaults.QueriesRepmgr ?? hasSecret ? cluster.RepmgrDatabase : null;
-        var pgpools =
-            defaults.QueriesPgpool ?? (hasSecret || cluster.PgpoolCredentials is not null) ? cluster.Pgpools : [];
-        if (cluster.PgpoolCredentials is { } login)
-            connection = Connection(cluster with { Credentials = login }, defaults);
+        var login = FindPgpoolLogin(cluster, defaults, connection);
         return new ManagerOptions
         {
             ReportFeed = reports,
             Patroni = defaults.QueriesPatroni && cluster.PatroniPort is { } port ? Patroni(cluster, port) : null,
             Repmgr = database is null ? null : new RepmgrOptions(database),
-            Pgpools = [.. pgpools.Select(pool => connection with { Host = pool.Address, Port = pool.Port })],
+            Pgpools = login is null
+                ? []
+                : [.. cluster.Pgpools.Select(pool => login with { Host = pool.Address, Port = pool.Port })],
             Pcp = cluster.PcpCredentials is { User: { } user, Password: { } password }
                 ? new(PcpOptions.PortDefault, user, PasswordFile: null) { Password = password }
                 : null,

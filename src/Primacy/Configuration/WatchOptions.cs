@@ -94,4 +94,7 @@ internal sealed record DiscoveredClusterDefaults
 
     /// <summary>Whether to query every pgpool; null does so only with credentials from a Secret.</summary>
     public bool? QueriesPgpool { get; init; }
+
+    /// <summary>True if Primacy runs in the same Kubernetes as the clusters, where their Services have names.</summary>
+    public bool ReachesServices { get; init; }
 }

@@ -8,6 +8,10 @@ namespace Primacy.Monitoring;
 internal sealed record WriteAddress(ConnectionSettings Connection, AddressOrigin Origin)
 {
     public string Name => Connection.HostAndPort;
+
+    /// <summary>pgpool keeps no connection to the database postgres, but one in each process to any other.</summary>
+    public static WriteAddress OfPgpool(ConnectionSettings login, AddressOrigin origin) =>
+        new(login with { Database = "postgres" }, origin);
 }
 
 /// <summary>

@@ -29,20 +29,11 @@ internal sealed record ClusterOptions
     /// <summary>The addresses that are known to be those of the application.</summary>
     public EquatableArray<WriteAddress> WriteAddresses { get; init; }
 
-    /// <summary>
-    /// The addresses that Primacy tries. Without known ones, these are the configured pgpools. pgpool keeps no
-    /// connection to the database postgres, whereas each of its processes would keep one to any other.
-    /// </summary>
+    /// <summary>The addresses that Primacy tries. Without known ones, these are the configured pgpools.</summary>
     public IEnumerable<WriteAddress> Addresses =>
         WriteAddresses.Count > 0 || Managers.IsDiscovered
             ? WriteAddresses
-            : Managers.Pgpools.Select(one => new WriteAddress(
-                one with
-                {
-                    Database = "postgres",
-                },
-                AddressOrigin.Pgpool
-            ));
+            : Managers.Pgpools.Select(one => WriteAddress.OfPgpool(one, AddressOrigin.Pgpool));
 
     /// <summary>Whether repairs may be carried out.</summary>
     public RepairMode Repair { get; init; }

@@ -38,6 +38,7 @@ internal sealed class KubernetesReader(ClusterDefaults defaults, ProcessEnvironm
             QueriesPatroni = reader.TakeFlag("patroniApi") ?? true,
             QueriesRepmgr = reader.TakeFlag("repmgr"),
             QueriesPgpool = reader.TakeFlag("pgpool"),
+            ReachesServices = OwnPod.Current is not null && options.Kubeconfig is null,
             TrustedNamespaces = options.Namespaces,
         };
         WarnAboutPassword(reader.At, options, discovered.Connection);

@@ -213,6 +213,8 @@ internal sealed record Service(ObjectMeta Meta) : KubernetesObject(Meta)
 {
     /// <summary>The labels of the pods behind the Service; empty if its Endpoints are managed by other means.</summary>
     public EquatableArray<KeyValue> Selector { get; init; }
+
+    public EquatableArray<NamedPort> Ports { get; init; }
 }
 
 internal sealed record StatefulSet(ObjectMeta Meta) : KubernetesObject(Meta)

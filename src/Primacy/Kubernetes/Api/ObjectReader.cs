@@ -23,7 +23,11 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
         {
             ObjectKind.Pod => ReadPod(meta, raw),
             ObjectKind.StatefulSet => ReadStatefulSet(meta, raw.Spec),
-            ObjectKind.Service => new Service(meta) { Selector = ReadStrings(raw.Spec?.Selector) },
+            ObjectKind.Service => new Service(meta)
+            {
+                Selector = ReadStrings(raw.Spec?.Selector),
+                Ports = ServicePorts(raw.Spec),
+            },
             ObjectKind.Endpoints => new Endpoints(meta) { Ready = ReadTargets(raw.Subsets) },
             ObjectKind.EndpointSlice => new EndpointSlice(meta) { Ready = ReadTargets(raw.Endpoints) },
             ObjectKind.ConfigMap => new ConfigMap(meta),
@@ -126,6 +130,13 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
         metadata.OwnerReferences?.Find(owner => owner.Controller is true) is { Kind: { } kind, Name: { } name }
             ? new ControllerReference(kind, name)
             : null;
+
+    static EquatableArray<NamedPort> ServicePorts(RawObject.SpecPart? spec) =>
+        [
+            .. from port in spec?.Ports ?? []
+            where port?.Number is > 0 and <= ushort.MaxValue
+            select new NamedPort(port.Name ?? "", port.Number!.Value),
+        ];
 
     static EquatableArray<NamedPort> Ports(RawObject.SpecPart? spec) =>
         [

@@ -32,6 +32,7 @@ internal sealed record RawObject
         string? ServiceName,
         TemplatePart? Template,
         JsonElement Selector,
+        List<Port>? Ports,
         string? Hostname,
         string? Subdomain,
         List<Container>? Containers,
@@ -78,7 +79,8 @@ internal sealed record RawObject
 
     internal sealed record Condition(string? Type, string? Status, string? Reason, DateTimeOffset? LastTransitionTime);
 
-    internal sealed record Port(string? Name, int? ContainerPort);
+    /// <param name="Number">The port of a Service.</param>
+    internal sealed record Port(string? Name, int? ContainerPort, [property: JsonPropertyName("port")] int? Number);
 
     internal sealed record Subset(List<Address>? Addresses);
 

@@ -1,5 +1,6 @@
 using Primacy.Kubernetes.Api;
 using Primacy.Kubernetes.Presets;
+using Primacy.Topology;
 
 namespace Primacy.Kubernetes.Discovery;
 
@@ -118,6 +119,20 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
             LeaderObjects.Add(item);
     }
 
+    /// <summary>Returns the role of the servers behind a Service; null if it does not select by role.</summary>
+    public ServerRole? FindServiceRole(string name)
+    {
+        if (preset.IsPrimaryService(name, key.Name))
+            return ServerRole.Primary;
+        var service = Services.Find(service => service.Name == name);
+        foreach (var pair in service?.Selector ?? [])
+        {
+            if (preset.RoleLabels.Contains(pair.Key))
+                return preset.ParseRole(pair.Value);
+        }
+        return null;
+    }
+
     public DiscoveredCluster ToCluster() =>
         new(key)
         {
@@ -127,6 +142,18 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                 .. StatefulSets
                     .OrderBy(set => set.Name, StringComparer.Ordinal)
                     .Select(set => new DiscoveredCluster.StatefulSetRange(set.Name, set.FirstOrdinal, set.Replicas)),
+            ],
+            WriteServices =
+            [
+                .. from service in Services
+                let isPgpool = preset.IsPgpoolService(service)
+                where service.Ports.Count > 0 && (isPgpool || FindServiceRole(service.Name) is ServerRole.Primary)
+                orderby service.Name
+                select new WriteService(
+                    $"{service.Name}.{key.Namespace}.svc",
+                    PostgresPorts.Named(service.Ports, "postgresql", "postgres") ?? service.Ports[0].Number,
+                    isPgpool
+                ),
             ],
             SplitTolerance = StatefulSets.Min(preset.GetSplitTolerance),
             UnguardedPods = [.. Pods.Where(preset.LacksGuard).Select(pod => pod.Name).Order(PodNames.ByOrdinal)],

@@ -292,6 +292,7 @@ internal sealed partial class ClusterDiscovery(
             SplitTolerance = current?.SplitTolerance,
             UnguardedPods = current?.UnguardedPods ?? [],
             Pgpools = current?.Pgpools ?? [],
+            WriteServices = current?.WriteServices ?? [],
             IsInstalling = IsInstalling(current),
             RestartsUntil = _restarts.GetValueOrDefault(cluster.Key).Until,
             IsStopping =
@@ -376,6 +377,8 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
     public string? RepmgrDatabase { get; init; }
 
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
+
+    public EquatableArray<WriteService> WriteServices { get; init; }
 
     /// <inheritdoc cref="IPreset.GetSplitTolerance"/>
     public TimeSpan? SplitTolerance { get; init; }

@@ -26,6 +26,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <summary>Ordered by pod name.</summary>
     public EquatableArray<PgpoolAddress> Pgpools { get; init; }
 
+    /// <summary>Ordered by name.</summary>
+    public EquatableArray<WriteService> WriteServices { get; init; }
+
     /// <summary>The login at the pcp port of the pgpools; null while that port is closed to other pods.</summary>
     public SecretReference? PcpSecret { get; init; }
 
@@ -119,3 +122,8 @@ internal sealed record PgpoolAddress(string Address, int Port)
 
     public DateTimeOffset? CreatedAt { get; init; }
 }
+
+/// <summary>A Service through which applications write.</summary>
+/// <param name="Host">Its name in the DNS of Kubernetes.</param>
+/// <param name="IsPgpool">True if it leads to pgpool, which knows only the application's login.</param>
+internal sealed record WriteService(string Host, int Port, bool IsPgpool);

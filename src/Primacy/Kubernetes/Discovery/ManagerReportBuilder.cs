@@ -86,7 +86,7 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
     /// </summary>
     UndatedReport? FromService(ServicePods service)
     {
-        var role = FindServiceRole(service.Name);
+        var role = cluster.FindServiceRole(service.Name);
         var behind = cluster.Pods.Where(pod => IsBehind(service, pod));
         ReportedMember[] members = role switch
         {
@@ -107,19 +107,6 @@ internal sealed class ManagerReportBuilder(IPreset preset, ClusterObjects cluste
 
     static bool IsBehind(ServicePods service, Pod pod) =>
         service.Ready.Any(target => target.Pod is { } name ? name == pod.Name : target.Address == pod.Address);
-
-    ServerRole? FindServiceRole(string name)
-    {
-        if (preset.IsPrimaryService(name, cluster.Key.Name))
-            return ServerRole.Primary;
-        var service = cluster.Services.Find(service => service.Name == name);
-        foreach (var pair in service?.Selector ?? [])
-        {
-            if (preset.RoleLabels.Contains(pair.Key))
-                return preset.ParseRole(pair.Value);
-        }
-        return null;
-    }
 
     UndatedReport FromLeader(KubernetesObject item, LeaderRecord leader)
     {

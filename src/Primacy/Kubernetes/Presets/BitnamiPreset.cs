@@ -53,6 +53,8 @@ internal sealed class BitnamiPreset : IPreset
             ? PostgresPorts.Named(pod.Ports, "postgresql") ?? PostgresPorts.Default
             : null;
 
+    public bool IsPgpoolService(Service service) => service.Meta.Label(Component) == "pgpool";
+
     /// <summary>
     /// From chart 16.3.0 on, both probes fail on a primary that finds a promoted standby or waits for a silent member.
     /// One restarts its container, and the other takes its name out of DNS.

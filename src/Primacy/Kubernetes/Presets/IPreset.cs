@@ -34,6 +34,8 @@ internal interface IPreset
 
     int? GetPgpoolPort(Pod pod) => null;
 
+    bool IsPgpoolService(Service service) => false;
+
     /// <summary>Returns how long the probes of its pods tolerate a split; null if they do not notice one.</summary>
     TimeSpan? GetSplitTolerance(StatefulSet set) => null;
 

@@ -87,6 +87,10 @@ public sealed class RealNodeTests
         await release.RecoverAsync();
 
         Assert.DoesNotContain(await database.CountRowsAsync(), row => row.Count != 1);
+        await database.UntilAsync(
+            async () => Has(await release.PrimacyAsync("status", "--output=json"), "pgpool.shop.svc:5432 leads to"),
+            "status shows where pgpool's Service leads"
+        );
         Assert.DoesNotContain("guard is missing", await release.PrimacyAsync("status"), StringComparison.Ordinal);
 
         // Neither the values that the service prints nor a new version of a script restart the pods.

@@ -43,6 +43,46 @@ public sealed class DiscoveredManagersTests
         Assert.Equal([("10.5.0.8", 5432)], cluster.Pgpools.Select(pgpool => (pgpool.Address, pgpool.Port)));
     }
 
+    [Fact]
+    public void WriteServices_AreThoseThatLeadToThePrimary()
+    {
+        foreach (var cluster in OperatorClusters.All.Where(one => one.Writing is not null))
+        {
+            var found = Assert.Single(ManifestDiscovery.In(cluster.Manifests).Clusters);
+
+            Assert.Equal([new($"{cluster.Writing}.{found.Key.Namespace}.svc", 5432, false)], found.WriteServices);
+        }
+    }
+
+    [Theory]
+    [InlineData(true, "pool.shop.svc:5432 app postgres")]
+    [InlineData(false, "")]
+    public void PgpoolsService_IsAskedWithTheApplicationsLogin_OnlyFromWithinKubernetes(bool isWithin, string expected)
+    {
+        const string Labels =
+            "app.kubernetes.io/name=postgresql-ha,app.kubernetes.io/instance=story,app.kubernetes.io/component=pgpool";
+        var manifests = OperatorClusters.Bitnami.Manifests.Append(Manifest.Service("pool", Labels, Labels));
+        var service = Assert.Single(Assert.Single(ManifestDiscovery.In([.. manifests]).Clusters).WriteServices);
+        var cluster = Secretly with
+        {
+            PgpoolCredentials = new("app", "word"),
+            WriteServices = [service with { Host = "pool.shop.svc" }],
+        };
+
+        var options = DiscoveredClusterOptions.ToOptions(
+            "shop.story",
+            cluster,
+            Defaults with
+            {
+                ReachesServices = isWithin,
+            },
+            new EmptyFeed()
+        );
+
+        var logins = options.Addresses.Select(one => $"{one.Name} {one.Connection.User} {one.Connection.Database}");
+        Assert.Equal(expected, string.Concat(logins));
+    }
+
     [Theory]
     [InlineData("probe.sh", 6, 6, false, 5)]
     [InlineData("probe.sh", 6, 6, true, 30)]
