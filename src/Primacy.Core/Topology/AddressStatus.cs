@@ -29,6 +29,21 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
             _ => Report.At is null ? "has not been tried yet" : "has not been tried since the primary appeared",
         };
 
+    public string Summary =>
+        $"{(Report.Origin is AddressOrigin.Service ? $"The Service {Report.Address}" : Name)} {Sentence}.";
+
+    /// <summary>The name of the state in metrics and JSON.</summary>
+    public string Slug =>
+        State switch
+        {
+            AddressState.Works => "works",
+            AddressState.ReadOnly => "read-only",
+            AddressState.Unreachable => "unreachable",
+            AddressState.LoginRejected => "login-rejected",
+            AddressState.Elsewhere => "elsewhere",
+            _ => "unknown",
+        };
+
     /// <summary>True if no client can write through it, although one could before.</summary>
     public bool IsBroken => Report.HasWorked && State is (AddressState.ReadOnly or AddressState.Unreachable);
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Primacy.Configuration;
+using Primacy.Configuration.Libpq;
 using Primacy.Configuration.Setup;
 using Primacy.Monitoring;
 using Primacy.Notifications.Http;
@@ -24,10 +25,11 @@ internal sealed class InitCommand(CommandCall call)
         "WHEN",
         "Move sequences ahead: gap (default), repair or no."
     );
+    static readonly Option<string?> Address = Text("--address", "HOST:PORT", "Check this address of the application.");
 
     const string Examples = """
         primacy init 'host=db1 user=postgres' --apply
-            Find the members, ask four questions, write the files, create the roles, send a test alert
+            Find the members, ask five questions, write the files, create the roles, send a test alert
             and print a checklist. Exit with 0 if nothing is missing. A second run adds new members.
         primacy init 'host=db1 user=postgres' --yes --webhook https://alerts/hook --repair protect
             Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
@@ -50,6 +52,10 @@ internal sealed class InitCommand(CommandCall call)
         Your choice
         """;
 
+    const string AddressQuestion =
+        "At which address does your application write? Enter HOST:PORT of its proxy, pooler or virtual address, so "
+        + "that Primacy can page you when writes fail there.";
+
     readonly ConsoleOutput _screen = call.Screen;
 
     /// <summary>True if the configuration existed. Its receivers were paged by the first run.</summary>
@@ -63,7 +69,7 @@ internal sealed class InitCommand(CommandCall call)
         new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples)
         {
             Arguments = { Connection },
-            Options = { Apply, Yes, Dir, Name, Webhook, Repair, Rows, Sequences },
+            Options = { Apply, Yes, Dir, Name, Webhook, Repair, Rows, Sequences, Address },
             Action = new CommandAction(call => new InitCommand(call).RunAsync(), services),
         };
 
@@ -215,15 +221,22 @@ internal sealed class InitCommand(CommandCall call)
         string[] answers = mode is "protect" ? ["yes"] : ["yes", "no"];
         var rows = await ChooseAsync(Rows, "May Primacy read all tables? It needs that to save lost rows.", answers);
         var sequences = await ChooseSequencesAsync(mode);
-        await files.WriteAsync(survey, name, HttpUrl.Parse(webhook), mode, rows is "yes", sequences);
+        var address = IsScripted(Address) ? "none" : await ChooseAsync(Address, AddressQuestion, "none", "HOST:PORT");
+        await files.WriteAsync(
+            survey,
+            new(name, HttpUrl.Parse(webhook), mode, rows is "yes", sequences, address is "none" ? null : address)
+        );
     }
 
+    /// <summary>Checks for a script that sets the first options, which works without a later one.</summary>
+    bool IsScripted(Option<string?> later) =>
+        call.GetValue(later) is null && (!MayAsk || call.GetValue(Rows) is not null);
+
     /// <summary>
-    /// Scripts that set the other options work without this one. The mode observe moves no sequence, so there the
-    /// answer only applies after a change of the mode.
+    /// The mode observe moves no sequence, so there the answer only applies after a change of the mode.
     /// </summary>
     async Task<string> ChooseSequencesAsync(string mode) =>
-        call.GetValue(Sequences) is null && (!MayAsk || mode is "observe" || call.GetValue(Rows) is not null)
+        IsScripted(Sequences) || (mode is "observe" && call.GetValue(Sequences) is null)
             ? "gap"
             : await ChooseAsync(Sequences, SequenceQuestion, "gap", "repair", "no");
 
@@ -282,13 +295,21 @@ internal sealed class InitCommand(CommandCall call)
         var given = call.GetValue(option) ?? (call.GetValue(Yes) ? "" : null);
         while ((given ?? await AskAsync($"{question} [{string.Join('/', choices)}]")) is { } answer)
         {
-            if (answer is "" || choices.Any(one => one is "URL" ? HttpUrl.Parse(answer) is not null : one == answer))
+            if (answer is "" || choices.Any(one => Matches(answer, one)))
                 return answer is "" ? choices[0] : answer;
             if (given is not null)
                 throw new SetupException($"{option.Name} must be {string.Join(" or ", choices)}");
         }
         throw new SetupException($"without a terminal, set {option.Name} or use the defaults with --yes");
     }
+
+    static bool Matches(string answer, string choice) =>
+        choice switch
+        {
+            "URL" => HttpUrl.Parse(answer) is not null,
+            "HOST:PORT" => ServerAddressReader.IsAddress(answer),
+            _ => answer == choice,
+        };
 
     async Task<string?> AskPasswordAsync(ConnectionSettings login)
     {

@@ -101,9 +101,26 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                     IsOptional = cluster.Repair is not RepairMode.Protect,
                 }
             );
+        foreach (var address in AddressStatus.OfAll(view).Where(_ => view.Primaries.Count > 0))
+            Write(Describe(address));
         CheckHooks(cluster, view, readiness);
         if (cluster.Repair >= RepairMode.Fence && _isReady)
             RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
+    }
+
+    /// <summary>Nobody has asked Primacy to try the other kinds of address, so they never stop the set-up.</summary>
+    static RepairRequirement Describe(AddressStatus address)
+    {
+        var remedy = address.State switch
+        {
+            AddressState.Works => "",
+            AddressState.LoginRejected => " Admit Primacy's role there, or name another login in 'writeAddresses'.",
+            _ => " Correct that, or the setting 'writeAddresses'.",
+        };
+        return new("address", address.State is AddressState.Works, $"{address.Summary}{remedy}")
+        {
+            IsOptional = address.Report.Origin is not AddressOrigin.Configured,
+        };
     }
 
     void CheckHooks(ClusterOptions cluster, ClusterView view, RepairReadiness readiness)

@@ -44,6 +44,7 @@ internal static class StatusCommand
             screen.Line("The service has not probed any cluster yet.");
         else
             screen.Table(["CLUSTER", "VERDICT", "PRIMARY", "UP", "PROTECTION", "STATE"], clusters.Select(Row));
+        screen.Section("Addresses", [.. DescribeAddresses(clusters)]);
         screen.Section("Partly protected", [.. DescribeGaps(clusters)]);
         screen.Section("HA manager", [.. DescribeStoppedManagers(clusters)]);
         screen.Section("Hooks", [.. DescribeHooks(clusters)]);
@@ -71,6 +72,13 @@ internal static class StatusCommand
             screen.Next(loss?.Next, loss?.Command, "Then: ");
         }
     }
+
+    /// <summary>Those that do not work come first.</summary>
+    static IEnumerable<string> DescribeAddresses(IReadOnlyList<ClusterReport> clusters) =>
+        from cluster in clusters
+        from address in cluster.Addresses ?? []
+        orderby address.State is "works"
+        select $"{cluster.Cluster}: {address.Summary}";
 
     /// <summary>Clusters with the same advice share a line. An outage or a split has its own next step.</summary>
     static IEnumerable<string> DescribeGaps(IReadOnlyList<ClusterReport> clusters) =>

@@ -192,6 +192,21 @@ internal sealed class EvidenceMetrics(
 {
     public void Write(DateTimeOffset now)
     {
+        writer.Gauge(
+            "primacy_address_writable",
+            "1 if the application's address leads to a member that accepts writes. The label state says why not."
+        );
+        foreach (var (cluster, snapshot) in clusters)
+        {
+            foreach (var address in AddressStatus.OfAll(snapshot.View))
+                writer.Sample(
+                    address.State is AddressState.Works,
+                    ("cluster", cluster),
+                    ("address", address.Report.Address),
+                    ("state", address.Slug),
+                    ("server", address.Member?.Id.Name ?? "")
+                );
+        }
         writer.Gauge("primacy_manager_up", "1 if the HA manager responded to the latest request.");
         foreach (var (cluster, report) in Reports())
             writer.Sample(

@@ -5,7 +5,7 @@ using Primacy.Topology;
 namespace Primacy.Timelines;
 
 /// <summary>
-/// Finds changes of the supplementary evidence between two observations: WAL comparisons and HA managers.
+/// Finds changes of the supplementary evidence between two observations: WAL comparisons, HA managers and addresses.
 /// </summary>
 internal static class EvidenceChanges
 {
@@ -20,7 +20,16 @@ internal static class EvidenceChanges
                 .. now
                     .Evidence.ManagerReports.Select(report => Of(Previous(before, report), report))
                     .OfType<ObservedChange>(),
+                .. OfAddresses(before, now),
             ];
+
+    static IEnumerable<ObservedChange> OfAddresses(ClusterView before, ClusterView now) =>
+        from address in AddressStatus.OfAll(now)
+        where address.State is not AddressState.Unknown
+        where !AddressStatus.OfAll(before).Any(one => one.Summary == address.Summary)
+        select address.State is AddressState.Works
+            ? new ObservedChange(address.Summary)
+            : new(address.Summary, address.IsBroken ? ExplanationMark.Grave : ExplanationMark.Doubtful);
 
     static WalComparison? Previous(ClusterView before, WalComparison comparison) =>
         before.Evidence.WalComparisons.LastOrDefault(one => (one.One, one.Other) == (comparison.One, comparison.Other));

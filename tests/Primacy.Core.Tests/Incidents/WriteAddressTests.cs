@@ -158,6 +158,19 @@ public sealed class WriteAddressTests
     }
 
     [Theory]
+    [InlineData("a", "Fired ManagerDisagrees")]
+    [InlineData(Refused, "Fired WritesBlocked")]
+    public void Patroni_OfThePrimaryIsSilent_IsNamedAtOnce(string target, string expected)
+    {
+        Pass(10, "a", "claim Patroni quorum a=primary b=standby c=standby");
+
+        Pass(12, target, "claim Patroni silent a");
+
+        Assert.Equal(expected, Sent);
+        Assert.Contains("Patroni on a does not answer", Page.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
     [InlineData("a", "")]
     [InlineData(Refused, "Fired WritesBlocked")]
     public void SeveralPgpools_PageOnlyIfAllFail(string second, string expected)

@@ -169,6 +169,7 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["paused"] => (current.Report with { IsPaused = true }, current.Age),
             ["standby-cluster"] => (current.Report with { IsStandbyCluster = true }, current.Age),
             ["partial"] => (current.Report with { IsPartial = true }, current.Age),
+            ["silent", var member] => (current.Report with { SilentMembers = [new(member)] }, current.Age),
             ["silent"] => (current.Report with { Error = "does not answer in time" }, current.Age),
             ["no-dcs"] => (current.Report with { Error = ManagerReports.DcsFault }, current.Age),
             ["leader-no-dcs"] => (current.Report with { IsLeaderWithoutDcs = true }, current.Age),

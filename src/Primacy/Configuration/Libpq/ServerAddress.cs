@@ -74,6 +74,11 @@ internal static class ServerAddressReader
     }
 
     /// <summary>Returns the default port of the instances.</summary>
+    public static bool IsAddress(string text) =>
+        SplitPort(text) is var (host, port)
+        && FindError(host) is null
+        && (port is null || ushort.TryParse(port, CultureInfo.InvariantCulture, out var number) && number > 0);
+
     public static int Port(ConnectionLayers layers, Problems problems) =>
         layers.Find("port") is { } port ? Port(port.Value, port.At, problems) ?? PortDefault : PortDefault;
 

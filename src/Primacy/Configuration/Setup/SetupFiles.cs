@@ -17,15 +17,9 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
 
     public string Token => Path.Combine(directory, "admin.token");
 
-    public async Task WriteAsync(
-        ClusterSurvey survey,
-        string name,
-        Uri? webhook,
-        string mode,
-        bool readsRows,
-        string sequences
-    )
+    public async Task WriteAsync(ClusterSurvey survey, SetupChoices choices)
     {
+        var (name, webhook, mode, readsRows, sequences, address) = choices;
         var (primary, kind) = (survey.Primary, webhook?.Host is WebhookReader.SlackHost ? "slack" : "webhook");
         var receivers = $"receivers: [{{ name: on-call, {kind}: {Quote(webhook?.OriginalString ?? "URL")} }}]";
         var tls =
@@ -52,6 +46,7 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
                 user: primacy
                 passwordFile: {{name}}.password{{string.Concat(tls)}}{{Protections(primary.Login)}}
                 instances:{{string.Concat(members)}}
+                {{(address is null ? "# " : "")}}writeAddresses: [{{Quote(address ?? "HOST:PORT")}}]   # where the application writes
                 {{managers}}
                 repair:
                   mode: {{mode}}   # observe, propose or protect
@@ -154,3 +149,14 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             ? text
             : $"\"{JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
 }
+
+/// <summary>The answers to the questions of <c>primacy init</c>.</summary>
+/// <param name="Address">The address at which the application writes; null if none was given.</param>
+internal sealed record SetupChoices(
+    string Name,
+    Uri? Webhook,
+    string Mode,
+    bool ReadsRows,
+    string Sequences,
+    string? Address
+);

@@ -65,6 +65,10 @@ internal sealed record ClusterReport
 
     public required IReadOnlyList<InstanceReport> Instances { get; init; }
 
+    /// <summary>The addresses at which the application writes; missing if Primacy knows none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<AddressView>? Addresses { get; init; }
+
     /// <summary>The readiness for a failover; null in the response of an older service.</summary>
     public FailoverReadinessReport? Failover { get; init; }
 
@@ -114,6 +118,9 @@ internal sealed record ClusterReport
                     InstanceReport.From(snapshot.View, m, status.IsStillOpen(m.Id, headline))
                 ),
             ],
+            Addresses = AddressStatus.OfAll(snapshot.View) is [_, ..] addresses
+                ? [.. addresses.Select(AddressView.From)]
+                : null,
             Failover = FailoverReadinessReport.From(snapshot.View),
             State = StateReport.From(status),
             Protection = snapshot.Protection is { } protection ? ProtectionReport.Of(protection) : null,

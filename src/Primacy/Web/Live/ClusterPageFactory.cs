@@ -121,6 +121,11 @@ internal sealed class ClusterPageFactory(
             yield return new("incidents", "Open incidents", () => Templates.Of(incidents)) { IsOpen = true };
         if (repair.ControlsOf(snapshot) is { } controls)
             yield return controls;
+        if (snapshot.View.Evidence.Addresses.Count > 0)
+            yield return new("addresses", "Addresses", () => Templates.Of(AddressTable.Of(snapshot.View)))
+            {
+                IsOpen = true,
+            };
         yield return failover.Of(snapshot);
         if (snapshot.View.Evidence.ManagerReports.Count > 0)
             yield return new("claims", "HA managers", () => Templates.Of(ManagerReportTable.Of(snapshot.View)));

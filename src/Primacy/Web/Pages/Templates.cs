@@ -55,6 +55,8 @@ internal static class Templates
 
     public static RazorSlice Of(InstanceTable table) => Safe(new Web_Pages_InstanceTable { Model = table });
 
+    public static RazorSlice Of(AddressTable table) => Safe(new Web_Pages_AddressTable { Model = table });
+
     public static RazorSlice Of(ManagerReportTable table) => Safe(new Web_Pages_ManagerReportTable { Model = table });
 
     public static RazorSlice Of(OpenIncidents incidents) => Safe(new Web_Pages_OpenIncidents { Model = incidents });

@@ -1,0 +1,184 @@
+using Npgsql;
+using Primacy.Lab;
+using Primacy.Monitoring;
+using Primacy.Peers;
+using Primacy.Postgres;
+using Primacy.Tests.Cli;
+using Primacy.Tests.DataDirectory;
+using Primacy.Tests.Evidence;
+using Primacy.Tests.Repair;
+using Primacy.Topology;
+using Xunit;
+
+namespace Primacy.Tests.Failovers;
+
+/// <summary>The application's address behind a real PgBouncer and a real pgpool.</summary>
+public sealed class WriteAddressServiceTests : IAsyncLifetime
+{
+    const string PgBouncer = "/usr/sbin/pgbouncer";
+
+    readonly int _port = PeerEnvironment.Ports(1)[0];
+    PeerEnvironment _files = null!;
+    LabCluster _lab = null!;
+
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    string Address => $"127.0.0.1:{_port}";
+
+    public async ValueTask InitializeAsync()
+    {
+        (_files, _lab) = (PeerEnvironment.Create(), await RejoinedServer.StartLabAsync());
+        await _lab.ExecuteAsync(1, "CREATE TABLE orders (id serial)", Cancellation);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _files.DisposeAsync();
+        await _lab.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Pooler_StaysOnTheOldPrimary_IsPagedAcrossARestart_UntilAClientCanCommit()
+    {
+        var pooler = await StartPoolerAsync();
+        await using var service = await StartServiceAsync();
+        await service.PageShowsAsync("/metrics", $"address=\"{Address}\",state=\"works\",server=\"node-1\"}} 1");
+
+        await _lab.StopAsync(1, Cancellation);
+        await _lab.PromoteAsync(2, Cancellation);
+        await _lab.RejoinAsync(1, 2, cancellationToken: Cancellation);
+        await service.RestartAsync();
+
+        var finding = $"{Address} leads to node-1, which is a standby.";
+        await service.NotifiedAsync($"Clients cannot write through {Address}: it leads to node-1, which is a standby");
+        Assert.False(await CanCommitAsync());
+        Assert.Contains(finding, Unwrap(await service.CommandAsync("status")), StringComparison.Ordinal);
+        await service.PageShowsAsync("/clusters/orders", "leads to node-1, which is a standby");
+        Assert.DoesNotContain(
+            service.Receiver.Bodies,
+            body => body.Contains("node-2 accepts writes. Writes failed", StringComparison.Ordinal)
+        );
+
+        WritePooler(server: 2);
+        await _files.SignalAsync("HUP", pooler, Cancellation);
+
+        await service.NotifiedAsync("node-2 accepts writes. Writes failed for at least");
+        Assert.True(await CanCommitAsync());
+        var key = (await service.RunAsync(["incidents"], "--all", "--output", "json"))
+            .Out.Split('"')
+            .First(word => word.StartsWith("orders/writes-blocked/", StringComparison.Ordinal));
+        await service.PageShowsAsync(
+            $"/api/v1/incidents/{Uri.EscapeDataString(key)}/report.md",
+            "leads to node-2, which accepts writes"
+        );
+    }
+
+    [Fact]
+    public async Task SmartShutdown_DoesNotWaitForThePoolersConnectionOfPrimacy()
+    {
+        await StartPoolerAsync();
+        await using var service = await StartServiceAsync();
+        await service.PageShowsAsync("/metrics", "state=\"works\"");
+        var server = new RejoinedServer(_lab);
+
+        var output = await server.ShellAsync(
+            $"{server.Programs}/pg_ctl stop -m smart -t 120 -D {server.DirectoryOf(1)}"
+        );
+
+        Assert.Contains("server stopped", output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("user=nobody", "Admit Primacy's role there")]
+    [InlineData("password=wrong", "Admit Primacy's role there")]
+    [InlineData("dbname=unknown", "Admit Primacy's role there")]
+    [InlineData("port=1", "refuses connections. Correct that")]
+    [InlineData("", "leads to node-1, which accepts writes")]
+    public async Task Checklist_TriesTheAddress(string parameter, string expected)
+    {
+        await StartPoolerAsync();
+        await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: observe");
+        var port = parameter.StartsWith("port", StringComparison.Ordinal) ? "" : $"port={_port}";
+        service.Configure("mode: observe", $"writeAddresses: ['host=127.0.0.1 {port} {parameter}']");
+
+        var run = await CliRun.Of(["config", "check", "--connect", service.ConfigFile]);
+
+        Assert.Contains(expected, Unwrap(run), StringComparison.Ordinal);
+        Assert.True(await CanCommitAsync());
+    }
+
+    [Fact]
+    public async Task Probe_ThroughAPgpoolThatBalancesReads_AlwaysReachesThePrimary()
+    {
+        ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
+        await using var pgpool = await PgpoolServer.StartAsync(_lab, Cancellation);
+        var login = new ConnectionSettings
+        {
+            Host = "127.0.0.1",
+            Port = pgpool.Port,
+            User = "primacy",
+            Password = _lab.Password,
+        };
+        var probe = new AddressProbe(
+            WriteAddress.OfPgpool(login, AddressOrigin.Pgpool),
+            ManagerLabs.Timeout,
+            TimeProvider.System,
+            null
+        );
+        var started = await _lab.QueryScalarAsync<DateTime>(1, "SELECT pg_postmaster_start_time()", Cancellation);
+
+        for (var round = 0; round < 20; round++)
+        {
+            var report = await probe.AskAsync(releasesServer: false, Cancellation);
+            Assert.True(report.Server == new ReachedServer(started, IsInRecovery: false), $"{report}");
+        }
+
+        Assert.Empty(pgpool.Commands);
+    }
+
+    static string Unwrap(CliRun run) => string.Join(' ', run.Out.Split('\n', StringSplitOptions.TrimEntries));
+
+    Task<ConfiguredRepairService> StartServiceAsync() =>
+        ConfiguredRepairService.StartAsync(
+            _lab.Instances.Select(one => one.Port),
+            _lab.Password,
+            "mode: observe",
+            $"writeAddresses: ['{Address}']"
+        );
+
+    async Task<int> StartPoolerAsync()
+    {
+        Assert.SkipUnless(File.Exists(PgBouncer), "needs pgbouncer");
+        _files.Write("users", $"\"postgres\" \"{_lab.Password}\"\n\"primacy\" \"{_lab.Password}\"\n");
+        WritePooler(server: 1);
+        var process = _files.Start("pgbouncer", PgBouncer, _files["pgbouncer.ini"]);
+        await Eventually.Holds(() => File.Exists(_files[$".s.PGSQL.{_port}"]), "PgBouncer listens");
+        return process;
+    }
+
+    void WritePooler(int server) =>
+        _files.Write(
+            "pgbouncer.ini",
+            $"""
+            [databases]
+            postgres = host=127.0.0.1 port={_lab.Instances[server - 1].RealPort}
+            [pgbouncer]
+            listen_addr = 127.0.0.1
+            listen_port = {_port}
+            unix_socket_dir = {_files.Directory}
+            auth_type = scram-sha-256
+            auth_file = {_files["users"]}
+            pool_mode = transaction
+
+            """
+        );
+
+    async Task<bool> CanCommitAsync()
+    {
+        await using var source = NpgsqlDataSource.Create(
+            $"Host=127.0.0.1;Port={_port};Username=postgres;Password={_lab.Password};Pooling=false;GSS Encryption Mode=Disable"
+        );
+        await using var insert = source.CreateCommand("INSERT INTO orders DEFAULT VALUES");
+        return await Record.ExceptionAsync(() => insert.ExecuteNonQueryAsync(Cancellation)) is null;
+    }
+}
