@@ -53,10 +53,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
         var socket = await ServerSocket.ConnectAsync(settings, session, time, cancellation);
         await using var connection = new PostgresConnection(socket, time);
         await using var abort = connection.AbortOn(cancellation);
-        if (isEncrypted)
-            await RequestTlsAsync(connection, socket, SslMode.Require);
-        FrontendMessages.Startup(connection.Output, session.ForStartup(settings));
-        await connection.SendAsync();
+        await SendStartupAsync(connection, socket, isEncrypted ? SslMode.Require : SslMode.Disable);
         try
         {
             await new PostgresLogin(connection, settings with { RequireAuth = AuthenticationMethods.None }).RunAsync(
@@ -168,18 +165,7 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
             {
                 if (settings is { IsSocket: true, RequirePeer: { } peer })
                     ServerSocket.CheckPeer(socket, peer);
-                if (mode is not SslMode.Disable)
-                    await RequestTlsAsync(connection, socket, mode);
-                FrontendMessages.Startup(connection.Output, session.ForStartup(settings));
-                await connection.SendAsync();
-                // These messages are short, so that the first byte of their length is zero.
-                if (
-                    mode is SslMode.Disable
-                    && await ReceiveFirstAsync(socket, SocketFlags.Peek)
-                        is not [(byte)'R' or (byte)'E' or (byte)'N' or (byte)'v', .. [] or [0, ..]]
-                            and var response
-                )
-                    throw Unexpected(response);
+                await SendStartupAsync(connection, socket, mode);
                 _login = new PostgresLogin(connection, settings);
                 await _login.RunAsync(cancellation);
                 ServerSocket.ConfigureForSession(socket, session);
@@ -193,6 +179,25 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
             await connection.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>
+    /// Sends the startup message, and checks that the first response is one of PostgreSQL's protocol.
+    /// </summary>
+    async Task SendStartupAsync(PostgresConnection connection, Socket socket, SslMode mode)
+    {
+        if (mode is not SslMode.Disable)
+            await RequestTlsAsync(connection, socket, mode);
+        FrontendMessages.Startup(connection.Output, session.ForStartup(settings));
+        await connection.SendAsync();
+        // These messages are short, so that the first byte of their length is zero.
+        if (
+            mode is SslMode.Disable
+            && await ReceiveFirstAsync(socket, SocketFlags.Peek)
+                is not [(byte)'R' or (byte)'E' or (byte)'N' or (byte)'v', .. [] or [0, ..]]
+                    and var response
+        )
+            throw Unexpected(response);
     }
 
     async Task RequestTlsAsync(PostgresConnection connection, Socket socket, SslMode mode)

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Time.Testing;
 using Npgsql;
 using Primacy.Monitoring;
 using Primacy.Peers;
+using Primacy.Postgres;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Repair;
 using Xunit;
@@ -44,7 +45,37 @@ public sealed class ClientOutageTests
     }
 
     [Fact]
-    public async Task Switchover_WhoseClientsStay_IsReportedThroughAnalyzeAndARestart_UntilOneCommits()
+    public async Task Primary_AtItsLimitOfProcesses_IsReportedWithTheError()
+    {
+        await using var lab = await RejoinedServer.StartLabAsync();
+        var (server, time) = (new RejoinedServer(lab), new FakeTimeProvider());
+        var settings = new ConnectionSettings
+        {
+            Host = "127.0.0.1",
+            Port = lab.Instances[0].RealPort,
+            User = "primacy",
+            Password = lab.Password,
+        };
+        await using var probe = ProbeExtensions.Of(settings, time: time);
+        Assert.False((await probe.ObserveStateAsync()).AreLoginsFailing);
+
+        await server.ShellAsync($"prlimit --pid $(head -n 1 {server.DirectoryOf(1)}/postmaster.pid) --nproc=1:");
+
+        await Eventually.Holds(
+            async () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(1));
+                return await probe.ObservePositionAsync() is { AreLoginsFailing: true, LoginError: { } error }
+                    && error.Contains("could not fork", StringComparison.Ordinal);
+            },
+            "logins fail"
+        );
+        await using var client = new NpgsqlConnection(lab.ConnectionString(1) + ";Pooling=false");
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => client.OpenAsync(Cancellation));
+    }
+
+    [Fact]
+    public async Task Switchover_WhoseClientsStay_IsAWarningThroughAnalyzeAndARestart_UntilOneCommits()
     {
         await using var lab = await RejoinedServer.StartLabAsync();
         await lab.ExecuteAsync(1, "CREATE TABLE orders (id serial)", Cancellation);
@@ -64,6 +95,7 @@ public sealed class ClientOutageTests
         await service.NotifiedAsync("No client has committed on node-2");
 
         await lab.ExecuteAsync(2, "INSERT INTO orders DEFAULT VALUES", Cancellation);
-        await service.NotifiedAsync("node-2 accepts writes. Writes failed for at least");
+        await service.NotifiedAsync("the alert writes-blocked has ended");
+        Assert.DoesNotContain(service.Receiver.Bodies, body => body.Contains("\"critical\"", StringComparison.Ordinal));
     }
 }
