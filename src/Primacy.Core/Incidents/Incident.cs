@@ -49,6 +49,9 @@ internal sealed record Incident
     /// <summary>True if an earlier verdict since the alert has named the cause of this outage.</summary>
     public bool HadCause { get; init; }
 
+    /// <summary>The most members with broken replication at one time, once fewer are left; otherwise 0.</summary>
+    public int MostSubjects { get; init; }
+
     /// <summary>Progress of a repair; null in events that are not about one. It is not part of the state.</summary>
     public RepairProgress? Repair { get; init; }
 

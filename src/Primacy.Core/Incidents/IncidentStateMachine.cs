@@ -75,7 +75,9 @@ internal static class IncidentStateMachine
         var hadCause = firing.HadCause || HasCause(firing.Verdict);
         if (hadCause && !HasCause(verdict))
             seen = seen with { HadCause = true };
-        if (!IsRelevantChange(firing.Verdict, verdict) && (hadCause || !HasCause(verdict)))
+        if (verdict.Code is VerdictCode.ReplicationBroken && verdict.Subjects.Count < MostSubjectsOf(firing))
+            seen = seen with { MostSubjects = MostSubjectsOf(firing) };
+        if (!IsRelevantChange(firing, verdict) && (hadCause || !HasCause(verdict)))
             return (seen with { Verdict = verdict }, null);
         return isInhibited ? (seen, null) : (seen with { Verdict = verdict }, IncidentEventKind.Changed);
     }
@@ -117,10 +119,17 @@ internal static class IncidentStateMachine
     /// <summary>
     /// Checks for changes that affect what the operator does next: conflicting primaries, recommendation, the first
     /// data that would be lost, and proof of a cause that was only likely before. Growing numbers do not matter, nor
-    /// WAL without client transactions, nor which members of a mostly unreachable cluster come and go.
+    /// WAL without client transactions, nor members that come and go, unless more of them than ever lack replication.
     /// </summary>
-    static bool IsRelevantChange(Verdict before, Verdict after) =>
-        after.Code is not VerdictCode.Blind && IsDifferent(before, after);
+    static bool IsRelevantChange(Incident firing, Verdict after) =>
+        after.Code switch
+        {
+            VerdictCode.Blind => false,
+            VerdictCode.ReplicationBroken => after.Subjects.Count > MostSubjectsOf(firing),
+            _ => IsDifferent(firing.Verdict, after),
+        };
+
+    static int MostSubjectsOf(Incident firing) => Math.Max(firing.MostSubjects, firing.Verdict.Subjects.Count);
 
     static bool IsDifferent(Verdict before, Verdict after) =>
         before.Subjects != after.Subjects

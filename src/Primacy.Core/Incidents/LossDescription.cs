@@ -47,7 +47,7 @@ internal static class LossDescription
         new()
         {
             Code = VerdictCode.LostCommits,
-            IsUnconfirmed = !loss.IsCertain,
+            IsUnconfirmed = !loss.IsCritical,
             Summary = loss.Outcome?.Text ?? $"{AmountOf(loss)} {DetailOf(loss)}",
             Primaries = [loss.Kept],
             Subjects = [loss.Instance],
@@ -87,7 +87,8 @@ internal static class LossDescription
         loss switch
         {
             { State: LossState.UnknownEnd } =>
-                $"All saved transactions of {source} are back, but its last ones may be unsaved.",
+                $"All saved transactions of {source} are back, but its last ones may be unsaved."
+                    + (loss.Branch.SeenAt is { } end ? $" It was the primary until {HumanReadable.Utc(end)}." : ""),
             { State: LossState.CountedCommits, Missing: > 0 and var count } =>
                 $"{(loss.IsExact ? "" : "At least ")}{HumanReadable.Count(count, "transaction")} of {source} "
                     + $"{(count == 1 ? "is" : "are")} missing on {primary}.",
@@ -113,6 +114,9 @@ internal static class LossDescription
                 : $"No client was seen to commit on {loss.Instance} until the last probe.",
             { Branch.LowestSetting: CommitSetting.Off, Branch.Split: null } =>
                 "With synchronous_commit = off, the last commits before a crash are in no WAL.",
+            { IsUnacknowledged: true, IsCertain: true } =>
+                "No synchronous standby has confirmed these commits, so their clients got no success, and may have "
+                    + "repeated them. Only a session that lowered synchronous_commit or cancelled its wait got one.",
             { Branch.WasSynchronous: true, IsCertain: true } =>
                 "A commit that still waited for its synchronous standby was not acknowledged, "
                     + "and its client may have repeated it.",

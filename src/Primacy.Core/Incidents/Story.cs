@@ -26,6 +26,9 @@ internal sealed class Story(
     /// <summary>That time ends early in an outage of this age, so that none lasts for 30 s without a page.</summary>
     static TimeSpan UnpagedMax => TimeSpan.FromSeconds(17);
 
+    /// <summary>True if <see cref="PagedAt"/> has a result.</summary>
+    public bool HasPaged { get; init; }
+
     bool IsSettling => settlingSince is not null;
 
     bool LacksPrimary =>
@@ -63,6 +66,18 @@ internal sealed class Story(
                     or VerdictCode.IsolatedPrimarySuspected
                     or VerdictCode.UnexpectedPrimary
             && assessment.Of(incident.Code) is Detection.Absent;
+    }
+
+    /// <summary>
+    /// Returns the last time at which the loss of the primary was alerting. Null if that is longer ago than
+    /// <see cref="SettleTime"/>.
+    /// </summary>
+    /// <param name="before">The result of the previous poll.</param>
+    public static DateTimeOffset? PagedAt(DateTimeOffset? before, EquatableArray<Incident> open, ClusterView view)
+    {
+        if (open.Count > 0 && open.Any(one => one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing }))
+            return view.At;
+        return before is { } time && IsRecent(time, view) ? time : null;
     }
 
     /// <summary>Checks whether a finding is a consequence of the event, and must not be notified by itself.</summary>
@@ -166,8 +181,8 @@ internal sealed class Story(
             // A standby that streams looks healthy, so no manager will rewind it.
             VerdictCode.StandbyOnLosingBranch => IsSettling
                 && !finding.Subjects.Any(one => IsStreaming(one) || StaysFenced(one)),
-            // A host that reboots refuses connections first, and then becomes silent.
-            VerdictCode.IsolatedPrimarySuspected => IsSettling && finding.Subjects.All(WasSeenStopped),
+            // The page has named the silent primary. A host that reboots refuses connections before it is silent.
+            VerdictCode.IsolatedPrimarySuspected => IsSettling && (HasPaged || finding.Subjects.All(WasSeenStopped)),
             _ => false,
         };
 

@@ -55,7 +55,7 @@ internal static class LossNews
     static bool AwaitsCount(Loss loss, DateTimeOffset now) =>
         loss.State is LossState.UnreadWal && (now - loss.Copies.CountableSince)?.Duration() < CountWaitMax;
 
-    static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCertain;
+    static bool Escalates(Incident firing, Loss next) => firing.Verdict.IsUnconfirmed && next.IsCritical;
 
     /// <summary>
     /// After a merge, the operator expects only its held transactions to be missing. So a higher count is news if it is

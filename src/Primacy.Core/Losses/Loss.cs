@@ -135,6 +135,20 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if commits or WAL are known to be lost; otherwise that is only not ruled out.</summary>
     public bool IsCertain => State is not (LossState.Possible or LossState.UnknownEnd);
 
+    /// <summary>
+    /// True if all of its commits were still waiting for a synchronous standby. A session waits for one commit at a
+    /// time, so more commits than clients show that some did not wait, as after SET synchronous_commit = local.
+    /// </summary>
+    public bool IsUnacknowledged =>
+        Branch is { Split: null, WasSynchronous: true, LowestSetting: CommitSetting.Remote }
+        && !IsOfRestore
+        && IsCounted
+        && !HasUncountedCommit
+        && Transactions <= Math.Max(1, Branch.SynchronousClients);
+
+    /// <summary>True if clients are known to have lost work; otherwise its alert is a warning.</summary>
+    public bool IsCritical => IsCertain && !IsUnacknowledged;
+
     /// <summary>True for a second primary on which neither a probe nor a count has found a client.</summary>
     public bool WasUnused =>
         Count.Commits is { } commits && Branch.Split is not null ? commits == 0 : Branch.HadNoClient;

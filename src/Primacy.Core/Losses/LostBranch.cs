@@ -55,6 +55,9 @@ internal sealed record LostBranch
     /// <summary>True if a commit after the fork cannot have been confirmed by its synchronous standbys.</summary>
     public bool WasSynchronous { get; init; }
 
+    /// <summary>The highest number of clients that were observed while it was synchronous.</summary>
+    public int SynchronousClients { get; init; }
+
     public CommitSetting LowestSetting { get; init; }
 
     /// <summary>The transactions that <see cref="Loss.Kept"/> received from Primacy before its promotion.</summary>

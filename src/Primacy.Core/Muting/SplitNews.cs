@@ -53,7 +53,7 @@ internal static class SplitNews
     static bool IsFinalFailure(RepairProgress repair) => repair is { Phase: RepairPhase.Failed, IsRetried: false };
 
     /// <summary>Checks for a further primary, a new leak, or a primary that is no longer the one to keep.</summary>
-    static bool HasChangedSides(Verdict known, Verdict now) =>
+    public static bool HasChangedSides(Verdict known, Verdict now) =>
         now.Subjects.Except(known.Subjects).Any()
         || now.Subjects.Any(primary => now.IsLeaking(primary) && !known.IsLeaking(primary))
         || (KeptBy(known) is { } before && before != now.Recommendation?.Favourite);

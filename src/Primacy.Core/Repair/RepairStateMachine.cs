@@ -392,6 +392,9 @@ internal sealed partial class RepairStateMachine
             // pgpool rejects a request while it handles another one.
             RepairAction.MoveRouter => last is null or { Status: EffectStatus.Done },
             RepairAction.LeaveGap => result.Status is not EffectStatus.Done && last?.IsTolerated is not false,
+            // A manager may be stopping that server. If it still accepts writes, the next attempt is notified.
+            RepairAction.UrgentFence => result.Status is EffectStatus.Failed
+                && last is null or { Status: EffectStatus.Done },
             _ => last is null && IsFailedLiftOfStandby(result),
         };
         var notified = last is { IsTolerated: false } or { Action: RepairAction.LeaveGap } ? last.Result : null;

@@ -1,4 +1,5 @@
 using Primacy.Incidents;
+using Primacy.Muting;
 
 namespace Primacy.Notifications;
 
@@ -28,6 +29,15 @@ internal sealed record Delivery
     /// Description of the mute that holds the delivery back; null if none has since it was last released.
     /// </summary>
     public string? HeldBy { get; init; }
+
+    /// <summary>The earlier notifications of its incident to this receiver. They are added when it is sent.</summary>
+    public EquatableArray<Notice> Earlier { get; init; }
+
+    /// <summary>Its own reason, which is added when it is sent; null for a repeat and for a resolution.</summary>
+    public Notice? Notice { get; init; }
+
+    /// <inheritdoc cref="Notice.IsUpdate"/>
+    public bool IsUpdate => Notice?.IsUpdate is true;
 
     /// <summary>Creates a delivery that is due at once.</summary>
     public static Delivery Of(long id, string receiver, IncidentEvent incidentEvent, DateTimeOffset now) =>
@@ -122,6 +132,9 @@ internal interface IDeliveryStore
 
     /// <summary>Returns true if the receiver has been notified that the incident fires.</summary>
     bool WasNotified(string receiver, string incident);
+
+    /// <summary>Returns the incident in each firing notification that the receiver has had, oldest first.</summary>
+    IReadOnlyList<Incident> Delivered(string receiver, string incident);
 
     void MarkDelivered(long id);
 

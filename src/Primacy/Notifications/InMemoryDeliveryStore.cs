@@ -69,6 +69,9 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
     /// <summary>Returns nothing: successful deliveries are not kept in memory.</summary>
     public IReadOnlyList<(Delivery, DateTimeOffset)> LastDelivered(string receiver) => [];
 
+    /// <inheritdoc cref="LastDelivered"/>
+    public IReadOnlyList<Incident> Delivered(string receiver, string incident) => [];
+
     public Delivery? Refresh(Delivery delivery) => delivery;
 
     public IReadOnlyList<Delivery> Pending(string receiver, string incident)

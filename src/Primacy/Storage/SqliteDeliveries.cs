@@ -159,6 +159,16 @@ internal sealed class SqliteDeliveries(JournalFile file, TimeProvider time) : ID
         )
             is [true];
 
+    public IReadOnlyList<Incident> Delivered(string receiver, string incident) =>
+        file.Query(
+            $"""
+            SELECT e.body FROM event e JOIN delivery d ON d.event = e.id
+            WHERE e.incident = {incident} AND e.kind IN ('Fired', 'Changed')
+                AND d.receiver = {receiver} AND d.outcome = 'delivered' ORDER BY d.id
+            """,
+            IncidentRows.Read
+        );
+
     public void Hold(long id, DateTimeOffset until, string reason) =>
         file.Execute(
             $"""

@@ -29,7 +29,8 @@ internal sealed record StoredIncident(
     [property: JsonIgnore(Condition = WhenWritingNull)] string? OtherFindings = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] long SkippedCommits = 0,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool IsLossless = false,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadCause = false
+    [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadCause = false,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] int MostSubjects = 0
 )
 {
     public static string Write(Incident incident) =>

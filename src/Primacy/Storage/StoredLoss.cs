@@ -61,7 +61,8 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingNull)] string? WithoutClientsTo = null,
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null,
-    [property: JsonIgnore(Condition = WhenWritingNull)] string? Security = null
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Security = null,
+    [property: JsonIgnore(Condition = WhenWritingDefault)] int SynchronousClients = 0
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);

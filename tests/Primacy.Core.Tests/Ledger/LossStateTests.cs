@@ -6,6 +6,26 @@ namespace Primacy.Ledger;
 public sealed class LossStateTests
 {
     [Fact]
+    public void UnknownEnd_AfterAMerge_NamesTheTimeOfItsFailover()
+    {
+        var at = new DateTimeOffset(2026, 1, 1, 12, 0, 1, TimeSpan.Zero);
+        var loss = new Loss(new("a"), new("b"), new(3), new(0x5000))
+        {
+            Branch = new() { SeenAt = at },
+            Count = new() { Commits = 7 },
+            Merges = [new("shop", at.AddHours(1), 7, 0, 7)],
+        };
+
+        var headline = Incidents.LossDescription.AmountOf(loss);
+
+        Assert.EndsWith(
+            "unsaved. It was the primary until 2026-01-01 12:00:01 UTC.",
+            headline,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
     public void State_FollowsTheEvidence_FromTheForkToTheMerge()
     {
         var possible = new Loss(new("a"), new("b"), new(3), new(0x5000));

@@ -1,3 +1,4 @@
+using Primacy.Incidents;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Repair.ProtectedSplits;
@@ -11,6 +12,7 @@ public sealed class RepairStateMachineTests
 {
     static readonly SplitCluster Closed = Returned.With(Fenced(Returned.Members[0]));
 
+    readonly List<RepairLogEntry> _entries = [];
     RepairState _state = RepairState.Initial;
     DateTimeOffset _now = Noon;
 
@@ -132,6 +134,25 @@ public sealed class RepairStateMachineTests
         Assert.Null(_state.FindUnverified());
     }
 
+    [Theory]
+    [InlineData(true, 0)]
+    [InlineData(false, 1)]
+    public void UrgentFence_Fails_IsNotifiedOnlyIfTheServerStillRuns(bool isStopped, int notifications)
+    {
+        var failure = (UrgentFence, EffectStatus.Failed);
+        Step(Returned);
+        Step(Returned, ending: failure);
+
+        for (var poll = 0; poll < 60; poll++)
+            Step(
+                (isStopped ? Returned.With(Silent("a", ProbeFailure.Refused)) : Returned).PolledAt(_now),
+                ending: failure
+            );
+
+        Assert.Contains(_entries, one => one.Phase is RepairPhase.Failed);
+        Assert.Equal(notifications, _entries.Count(one => one is { Phase: RepairPhase.Failed, Next: not null }));
+    }
+
     [Fact]
     public void FenceOnAStandby_IsLifted() => Assert.Equal([Lift], Step(Both.With(Fenced(Standby("a", "b")))));
 
@@ -149,13 +170,15 @@ public sealed class RepairStateMachineTests
             [
                 .. _state.Pending.Select(one => new EffectResult(
                     one,
-                    one.Action == ending.Action ? ending.Status : EffectStatus.Done
+                    one.Action == ending.Action ? ending.Status : EffectStatus.Done,
+                    one.Action == ending.Action ? "The reason." : ""
                 )),
             ],
         };
         _now += TimeSpan.FromMilliseconds(100);
         var step = RepairStateMachine.Step(_state, inputs, _now);
         _state = step.State;
+        _entries.AddRange(step.Entries);
         return [.. step.Effects.Select(one => one.Action)];
     }
 }

@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Net.Http.Headers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Primacy.Incidents;
+using Primacy.Muting;
 using Primacy.Notifications.Http;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Webhook;
@@ -38,7 +40,7 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
         var secret = "";
         if ((options.BearerToken ?? options.Password) is { } source && !source.TryRead(out secret, out var error))
             return new DeliveryOutcome.Rejected(error);
-        var alerts = AlertmanagerAlerts.Of(delivery.Event, context, options.Resend * 4);
+        var alerts = AlertmanagerAlerts.Of(delivery, context, options.Resend * 4);
         var outcomes = await Task.WhenAll(
             options.Urls.Select(async peer => (Peer: peer, Outcome: await SendAsync(peer, alerts, secret)))
         );
@@ -91,23 +93,55 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
 /// </summary>
 internal static class AlertmanagerAlerts
 {
-    public static byte[] Of(IncidentEvent incidentEvent, NotifierContext context, TimeSpan lasts)
+    /// <summary>
+    /// Returns the incident's alert, and one for each urgent notice so far. Alertmanager passes on no change of an
+    /// annotation, and delays a new alert of a known group by group_interval, so these have names of their own.
+    /// </summary>
+    public static byte[] Of(Delivery delivery, NotifierContext context, TimeSpan lasts)
     {
-        var incident = incidentEvent.Incident;
+        var incident = delivery.Event.Incident;
+        var alerts = new JsonArray(AlertOf(incident, WebhookLabels.Of(incident), context, lasts));
+        var urgent = delivery.Earlier.Append(delivery.Notice).OfType<Notice>().Where(one => one.IsUrgent).ToArray();
+        foreach (var (index, notice) in urgent.Index())
+        {
+            var labels = WebhookLabels.Of(notice.Incident);
+            // Alertmanager may not have notified yet, and a resend has no report of a repair.
+            var keepsReport =
+                index == urgent.Length - 1 && delivery.Notice?.IsUrgent is not true && incident.ResolvedAt is null;
+            var shown = keepsReport ? incident with { Repair = notice.Incident.Repair } : incident;
+            var alert = AlertOf(
+                shown,
+                labels with
+                {
+                    Alertname = $"{labels.Alertname}{notice.Reason}",
+                },
+                context,
+                lasts
+            );
+            alert["labels"]!["notice"] = (index + 1).ToString(CultureInfo.InvariantCulture);
+            if (shown is { Repair: { } repair, ResolvedAt: null })
+                alert["annotations"]!["summary"] = $"{repair.Summary} {repair.Next}";
+            alerts.Add((JsonNode)alert);
+        }
+        return JsonRequests.Write(alerts);
+    }
+
+    static JsonObject AlertOf(Incident incident, WebhookLabels labels, NotifierContext context, TimeSpan lasts)
+    {
         var annotations = JsonSerializer.SerializeToNode(
             WebhookAnnotations.Of(incident, context.ExternalUrl),
             WebhookJson.Default.WebhookAnnotations
         );
         var alert = new JsonObject
         {
-            ["labels"] = JsonSerializer.SerializeToNode(WebhookLabels.Of(incident), WebhookJson.Default.WebhookLabels),
+            ["labels"] = JsonSerializer.SerializeToNode(labels, WebhookJson.Default.WebhookLabels),
             ["annotations"] = annotations,
             ["startsAt"] = WebhookMessage.Time(incident.FiredAt ?? incident.Since),
             ["endsAt"] = WebhookMessage.Time(incident.ResolvedAt ?? context.Time.GetUtcNow() + lasts),
         };
         if (IncidentMessage.LinkTo(incident.Cluster, context.ExternalUrl) is { } link)
             alert["generatorURL"] = link.AbsoluteUri;
-        return JsonRequests.Write(new JsonArray(alert));
+        return alert;
     }
 }
 

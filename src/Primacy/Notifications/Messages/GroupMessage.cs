@@ -32,6 +32,7 @@ internal static class GroupMessage
             Heading = StatusOf(group.Deliveries, IncidentMessage.HeadingOf),
             Subject = $"{count} incidents at {at}{Group(group)}",
             Summary = summary,
+            IsUpdate = group.Deliveries.All(one => one.IsUpdate),
             ProblemLine = summary,
             Facts = [.. Facts(group), .. worst.Facts.Where(fact => fact.Kind is FactKind.Runbook)],
             Link = clusters.Length == 1 ? worst.Link : context.ExternalUrl,

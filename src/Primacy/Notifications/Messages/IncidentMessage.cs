@@ -14,6 +14,7 @@ namespace Primacy.Notifications.Messages;
 internal sealed record IncidentMessage
 {
     public const int LineMax = 1000;
+    public const string UpdateSeverity = "info";
     const int SidesMax = 8;
     const string RepairStatus = "REPAIR";
 
@@ -68,10 +69,13 @@ internal sealed record IncidentMessage
 
     public bool IsResolved => Incident.Phase is IncidentPhase.Resolved;
 
-    public bool IsCritical => Incident.Verdict.Severity is Primacy.Analysis.Severity.Critical;
+    /// <inheritdoc cref="Delivery.IsUpdate"/>
+    public bool IsUpdate { get; init; }
 
-    /// <summary>Either critical or warning.</summary>
-    public string Severity => Incident.Verdict.SeverityLabel;
+    public bool IsCritical => Incident.Verdict.Severity is Primacy.Analysis.Severity.Critical && !IsUpdate;
+
+    /// <summary>One of critical, warning and info.</summary>
+    public string Severity => IsUpdate ? UpdateSeverity : Incident.Verdict.SeverityLabel;
 
     /// <summary>The color of the message in a chat, as RGB: green, red or amber.</summary>
     public int Color =>
@@ -143,6 +147,7 @@ internal sealed record IncidentMessage
             Link = LinkTo(incident.Cluster, page),
             Runbook = RunbookOf(incident.Code, page),
             Incident = incident,
+            IsUpdate = delivery.IsUpdate,
         };
     }
 

@@ -107,10 +107,10 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
             ["message"] = title,
             ["alias"] = alias,
             ["description"] = text,
-            ["priority"] = message.IsCritical ? "P1" : "P3",
+            ["priority"] = incident.Verdict.Severity is Severity.Critical ? "P1" : "P3",
             ["entity"] = incident.Cluster,
             ["source"] = "Primacy",
-            ["tags"] = new JsonArray(incident.Code.Slug, message.Severity),
+            ["tags"] = new JsonArray(incident.Code.Slug, incident.Verdict.SeverityLabel),
             ["details"] = details,
         };
     }

@@ -55,7 +55,7 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
             {
                 ["summary"] = AdviceText.ToSingleLine(message.CustomTitle ?? Summary(message), SummaryMax),
                 ["source"] = incident.Cluster,
-                ["severity"] = message.Severity,
+                ["severity"] = incident.Verdict.SeverityLabel,
                 ["timestamp"] = incident.Since.UtcDateTime.ToString("o", CultureInfo.InvariantCulture),
                 ["group"] = incident.Cluster,
                 ["class"] = incident.Code.Slug,

@@ -1,7 +1,9 @@
 using System.Numerics;
+using System.Text.Json;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Monitoring;
+using Primacy.Muting;
 
 namespace Primacy.Notifications.Pipeline;
 
@@ -26,7 +28,7 @@ internal sealed partial class SendStage(
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
     {
         await WaitForFirstCheckAsync(group);
-        var outcome = await AttemptAsync(key, [.. group.Select(Restate)]);
+        var outcome = await AttemptAsync(key, [.. group.Select(Classify).Select(Restate)]);
         QueuedDelivery[] deliveries = [.. group.Select(one => one.Queued)];
         switch (outcome)
         {
@@ -66,6 +68,38 @@ internal sealed partial class SendStage(
             .AsTask();
         // Alerts fail open.
         await check.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>
+    /// Compares a message with what the receiver has had, so that a muted or failed page never counts.
+    /// </summary>
+    ClaimedDelivery Classify(ClaimedDelivery claimed)
+    {
+        var delivery = claimed.Queued.Delivery;
+        var isNew = delivery is { IsRepeat: false, Event.Incident.Phase: IncidentPhase.Firing };
+        var sent = isNew && delivery.Event.Kind is IncidentEventKind.Fired ? [] : ReadDelivered(claimed.Queued);
+        var notices = Notice.Classify([.. sent, delivery.Event.Incident]);
+        return claimed with
+        {
+            Message = claimed.Message with
+            {
+                Earlier = [.. notices.Take(sent.Length)],
+                Notice = isNew ? notices[^1] : null,
+            },
+        };
+    }
+
+    Incident[] ReadDelivered(QueuedDelivery queued)
+    {
+        try
+        {
+            return [.. context.Stores.SelectMany(store => store.Delivered(context.Receiver, queued.Incident))];
+        }
+        catch (Exception fault) when (fault is JournalException or JsonException or FormatException)
+        {
+            // A superfluous page is better than a missing one.
+            return [];
+        }
     }
 
     /// <summary>Returns the message without the advice and state that the newest poll has withdrawn.</summary>

@@ -36,7 +36,10 @@ internal sealed record WebhookMessage(
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
     public static WebhookMessage Of(DeliveryGroup group, string receiver, Uri? page)
     {
-        WebhookAlert[] alerts = [.. group.Deliveries.Select(delivery => AlertOf(delivery.Event.Incident, page))];
+        WebhookAlert[] alerts =
+        [
+            .. group.Deliveries.Select(delivery => AlertOf(delivery.Event.Incident, page, delivery.IsUpdate)),
+        ];
         var labels = Common(alerts.Select(alert => Object(alert.Labels, WebhookJson.Default.WebhookLabels)));
         // A single incident is identified by its own labels, also where the receiver groups by others.
         var groupLabels = alerts is [var one]
@@ -44,7 +47,6 @@ internal sealed record WebhookMessage(
             : new JsonObject(
                 group.Labels.Select(label => KeyValuePair.Create<string, JsonNode?>(label.Name, label.Value))
             );
-        var escalated = group.Deliveries.Select(one => one.Event.Incident).Where(one => one.Loss?.IsEscalated is true);
         return new WebhookMessage(
             "4",
             KeyOf(groupLabels),
@@ -56,7 +58,7 @@ internal sealed record WebhookMessage(
             Common(alerts.Select(alert => Object(alert.Annotations, WebhookJson.Default.WebhookAnnotations))),
             page?.ToString() ?? "",
             ReasonOf(group.Deliveries),
-            [.. alerts, .. escalated.Select(incident => EndOfWarning(incident, page))]
+            [.. alerts, .. group.Deliveries.SelectMany(delivery => OtherEndsOf(delivery, page))]
         );
     }
 
@@ -72,9 +74,25 @@ internal sealed record WebhookMessage(
             _ => "unknown",
         };
 
-    static WebhookAlert AlertOf(Incident incident, Uri? page)
+    /// <summary>Ends the alerts of an incident that have another severity than this delivery.</summary>
+    static IEnumerable<WebhookAlert> OtherEndsOf(Delivery delivery, Uri? page)
+    {
+        var incident = delivery.Event.Incident;
+        var replacesWarning = delivery.Earlier is [.., var last]
+            ? last.Incident.Verdict.Severity < incident.Verdict.Severity
+            : incident.Loss is { IsEscalated: true };
+        if (replacesWarning)
+            yield return EndOfWarning(incident, page);
+        if (incident.Phase is IncidentPhase.Resolved && delivery.Earlier.Any(one => one.IsUpdate))
+            yield return AlertOf(incident, page, isUpdate: true);
+    }
+
+    /// <param name="isUpdate">True for labels of its own, so that the critical alert neither pages nor changes.</param>
+    static WebhookAlert AlertOf(Incident incident, Uri? page, bool isUpdate = false)
     {
         var labels = WebhookLabels.Of(incident);
+        if (isUpdate)
+            labels = labels with { Severity = IncidentMessage.UpdateSeverity };
         return new WebhookAlert(
             incident.Phase is IncidentPhase.Resolved ? "resolved" : Firing,
             labels,
@@ -188,6 +206,7 @@ internal sealed record WebhookAlert(
 /// <param name="Repair">Progress of the repair; absent if the notification is not about one.</param>
 /// <param name="RunbookUrl">The manual's section about the verdict; absent if no page is served.</param>
 /// <param name="State">The state of a split, which names the loss at its end; absent for other verdicts.</param>
+/// <param name="Next">The next step during a repair, such as the command that vetoes it; otherwise absent.</param>
 internal sealed record WebhookAnnotations(
     string Summary,
     string Description,
@@ -199,7 +218,8 @@ internal sealed record WebhookAnnotations(
     string? Votes,
     string? Repair,
     [property: JsonPropertyName("runbook_url")] string? RunbookUrl,
-    string? State
+    string? State,
+    string? Next
 )
 {
     /// <param name="page">URL of Primacy's web interface; null if none is served.</param>
@@ -212,7 +232,11 @@ internal sealed record WebhookAnnotations(
         var outcome = Headline.OutcomeOf(incident);
         if (outcome is not null)
             lines = [outcome, $"Next: {Headline.NextOf(incident)}", "Last findings:", .. LastFindings(verdict)];
-        else if (incident.Loss is not null || incident.Repair is { Phase: RepairPhase.Suspended })
+        else if (
+            incident.Loss is not null
+            || incident.Repair is { Phase: RepairPhase.Announced }
+            || incident.Repair?.NeedsPerson() is true
+        )
             lines = [.. lines, $"Next: {Headline.NextOf(incident)}"];
         else if (Headline.StateOf(incident) is { Action: NextAction.Choose } undecided)
             lines = [.. lines, $"Next: {undecided.Next}: {undecided.Command}"];
@@ -229,7 +253,8 @@ internal sealed record WebhookAnnotations(
             VotesOf(verdict.Split),
             incident.Repair?.Summary,
             IncidentMessage.RunbookOf(incident.Code, page)?.AbsoluteUri,
-            Headline.StateOf(incident)?.Headline
+            Headline.StateOf(incident)?.Headline,
+            outcome is null ? incident.Repair?.Next : null
         );
     }
 

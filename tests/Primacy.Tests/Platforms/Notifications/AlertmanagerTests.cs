@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Primacy.Analysis;
 using Primacy.Incidents;
 using Primacy.Notifications;
 using Primacy.Notifications.Alertmanager;
@@ -47,6 +48,67 @@ public sealed class AlertmanagerTests : IAsyncLifetime
 
         await Eventually.Holds(() => Pager.Received.Count == 2, "the resolved notification arrives");
         Assert.Equal([$"{firing.Key} firing", $"{firing.Key} resolved"], Pager.Received);
+    }
+
+    [Fact]
+    public async Task AdviceAndVeto_FollowTheFirstAlert_ArePassedOnWithoutWaitingForItsGroup()
+    {
+        using var server = await AlertmanagerServer.StartAsync(
+            $$"""
+            route:
+              receiver: nobody
+              group_by: [alertname, cluster]
+              group_wait: 0s
+              group_interval: 1h
+              routes: [{ matchers: [severity="critical"], receiver: pager }]
+            receivers:
+              - name: nobody
+              - name: pager
+                webhook_configs: [url: "{{Pager.Url}}"]
+            """
+        );
+        Run(TimeSpan.FromSeconds(1), server.Url);
+        var split = Now(Snapshots.Split().Incidents[0]);
+        const string Veto = "primacy plan orders --veto --reason TEXT";
+
+        Send(
+            IncidentEventKind.Fired,
+            new PrimaryRecommendation.Undecidable("of a count", Basis: RecommendationBasis.Pending)
+        );
+        await PagedAsync("MultiplePrimaries", "keep_reason", "of a count");
+        Send(IncidentEventKind.Changed, new PrimaryRecommendation.Keep(new("db2"), "of a rule"));
+        await PagedAsync("MultiplePrimariesAdvice", "keep", "db2");
+        split = split with { Repair = new("Primacy will rejoin db1.", Veto, RepairPhase.Announced) };
+        Send(IncidentEventKind.Changed, split.Verdict.Recommendation!);
+        await PagedAsync("MultiplePrimariesVeto", "summary", $"Primacy will rejoin db1. {Veto}");
+
+        var end = await EndsAsync();
+        await Eventually.Holds(async () => await EndsAsync() > end.AddSeconds(2), "all three alerts are sent again");
+        Assert.Equal(3, (await server.AlertsAsync()).Count);
+        _harness.Append(TestIncidents.ResolvedEvent(Ended(split with { Repair = null })));
+        await Eventually.Holds(() => _harness.Records.All(one => one.IsDelivered == true), "the end is delivered");
+        Assert.Empty(await server.AlertsAsync());
+
+        void Send(IncidentEventKind kind, PrimaryRecommendation advice)
+        {
+            split = split with { Verdict = split.Verdict with { Recommendation = advice } };
+            _harness.Append(new IncidentEvent(kind, split.LastSeen, split));
+        }
+
+        Task PagedAsync(string name, string annotation, string text) =>
+            Eventually.Holds(
+                () =>
+                    Pager
+                        .Bodies.Select(body => JsonElement.Parse(body))
+                        .Any(page =>
+                            page.GetProperty("groupLabels").GetProperty("alertname").ValueEquals(name)
+                            && page.GetProperty("commonAnnotations").GetProperty(annotation).ValueEquals(text)
+                        ),
+                $"{name} is passed on"
+            );
+
+        async Task<DateTimeOffset> EndsAsync() =>
+            (await server.AlertsAsync()).Min(alert => alert.GetProperty("endsAt").GetDateTimeOffset());
     }
 
     [Fact]

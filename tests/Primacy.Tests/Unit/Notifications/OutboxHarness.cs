@@ -203,6 +203,8 @@ sealed class FailingDeliveryStore(IDeliveryStore real) : IDeliveryStore
 
     public bool WasNotified(string receiver, string incident) => real.WasNotified(receiver, incident);
 
+    public IReadOnlyList<Incident> Delivered(string receiver, string incident) => real.Delivered(receiver, incident);
+
     public void Hold(long id, DateTimeOffset until, string why) => Write(() => real.Hold(id, until, why));
 
     public void Release() => Write(real.Release);

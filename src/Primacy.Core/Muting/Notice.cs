@@ -1,0 +1,83 @@
+using Primacy.Analysis;
+using Primacy.Incidents;
+
+namespace Primacy.Muting;
+
+/// <summary>
+/// A notification of a firing incident, with the reason why a receiver gets it. An incident pages once, and again only
+/// if it gets worse or needs a person. Any other change is an update, which is delivered, but is not critical.
+/// </summary>
+internal sealed record Notice(Incident Incident, NoticeReason Reason)
+{
+    /// <summary>True if it belongs to a critical alert, but is not critical itself.</summary>
+    public bool IsUpdate =>
+        Incident.Verdict.Severity is Severity.Critical
+        && Reason is NoticeReason.Veto or NoticeReason.Advice or NoticeReason.Progress;
+
+    /// <summary>True if it follows an alert, and a person must see it in time.</summary>
+    public bool IsUrgent => Reason is not (NoticeReason.Alert or NoticeReason.Progress);
+
+    /// <summary>Classifies the notifications of one incident to one receiver.</summary>
+    /// <param name="sent">The incident in each of them, oldest first.</param>
+    public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent) =>
+        [.. sent.Select((one, index) => new Notice(one, ReasonOf(one, index == 0 ? null : sent[index - 1])))];
+
+    static NoticeReason ReasonOf(Incident now, Incident? told)
+    {
+        if (told is null || now.Verdict.Severity > told.Verdict.Severity)
+            return NoticeReason.Alert;
+        if (NeedsPerson(told, now))
+            return NoticeReason.ActionNeeded;
+        if (IsWorse(told, now))
+            return NoticeReason.Worse;
+        if (now.Repair is { Phase: RepairPhase.Announced })
+            return NoticeReason.Veto;
+        return HasNewAdvice(told.Verdict, now.Verdict) ? NoticeReason.Advice : NoticeReason.Progress;
+    }
+
+    static bool NeedsPerson(Incident told, Incident now) =>
+        (now.Repair?.NeedsPerson() is true && now.Repair != told.Repair)
+        || (now.Loss is { Copies.Failure: not null } && told.Loss is { Copies.Failure: null });
+
+    static bool IsWorse(Incident told, Incident now)
+    {
+        if (now.Loss is { } loss)
+            return loss.MissingBeyondMerges > 0 && told.Loss is { MissingBeyondMerges: 0 };
+        // Writes already fail, whichever members come and go meanwhile.
+        return !now.Verdict.IsOutage
+            && (
+                SplitNews.HasChangedSides(told.Verdict, now.Verdict)
+                || CurrentAdvice.IsWithdrawn(told.Verdict, now.Verdict)
+                || (IsContained(told.Verdict) && now.Verdict.Split is not null && !IsContained(now.Verdict))
+            );
+    }
+
+    static bool IsContained(Verdict verdict) => verdict.Split?.Sides.Count(side => side.AcceptsWrites) == 1;
+
+    static bool HasNewAdvice(Verdict told, Verdict now) =>
+        now.Recommendation is { IsPending: false } advice
+        && (
+            told.Recommendation is null or { IsPending: true }
+            || (advice is PrimaryRecommendation.Keep && told.Recommendation is not PrimaryRecommendation.Keep)
+        );
+}
+
+/// <summary>The reasons for a notification. Those of urgent ones are part of the names of alerts.</summary>
+internal enum NoticeReason
+{
+    /// <summary>The receiver has not had this incident yet, or only as a warning.</summary>
+    Alert,
+
+    /// <summary>Primacy takes no further step by itself.</summary>
+    ActionNeeded,
+
+    /// <summary>More servers or more data are at risk, or earlier advice no longer holds.</summary>
+    Worse,
+
+    /// <summary>An automatic repair is about to start.</summary>
+    Veto,
+
+    /// <summary>The primary to keep is known, or a person has to choose it.</summary>
+    Advice,
+    Progress,
+}

@@ -1,0 +1,186 @@
+using Primacy.Analysis;
+using Primacy.Ledger;
+using Primacy.Losses;
+using Primacy.Muting;
+using Xunit;
+
+namespace Primacy.Incidents;
+
+/// <summary>The critical notifications of whole events, with their repairs and losses.</summary>
+public sealed class PageLimitTests
+{
+    const string Old = "a primary tl=3 lsn=0/5200 clients=3";
+    const string Rejoined = "a standby of=b started=9m";
+    const string ThreePages = "NoPrimary, LostCommits, MultiplePrimaries";
+
+    static readonly string[] Promotion =
+    [
+        "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed clients=3",
+        "c standby of=b",
+        "lineage b tl=4 from=3@0/5000",
+    ];
+
+    readonly PolledLedger _cluster = new();
+    readonly List<Incident> _sent = [];
+    Incident? _split;
+
+    public PageLimitTests() => Pass(5, "a primary tl=3 lsn=0/5000 clients=3", "b standby of=a", "c standby of=a");
+
+    /// <summary>The critical notifications, by incident.</summary>
+    string Pages =>
+        string.Join(
+            ", ",
+            from incident in _sent.GroupBy(one => one.Key)
+            from notice in Notice.Classify([.. incident])
+            where notice is { IsUpdate: false, Incident.Verdict.Severity: Severity.Critical }
+            select notice.Incident.Code
+        );
+
+    [Fact]
+    public void FrozenPrimary_ResumesAndIsRepaired_PagesThreeTimes()
+    {
+        LosePrimary("a timed-out");
+        Pass(20, Promotion);
+        Repair();
+
+        Assert.Equal(ThreePages, Pages);
+        Assert.True(_sent.Count > 5, "the progress is still sent");
+    }
+
+    [Fact]
+    public void StalledLeader_IsStoppedByPatroniAfterItResumes_PagesThreeTimes()
+    {
+        LosePrimary("a timed-out");
+        Pass(30, [.. Promotion, "claim Patroni quorum b=primary c=standby"]);
+        Pass(2, Old);
+        Pass(10, "a refused");
+        CountLoss();
+        Pass(90, Rejoined);
+
+        Assert.Equal(ThreePages, Pages);
+    }
+
+    [Fact]
+    public void CrashedPrimary_ReturnsAfterItsLossWasNotified_PagesThreeTimes()
+    {
+        LosePrimary("a refused");
+        Pass(20, Promotion);
+        CountLoss();
+        Repair();
+
+        Assert.Equal(ThreePages, Pages);
+    }
+
+    [Fact]
+    public void Partition_ShowsBothSides_PagesTwice()
+    {
+        Pass(5, Old, "b standby lsn=0/5000", "c standby lsn=0/5000");
+        Pass(1, Promotion);
+        Repair();
+
+        Assert.Equal("MultiplePrimaries, LostCommits", Pages);
+    }
+
+    [Fact]
+    public void SilentOldPrimary_OutlastsTheFailover_Pages()
+    {
+        LosePrimary("a timed-out");
+        Pass(70, Promotion);
+
+        Assert.Contains("IsolatedPrimarySuspected", Pages, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("Failed")]
+    [InlineData("Declined")]
+    [InlineData("ByHand")]
+    [InlineData("Suspended")]
+    public void Repair_NeedsAPerson_PagesAgain(string phase)
+    {
+        Pass(5, [Old, .. Promotion]);
+
+        Report(Enum.Parse<RepairPhase>(phase));
+
+        Assert.Equal("MultiplePrimaries, MultiplePrimaries", Pages);
+    }
+
+    [Fact]
+    public void Split_GetsAThirdPrimary_PagesAgain()
+    {
+        Pass(5, [Old, .. Promotion]);
+
+        Pass(5, "c primary tl=5 lsn=0/5300 recovered=0/5100 streamed");
+
+        Assert.Equal("MultiplePrimaries, MultiplePrimaries", Pages);
+    }
+
+    [Fact]
+    public void BrokenReplication_MembersComeAndGo_IsSentAgainOnlyForMoreOfThem()
+    {
+        Pass(120, "b refused");
+        for (var round = 0; round < 3; round++)
+        {
+            Pass(40, "c standby");
+            Pass(40, "b standby of=a");
+            Pass(40, "b standby");
+            Pass(40, "c standby of=a");
+        }
+
+        Assert.Equal(
+            [1, 2],
+            _sent.Where(one => one.Code is VerdictCode.ReplicationBroken).Select(one => one.Verdict.Subjects.Count)
+        );
+    }
+
+    void LosePrimary(string failure)
+    {
+        Pass(1, Old);
+        Pass(15, failure, "b standby lsn=0/5000", "c standby lsn=0/5000");
+    }
+
+    void Repair()
+    {
+        Pass(1, Old);
+        Report(RepairPhase.Fenced);
+        Pass(15, $"{Old} fenced");
+        Report(RepairPhase.Announced);
+        Pass(15, "a refused");
+        CountLoss();
+        Pass(90, Rejoined);
+    }
+
+    void Report(RepairPhase phase) => _sent.Add(_split! with { Repair = new("Summary.", "Next.", phase, "a") });
+
+    /// <summary>Counts the lost commits, and then saves them.</summary>
+    void CountLoss()
+    {
+        Update(loss =>
+            loss with
+            {
+                Count = new() { Commits = 30, ReachesEnd = true },
+            }
+        );
+        Update(loss => loss with { Copies = loss.Copies with { Exports = [new(null, "export", 30, [])] } });
+
+        void Update(Func<Loss, Loss> change)
+        {
+            _cluster.Apply(_cluster.Ledger.Update(_cluster.Ledger.Incidents[^1].Key, change));
+            Pass(5);
+        }
+    }
+
+    void Pass(int seconds, params string[] lines)
+    {
+        for (var poll = 0; poll < 2 * seconds; poll++)
+        {
+            var step = _cluster.Poll(poll == 0 ? lines : []);
+            _split = step.State.Incidents.FirstOrDefault(one => one.IsFiringSplit) ?? _split;
+            _sent.AddRange(
+                step.Events.Concat(_cluster.Notified)
+                    .Where(one => one.IsNotified && one.Incident.Phase is IncidentPhase.Firing)
+                    .Select(one => one.Incident)
+            );
+            _cluster.Notified.Clear();
+        }
+    }
+}

@@ -1,0 +1,87 @@
+using System.Text.Json;
+using Primacy.Incidents;
+using Primacy.Losses;
+using Primacy.Notifications;
+using Primacy.Notifications.Webhook;
+using Primacy.Tests.Storage;
+using Xunit;
+
+namespace Primacy.Tests.Notifications;
+
+/// <summary>The severities that a webhook gets during one incident.</summary>
+public sealed class UpdateTests
+{
+    [Fact]
+    public async Task Split_ProgressesAndThenNeedsAPerson_IsCriticalOnlyThen()
+    {
+        var split = TestIncidents.Firing("orders");
+
+        var alerts = await SendAsync(
+            split,
+            split with
+            {
+                Repair = new("Fenced.", "Wait.", RepairPhase.Fenced, "db1"),
+            },
+            split with
+            {
+                Repair = new("Will rejoin.", "Veto.", RepairPhase.Announced),
+            },
+            split with
+            {
+                Repair = new("No route.", "Retry.", RepairPhase.Failed, "Rejoin failed."),
+            }
+        );
+
+        Assert.Equal(
+            ["firing critical", "firing info", "firing info", "firing critical", "resolved critical, resolved info"],
+            alerts
+        );
+    }
+
+    [Fact]
+    public async Task Warning_BecomesCritical_IsResolvedOnce()
+    {
+        var loss = new Loss(new("a"), new("b"), new(1), null);
+        var verdict = LossDescription.VerdictOf(loss);
+        var warning = TestIncidents.Firing("orders") with { Verdict = verdict, Loss = loss };
+        var critical = warning with
+        {
+            Verdict = verdict with { IsUnconfirmed = false },
+            Loss = loss with { IsEscalated = true },
+        };
+
+        var alerts = await SendAsync(warning, critical, critical);
+
+        Assert.Equal(
+            ["firing warning", "firing critical, resolved warning", "firing info", "resolved critical, resolved info"],
+            alerts
+        );
+    }
+
+    /// <summary>Sends these states and the resolution, and returns the alerts of each message.</summary>
+    static async Task<string[]> SendAsync(params Incident[] states)
+    {
+        await using var hook = await RecordingReceiver.Start();
+        await using var harness = new OutboxHarness();
+        harness.Run(new Receiver("hook", new WebhookOptions(hook.Url)));
+        IncidentEvent[] events =
+        [
+            TestIncidents.FiredEvent(states[0]),
+            .. states.Skip(1).Select(one => new IncidentEvent(IncidentEventKind.Changed, one.LastSeen, one)),
+            TestIncidents.ResolvedEvent(TestIncidents.Resolved(states[^1] with { Repair = null })),
+        ];
+        foreach (var (index, change) in events.Index())
+        {
+            harness.Append(change);
+            await Eventually.Holds(() => harness.Records.Count(one => one.IsDelivered is true) > index, "it is sent");
+        }
+        return [.. hook.Bodies.Select(Describe)];
+    }
+
+    static string Describe(string body) =>
+        string.Join(
+            ", ",
+            from alert in JsonElement.Parse(body).GetProperty("alerts").EnumerateArray()
+            select $"{alert.GetProperty("status")} {alert.GetProperty("labels").GetProperty("severity")}"
+        );
+}
