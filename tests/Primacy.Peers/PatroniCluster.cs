@@ -180,6 +180,13 @@ internal sealed class PatroniCluster : IManagedCluster
 
     public Task KillEtcdAsync(CancellationToken cancellation) => _etcd.KillAsync(cancellation);
 
+    /// <summary>
+    /// Adds a member to etcd that is down, so that the first one has no quorum, but still serves reads.
+    /// </summary>
+    public Task EndEtcdQuorumAsync(CancellationToken cancellation) => _otherEtcd.JoinAsync(_etcd, cancellation);
+
+    public Task RestoreEtcdQuorumAsync(CancellationToken cancellation) => _otherEtcd.StartAsync(cancellation);
+
     public Task StartEtcdAsync(CancellationToken cancellation) => _etcd.StartAsync(cancellation);
 
     /// <summary>

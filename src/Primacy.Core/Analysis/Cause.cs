@@ -7,7 +7,10 @@ namespace Primacy.Analysis;
 /// its incident is open.
 /// </summary>
 /// <param name="Subjects">The members that it is about; empty if it is about none.</param>
-internal sealed record Cause(CauseCode Code, EquatableArray<InstanceId> Subjects = default);
+/// <param name="Sentence">
+/// Its description for people, if a page shows it apart from the verdict's summary; otherwise null.
+/// </param>
+internal sealed record Cause(CauseCode Code, EquatableArray<InstanceId> Subjects = default, string? Sentence = null);
 
 /// <summary>The kinds of cause. They are stored by name, so a name never changes.</summary>
 internal enum CauseCode
@@ -26,6 +29,24 @@ internal enum CauseCode
 
     /// <summary>no-primary: the last primary was failing to archive its WAL.</summary>
     ArchivingFailed,
+
+    /// <summary>no-primary: Patroni cannot read its DCS, or that no longer lets the leader's lock expire.</summary>
+    DcsUnavailable,
+
+    /// <summary>replication-broken: the upstream has removed WAL that the slot of a standby was to keep.</summary>
+    SlotLost,
+
+    /// <summary>replication-broken: Patroni cannot start an old primary, which it has to rewind.</summary>
+    RewindFailed,
+
+    /// <summary>multiple-primaries: Patroni has chosen a new leader, but is silent on the old one.</summary>
+    ReplacedByPatroni,
+
+    /// <summary>failover: a probe of the old primary has failed before the promotion.</summary>
+    ProbeFailed,
+
+    /// <summary>failover: an HA manager has reported the reason for the promotion.</summary>
+    PromotionReported,
 
     /// <summary>writes-blocked: every primary is fenced, or the clients arrive at a fenced one.</summary>
     Fenced,

@@ -65,6 +65,39 @@ internal static class PlatformAdvice
             _ => $"Do not replace the data of {member} by a new base backup, which would delete that WAL.",
         };
 
+    /// <summary>Returns how to bring back an old primary that its manager cannot start.</summary>
+    public static string AfterFailedRewind(ClusterPlatform platform, InstanceId member) =>
+        platform.IsPods()
+            ? $"The log of {member} has the error. Copy $PGDATA/pg_wal and $PGDATA.rescue out of its volume, and then "
+                + $"{Rebuild(platform)}."
+            : $"The manager's log on {member} has the error. Unless 'primacy hooks check' there lists that rewind's "
+                + $"copy, copy its data directory. Then {Rebuild(platform)}.";
+
+    /// <summary>Returns how to set synchronous_standby_names, as the end of a sentence.</summary>
+    public static string SetSynchronousStandbys(ClusterPlatform platform, InstanceId primary, string value) =>
+        platform switch
+        {
+            ClusterPlatform.Patroni or ClusterPlatform.PatroniPods =>
+                $"set synchronous_standby_names to {SqlLiteral.Of(value)} in Patroni's configuration: patronictl "
+                    + $"edit-config -p {QuoteForShell($"synchronous_standby_names={value}")}. "
+                    + (
+                        platform.IsPods()
+                            ? "Change it in the resource or chart instead, if it is set there"
+                            : $"If patroni.yml on {primary} has that parameter, change it there and reload Patroni"
+                    ),
+            ClusterPlatform.Pods =>
+                $"set synchronous_standby_names to {SqlLiteral.Of(value)} through the resource or chart",
+            _ => $"run on {primary}: ALTER SYSTEM SET synchronous_standby_names = {SqlLiteral.Of(value)}, and then "
+                + "SELECT pg_reload_conf()",
+        };
+
+    /// <summary>Returns how commits go on under Patroni's synchronous_mode, as the end of a sentence.</summary>
+    public static string EndStrictMode(ClusterPlatform platform) =>
+        platform is ClusterPlatform.Patroni or ClusterPlatform.PatroniPods
+            ? "run patronictl edit-config -s synchronous_mode_strict=false. Patroni then corrects "
+                + "synchronous_standby_names, unless it is paused or hangs"
+            : "allow the HA manager to go on without a synchronous standby";
+
     /// <summary>Returns how to promote a standby, as the end of a sentence.</summary>
     public static string Promote(ClusterPlatform platform, InstanceId standby) =>
         platform switch

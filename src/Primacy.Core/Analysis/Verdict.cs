@@ -51,7 +51,9 @@ internal sealed record Verdict
     /// <summary>True if there is evidence that writes fail.</summary>
     public bool IsOutage => Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !IsUnconfirmed;
 
-    public bool Has(CauseCode cause) => Causes.Any(one => one.Code == cause);
+    public bool Has(CauseCode cause) => Find(cause) is not null;
+
+    public Cause? Find(CauseCode cause) => Causes.FirstOrDefault(one => one.Code == cause);
 
     /// <summary>Checks whether clients commit on a primary in spite of its fence.</summary>
     public bool IsLeaking(InstanceId primary) =>

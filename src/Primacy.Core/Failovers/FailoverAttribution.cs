@@ -25,18 +25,16 @@ internal sealed record FailoverAttribution(Incident Observed, LastKnownState For
             ? Observed
             : Observed with
             {
-                Verdict = Observed.Verdict with { Summary = $"{Observed.Verdict.Summary} {Cause}" },
+                Verdict = Observed.Verdict with
+                {
+                    Summary = $"{Observed.Verdict.Summary} {Cause}",
+                    Causes =
+                    [
+                        .. Observed.Verdict.Causes,
+                        new(CauseCode.PromotionReported, [Successor.Instance], Cause),
+                    ],
+                },
             };
-
-    /// <summary>Returns the cause with which the summary of a record ends; null if it has none.</summary>
-    public static string? FindCause(Verdict record) =>
-        record.Summary.Split(". ")[^1] is var last
-        && (
-            last.StartsWith("It was ", StringComparison.Ordinal)
-            || last.StartsWith("A switchover", StringComparison.Ordinal)
-        )
-            ? last
-            : null;
 
     /// <summary>Takes the cause from the reports in a view, if one of them is about this failover.</summary>
     public FailoverAttribution After(ClusterView view)

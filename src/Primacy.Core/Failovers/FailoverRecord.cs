@@ -26,6 +26,9 @@ internal static class FailoverRecord
                 ? $"between {time.From:HH:mm:ss} and {time.Until:HH:mm:ss}"
                 : $"at {time.From:HH:mm:ss}";
         var catchUp = CatchUpReceipt.Describe(loss) is { } received ? $" It {received}." : "";
+        var failure = succession.FirstFailure is { } reason
+            ? new Cause(CauseCode.ProbeFailed, [former.Instance], $"First failed probe: {former.Instance} {reason}.")
+            : null;
         return Record(
             view,
             since,
@@ -36,7 +39,8 @@ internal static class FailoverRecord
                 Summary = $"{successor.Id} took over from {former.Instance} {promoted} UTC, {course}.{catchUp}",
                 Primaries = [successor.Id],
                 Subjects = [former.Instance],
-                Evidence = [.. EvidenceOf(succession, view, successor)],
+                Causes = failure is null ? [] : [failure],
+                Evidence = [.. EvidenceOf(former, failure, view, successor)],
             }
         );
     }
@@ -96,16 +100,20 @@ internal static class FailoverRecord
             _ => $"it has the WAL that {loss.Instance} had at its last answer",
         };
 
-    static IEnumerable<EvidenceItem> EvidenceOf(PrimarySuccession succession, ClusterView view, Member successor)
+    static IEnumerable<EvidenceItem> EvidenceOf(
+        LastKnownState former,
+        Cause? failure,
+        ClusterView view,
+        Member successor
+    )
     {
-        var former = succession.Primary!;
         yield return new(
             former.Instance,
             $"{former.Instance} last answered as a primary at {former.SeenAt:HH:mm:ss.fff} UTC, "
                 + $"and had reached {former.Lsn} on {HumanReadable.Timeline(former.Timeline)}."
         );
-        if (succession.FirstFailure is { } failure)
-            yield return new(former.Instance, $"First failed probe: {former.Instance} {failure}.");
+        if (failure?.Sentence is { } sentence)
+            yield return new(former.Instance, sentence);
         yield return MemberEvidence.Primary(view, successor);
         foreach (var report in view.Evidence.ManagerReports.Where(report => report.IsFresh(view.At)))
         {

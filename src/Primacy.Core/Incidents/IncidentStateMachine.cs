@@ -87,6 +87,7 @@ internal static class IncidentStateMachine
         {
             VerdictCode.NoPrimary => NoPrimary.HasCause(verdict),
             VerdictCode.WritesBlocked => WritesBlocked.HasCause(verdict),
+            VerdictCode.ReplicationBroken => verdict.Causes.Count > 0,
             _ => false,
         };
 

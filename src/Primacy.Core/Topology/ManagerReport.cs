@@ -93,6 +93,14 @@ internal sealed record ManagerReport
     /// <summary>True if the last leader cannot read the DCS. Other members may still answer from a cache.</summary>
     public bool IsLeaderWithoutDcs { get; init; }
 
+    /// <summary>
+    /// The part of <see cref="Error"/> from a member that runs, but cannot read the DCS; null if there is none.
+    /// </summary>
+    public string? DcsError { get; init; }
+
+    /// <summary>True if a leader is still listed, although it has not confirmed its lock for longer than ttl.</summary>
+    public bool IsLockOverdue { get; init; }
+
     /// <summary>Servers known to the manager.</summary>
     public EquatableArray<ReportedMember> Members { get; init; }
 
@@ -117,6 +125,9 @@ internal sealed record ReportedMember(string Name, string? Host, int? Port, Serv
 
     /// <summary>True if the manager regards it as a synchronous standby.</summary>
     public bool IsSynchronous { get; init; }
+
+    /// <summary>True if the manager's last attempt to start its server has failed.</summary>
+    public bool HasFailedToStart { get; init; }
 
     /// <summary>True if it is to get no reading clients.</summary>
     public bool IsUnbalanced { get; init; }

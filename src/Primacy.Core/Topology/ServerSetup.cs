@@ -37,6 +37,12 @@ internal sealed record ServerSetup
     /// <summary>The permanent logical replication slots, by name.</summary>
     public EquatableArray<LogicalSlot> LogicalSlots { get; init; }
 
+    /// <summary>The names of the physical replication slots whose wal_status is lost.</summary>
+    public EquatableArray<string> LostSlots { get; init; }
+
+    /// <summary>The slot that it uses as a standby, also while it does not stream; null if it uses none.</summary>
+    public string? PrimarySlotName { get; init; }
+
     /// <summary>The archiver; null if archive_mode is off, or if archive_command discards the WAL.</summary>
     public Archiver? Archiver { get; init; }
 

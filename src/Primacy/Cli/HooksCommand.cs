@@ -190,10 +190,11 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
 
     async Task CheckAsync()
     {
-        foreach (var hook in All.Where(one => one.IsExpected(member)))
-            await TestAsync(hook);
+        // The copies come first: after a failed rewind, the operator needs them although a test fails.
         foreach (var kept in KeptRescue.List(member))
             _screen.Line($"Saved: {kept.Path}, {HumanReadable.Bytes(kept.Bytes)}");
+        foreach (var hook in All.Where(one => one.IsExpected(member)))
+            await TestAsync(hook);
     }
 
     async Task RemoveAsync()

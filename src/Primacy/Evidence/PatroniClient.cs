@@ -31,6 +31,9 @@ internal sealed class PatroniClient(
     /// </summary>
     const int LeaderSilenceSecondsMin = 4;
 
+    /// <summary>etcd renews all leases when it elects another leader of its own, which takes some seconds.</summary>
+    static readonly TimeSpan ExpiryDelayMax = TimeSpan.FromSeconds(10);
+
     static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
 
     readonly PatroniHttpClient _api = new(options);
@@ -45,6 +48,15 @@ internal sealed class PatroniClient(
     ReportedPromotion? _scheduled;
     FailoverRules? _rules;
     long? _rulesAskedAt;
+
+    /// <summary>The lifetime of the leader key; null until the rules are read.</summary>
+    TimeSpan? _ttl;
+
+    /// <summary>The listed leader, and the time since which no response has confirmed its key.</summary>
+    (string Name, long Since)? _unconfirmed;
+
+    /// <summary>The members whose last start has failed. Patroni shows "starting" during each new attempt.</summary>
+    string[] _failedStarts = [];
 
     /// <summary>The addresses that did not answer the last request that waited for all.</summary>
     Uri[] _silent = [];
@@ -89,7 +101,16 @@ internal sealed class PatroniClient(
         {
             _scheduled = ScheduledAfter(best);
             _addresses.Learn(best.Cluster!);
+            _failedStarts =
+            [
+                .. best.Cluster!.Members!.Where(HasFailedToStart).Select(one => UntrustedText.Sanitize(one!.Name!)),
+            ];
         }
+        _unconfirmed =
+            leaders.Length > 0 ? null
+            : best is null || best.LeaderName == _unconfirmed?.Name ? _unconfirmed
+            : best.LeaderName is { } listed ? (listed, started)
+            : null;
         var report =
             best is null ? CreateErrorReport(responses)
             : leaders.Length > 1 ? MergeReports(leaders)
@@ -97,10 +118,15 @@ internal sealed class PatroniClient(
         return report with
         {
             IsStandbyCluster = _isStandbyCluster,
+            Members =
+            [
+                .. report.Members.Select(one => one with { HasFailedToStart = _failedStarts.Contains(one.Name) }),
+            ],
             Promotion = _scheduled,
             Rules = _rules,
             SilentMembers = _addresses.FindSilent(responses),
-            IsLeaderWithoutDcs = Array.Exists(responses, one => one.Url == _lastLeader && one.Fault is DcsUnreadable),
+            IsLeaderWithoutDcs = Array.Exists(responses, one => one.Url == _lastLeader && one.IsWithoutDcs),
+            IsLockOverdue = _unconfirmed is var (_, since) && time.GetElapsedTime(since) > _ttl + ExpiryDelayMax,
         };
 
         // The leader's response is the one that counts: the others get a little more time only.
@@ -111,6 +137,10 @@ internal sealed class PatroniClient(
                 deadline.Restart(timeout / 4);
         }
     }
+
+    bool HasFailedToStart(PatroniMember? member) =>
+        member is { Name: { } name, State: var state }
+        && (state is "start failed" || (state is "starting" && _failedStarts.Contains(UntrustedText.Sanitize(name))));
 
     /// <summary>A report is valid without the rules, so the wait is short and a failure keeps the last ones.</summary>
     async Task ReadRulesAsync(Uri leader, CancellationToken cancellation)
@@ -125,7 +155,8 @@ internal sealed class PatroniClient(
                 PatroniJson.Default.Settings,
                 deadline.Token
             );
-            _rules = status == 200 ? new PatroniSettings(values).Rules : _rules;
+            if (status == 200 && new PatroniSettings(values) is var settings)
+                (_rules, _ttl) = (settings.Rules, settings.Ttl);
         }
         catch (Exception fault) when (fault is ManagerClientException or OperationCanceledException)
         {
@@ -196,9 +227,11 @@ internal sealed class PatroniClient(
         PatroniResponse Fail(string fault)
         {
             var silenceMin = url == _lastLeader && !leads ? LeaderSilenceSecondsMin : DcsSilenceSecondsMin;
-            return new(url, time.GetUtcNow(), false, null, silence >= silenceMin ? DcsUnreadable : fault)
+            var isWithoutDcs = silence >= silenceMin;
+            return new(url, time.GetUtcNow(), false, null, isWithoutDcs ? DcsUnreadable : fault)
             {
                 Status = own,
+                IsWithoutDcs = isWithoutDcs,
             };
         }
     }
@@ -246,18 +279,21 @@ internal sealed class PatroniClient(
             Members = response.Members,
         };
 
-    ManagerReport CreateErrorReport(PatroniResponse[] responses) =>
-        new()
+    ManagerReport CreateErrorReport(PatroniResponse[] responses)
+    {
+        var areEqual = responses.Select(response => response.Fault).Distinct().Count() == 1;
+        return new()
         {
             Manager = "Patroni",
             Source = string.Join(", ", options.Urls),
             At = time.GetUtcNow(),
             CanHaveQuorum = true,
-            Error =
-                responses.Select(response => response.Fault).Distinct().Count() == 1
-                    ? responses[0].Fault
-                    : string.Join("; ", responses.Select(response => $"at {response.Url} {response.Fault}")),
+            Error = areEqual ? responses[0].Fault : string.Join("; ", responses.Select(Describe)),
+            DcsError = responses.Where(response => response.IsWithoutDcs).Select(Describe).FirstOrDefault(),
         };
+
+        string? Describe(PatroniResponse response) => areEqual ? response.Fault : $"at {response.Url} {response.Fault}";
+    }
 }
 
 /// <summary>The response from one address of Patroni's REST API, or the reason why there is none.</summary>
@@ -275,6 +311,9 @@ internal sealed record PatroniResponse(
 {
     /// <summary>The state of the member behind the address; null if it has not answered at all.</summary>
     public PatroniStatus? Status { get; init; }
+
+    /// <summary>True if the error is that this member cannot read its DCS.</summary>
+    public bool IsWithoutDcs { get; init; }
 
     public string? LeaderName =>
         Cluster?.Members?.FirstOrDefault(one => one?.Role is "leader" or "standby_leader" or "master")?.Name;

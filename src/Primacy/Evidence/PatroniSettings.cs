@@ -11,6 +11,9 @@ namespace Primacy.Evidence;
 internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement>? values)
 {
     const long LagBytesDefault = 1024 * 1024;
+    const long TtlSecondsDefault = 30;
+
+    public TimeSpan Ttl => TimeSpan.FromSeconds(Math.Clamp(Number("ttl") ?? TtlSecondsDefault, 0, int.MaxValue));
 
     public int Priority => IsOn("nofailover") ? 0 : (int)Math.Clamp(Number("failover_priority") ?? 1, 0, int.MaxValue);
 

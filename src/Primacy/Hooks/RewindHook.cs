@@ -25,6 +25,7 @@ internal sealed class RewindHook : IHook
 
     public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
+        RewindObstacles.RefuseEmptiedFiles(member);
         RequireRewinds(member);
         RefuseManualSetting(member);
         List<HookChange> changes =
@@ -71,6 +72,7 @@ internal sealed class RewindHook : IHook
 
     public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
     {
+        RewindObstacles.RefuseEmptiedFiles(member);
         var called =
             member.Manager is HaManagers.Repmgr
                 ? Path.Combine(member.GetSetting("pg_bindir") ?? member.Programs, "pg_rewind")
@@ -84,6 +86,7 @@ internal sealed class RewindHook : IHook
                 $"the rewind hook is not installed for {member.DataDirectory}. Run: primacy hooks install"
             );
         RequireRewinds(member);
+        await RewindObstacles.RefuseSocketAsync(member, cancellation);
         var result = await RewindWrapper.TestAsync(member, called, cancellation);
         foreach (var name in (string[])["rewind_failure", "diverged_timelines"])
         {

@@ -39,7 +39,7 @@ internal static class ProbeQuery
                receiver.received_tli
         """;
 
-    /// <summary>Settings, archiver and logical slots. Every role may read them.</summary>
+    /// <summary>Settings, archiver, and logical or lost slots. Every role may read them.</summary>
     /// <remarks>
     /// An archive_command can contain secrets, so only its hash leaves the server. Before PostgreSQL 15, reading the
     /// archiver's statistics waits for the statistics collector, up to ten seconds. Columns of slots that a version
@@ -59,9 +59,12 @@ internal static class ProbeQuery
                CASE WHEN current_setting('archive_mode') <> 'off' AND current_setting('server_version_num')::int4 >= 150000
                     THEN (SELECT last_failed_wal FROM pg_stat_get_archiver()
                            WHERE last_failed_time > GREATEST(last_archived_time, pg_postmaster_start_time())) END,
-               (SELECT (SELECT string_agg(format('%s,%s,%s,%s,%s', slot_name, confirmed_flush_lsn, failover, synced,
-                                                 wal_status = 'lost' OR conflicting), ' ')
-                          FROM pg_get_replication_slots() WHERE slot_type = 'logical' AND NOT temporary)
+               NULLIF(current_setting('primary_slot_name'), ''),
+               (SELECT (SELECT string_agg(CASE WHEN slot_type = 'physical' THEN slot_name::text ELSE
+                                          format('%s,%s,%s,%s,%s', slot_name, confirmed_flush_lsn, failover, synced,
+                                                 wal_status = 'lost' OR conflicting) END, ' ')
+                          FROM pg_get_replication_slots()
+                         WHERE (slot_type = 'logical' OR wal_status = 'lost') AND NOT temporary)
                   FROM (SELECT false, false, false) AS absent (failover, synced, conflicting))
         """;
 
@@ -244,6 +247,7 @@ internal static class ProbeQuery
         ArchiveMode,
         ArchiveCommandHash,
         FailingArchiveFile,
-        LogicalSlots,
+        PrimarySlotName,
+        Slots,
     }
 }

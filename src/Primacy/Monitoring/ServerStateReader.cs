@@ -109,8 +109,13 @@ internal static class ServerStateReader
             }
             : null;
 
-    static ServerSetup ReadSetup(ResultRow row) =>
-        new()
+    static ServerSetup ReadSetup(ResultRow row)
+    {
+        // A physical slot is only listed if it is lost, and only by its name.
+        var slots = (row.IsNull((int)Column.Slots) ? [] : row.GetString((int)Column.Slots).Split(' '))
+            .Order(StringComparer.Ordinal)
+            .ToLookup(slot => slot.Contains(',', StringComparison.Ordinal));
+        return new()
         {
             Limits =
             [
@@ -124,16 +129,11 @@ internal static class ServerStateReader
             Archiver = Text(row, Column.ArchiveMode) is { } mode
                 ? new(mode == "always", Int32(row, Column.ArchiveCommandHash), Text(row, Column.FailingArchiveFile))
                 : null,
-            LogicalSlots = row.IsNull((int)Column.LogicalSlots)
-                ? []
-                :
-                [
-                    .. row.GetString((int)Column.LogicalSlots)
-                        .Split(' ')
-                        .Order(StringComparer.Ordinal)
-                        .Select(ParseSlot),
-                ],
+            LogicalSlots = [.. slots[true].Select(ParseSlot)],
+            LostSlots = [.. slots[false]],
+            PrimarySlotName = Text(row, Column.PrimarySlotName),
         };
+    }
 
     /// <summary>The name of a slot consists of letters, digits and underscores, so it contains no separator.</summary>
     static LogicalSlot ParseSlot(string text) =>

@@ -157,7 +157,11 @@ internal sealed record StoredVerdict(
     }
 }
 
-internal sealed record StoredCause(CauseCode Code, IReadOnlyList<string> Subjects);
+internal sealed record StoredCause(
+    CauseCode Code,
+    IReadOnlyList<string> Subjects,
+    [property: JsonIgnore(Condition = WhenWritingNull)] string? Sentence = null
+);
 
 internal sealed record StoredVote(
     string Voter,

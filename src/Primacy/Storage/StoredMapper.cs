@@ -196,6 +196,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ReportedMember.Priority))]
     [MapperIgnoreTarget(nameof(ReportedMember.IsSynchronous))]
     [MapperIgnoreTarget(nameof(ReportedMember.IsUnbalanced))]
+    [MapperIgnoreTarget(nameof(ReportedMember.HasFailedToStart))]
     [MapperIgnoreTarget(nameof(ReportedMember.Login))]
     private static partial ReportedMember ToMember(StoredReportedMember stored);
 

@@ -70,6 +70,12 @@ internal sealed record StoredManagerReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsLeaderWithoutDcs { get; init; }
 
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? DcsError { get; init; }
+
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsLockOverdue { get; init; }
+
     [JsonPropertyName("fault")]
     public string? Error { get; init; }
 }

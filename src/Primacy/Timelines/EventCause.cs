@@ -33,8 +33,7 @@ internal static class EventCause
             : $"{(split.Split!.IsProven ? "" : "perhaps ")}{split.SubKind?.Slug}{separator}{split.Split.Reason}";
 
     /// <summary>Returns the first sentence of an alert, which has its finding and no advice.</summary>
-    public static string FindingOf(Verdict verdict) =>
-        $"{verdict.Summary.Split([". ", ": check ", ": start "], 2, StringSplitOptions.None)[0].TrimEnd('.')}.";
+    public static string FindingOf(Verdict verdict) => $"{verdict.Summary.Split(". ", 2)[0].TrimEnd('.')}.";
 
     /// <summary>Checks for a split that only looks like a partition.</summary>
     public static bool IsOfPatroni(Verdict split) =>
@@ -44,9 +43,8 @@ internal static class EventCause
         string.Concat(
             split
                 .Split!.Sides.Where(side => side.IsPatroniSilent)
-                .Select(side => $"Patroni on {side.Instance} does not answer")
-                .Where(text => !split.Split.Reason.Contains(text, StringComparison.Ordinal))
-                .Select(text => $"{text}. ")
+                .Where(side => split.Find(CauseCode.ReplacedByPatroni)?.Subjects.Contains(side.Instance) is not true)
+                .Select(side => $"Patroni on {side.Instance} does not answer. ")
                 .Append(split.Split.Reason)
         );
 
@@ -58,10 +56,7 @@ internal static class EventCause
         return $"As seen at {best.At.UtcDateTime:HH:mm:ss} UTC: {FindingOf(best.Verdict)}";
     }
 
-    static string? FindFailure(Incident failover) =>
-        failover
-            .Verdict.Evidence.Select(one => one.Text)
-            .FirstOrDefault(text => text.StartsWith("First failed probe", StringComparison.Ordinal));
+    static string? FindFailure(Incident failover) => failover.Verdict.Find(CauseCode.ProbeFailed)?.Sentence;
 
     static IEnumerable<(DateTimeOffset At, Verdict Verdict)> ListStates(
         Incident incident,

@@ -94,7 +94,7 @@ internal static class EventSummary
             (_, { } seen) => $"by {HumanReadable.Utc(seen)}",
             _ => "at an unknown time",
         };
-        var cause = FailoverAttribution.FindCause(verdict) is { } reported ? $" {reported}" : "";
+        var cause = verdict.Find(CauseCode.PromotionReported)?.Sentence is { } reported ? $" {reported}" : "";
         return new(
             "Failover",
             $"{HumanReadable.List(verdict.Primaries)} took over from {HumanReadable.List(verdict.Subjects)} "

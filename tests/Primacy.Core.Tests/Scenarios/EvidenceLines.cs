@@ -171,7 +171,15 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["partial"] => (current.Report with { IsPartial = true }, current.Age),
             ["silent", var member] => (current.Report with { SilentMembers = [new(member)] }, current.Age),
             ["silent"] => (current.Report with { Error = "does not answer in time" }, current.Age),
-            ["no-dcs"] => (current.Report with { Error = ManagerReports.DcsFault }, current.Age),
+            ["no-dcs"] => (
+                current.Report with
+                {
+                    Error = ManagerReports.DcsFault,
+                    DcsError = ManagerReports.DcsFault,
+                },
+                current.Age
+            ),
+            ["overdue"] => (current.Report with { IsLockOverdue = true }, current.Age),
             ["leader-no-dcs"] => (current.Report with { IsLeaderWithoutDcs = true }, current.Age),
             ["sync-mode"] => (current.Report with { Rules = new(0, PromotesOnlySynchronous: true) }, current.Age),
             ["stopped", var member] => (current.Report with { Source = member, IsStopped = true }, current.Age),

@@ -22,6 +22,18 @@ public sealed class SynchronousStandbysTests
     }
 
     [Theory]
+    [InlineData("ANY 2 (a, b, c)", "c", "ANY 1 (a, b, c)")]
+    [InlineData("FIRST 2 (a, b, c)", "b|c", "FIRST 2 (b, c, a)")]
+    [InlineData("2 (*)", "node-1", "FIRST 1 (\"node-1\", *)")]
+    [InlineData("any 3 (\"First\", \"1\", \"a\"\"b\")", "1", "ANY 1 (\"First\", \"1\", \"a\"\"b\")")]
+    [InlineData("a", "", "")]
+    public void FormatFor_NeedsOnlyTheWorkingStandbys(string setting, string working, string expected) =>
+        Assert.Equal(
+            expected,
+            SynchronousStandbys.Parse(setting).FormatFor(working.Split('|', StringSplitOptions.RemoveEmptyEntries))
+        );
+
+    [Theory]
     [InlineData("\"Node-1\"", "node-1", true)]
     [InlineData("ANY 1 (\"*\")", "b", true)]
     [InlineData("ANY 1 (a)", "any", false)]

@@ -87,6 +87,7 @@ internal static class MultiplePrimaries
         {
             Code = VerdictCode.MultiplePrimaries,
             SubKind = kind.Kind,
+            Causes = kind.Causes,
             Situation = situation,
             Summary = Summarize(situation, recommendation),
             Primaries = names,

@@ -21,7 +21,10 @@ internal static class NoPrimary
         verdict.Has(CauseCode.PromotionWithheld) || verdict.Has(CauseCode.ArchivingFailed);
 
     static string NextStep(Verdict verdict) =>
-        IsOnlySilent(verdict)
+        verdict.Has(CauseCode.DcsUnavailable)
+            ? "Check the cause in the DCS, as with 'etcdctl endpoint health', and start its members that are down. "
+                + "Patroni chooses a leader when the DCS has a quorum."
+        : IsOnlySilent(verdict)
             ? "Give an HA manager time to fail over. Promote no standby by hand while the primary may still run."
         : HasCause(verdict) || verdict.Primaries.Count > 0
             ? "Check the cause that the summary names; the cluster accepts no writes."
@@ -73,11 +76,8 @@ internal static class NoPrimary
     static Verdict DescribeOutage(ClusterView view, string detail, EquatableArray<Cause> causes)
     {
         var withheld = OutageCause.Find(view);
-        var summary = $"{withheld} No reachable member accepts writes{detail}.{MostAdvanced.Describe(view)}";
-        return Describe(view, summary.TrimStart(), []) with
-        {
-            Causes = withheld is null ? causes : [.. causes, new(CauseCode.PromotionWithheld)],
-        };
+        var summary = $"{withheld?.Text} No reachable member accepts writes{detail}.{MostAdvanced.Describe(view)}";
+        return Describe(view, summary.TrimStart(), []) with { Causes = [.. causes, .. withheld?.Causes ?? []] };
     }
 
     static Verdict ReadOnly(ClusterView view, IReadOnlyList<Member> primaries) =>

@@ -5,10 +5,19 @@ namespace Primacy.Analysis.Detectors;
 /// <summary>Finds the reason why an HA manager promotes no standby, as far as its reports show one.</summary>
 internal static class OutageCause
 {
-    /// <summary>Returns the reason as a sentence; null if none was observed.</summary>
-    public static string? Find(ClusterView view) =>
-        view.Evidence.ManagerReports.Select(report => Find(view, report)).FirstOrDefault(cause => cause is not null)
-        ?? FindStoppedRepmgrd(view);
+    /// <summary>Returns the reason as sentences, with its codes; null if none was observed.</summary>
+    public static (string Text, EquatableArray<Cause> Causes)? Find(ClusterView view)
+    {
+        var withheld = new Cause(CauseCode.PromotionWithheld);
+        foreach (var report in view.Evidence.ManagerReports)
+        {
+            if (FindDcsFault(view, report) is { } fault)
+                return (fault, [withheld, new(CauseCode.DcsUnavailable, [.. ListLeaders(view, report)])]);
+            if (FindRule(view, report) is { } rule)
+                return (rule, [withheld]);
+        }
+        return FindStoppedRepmgrd(view) is { } stopped ? (stopped, [withheld]) : null;
+    }
 
     /// <summary>While the repmgrd of another standby runs, that standby can still be promoted.</summary>
     static string? FindStoppedRepmgrd(ClusterView view) =>
@@ -16,20 +25,29 @@ internal static class OutageCause
             ? $"repmgrd does not run on {HumanReadable.List(stopped)}, so it promotes no standby there."
             : null;
 
-    static string? Find(ClusterView view, ManagerReport report) =>
+    static IEnumerable<InstanceId> ListLeaders(ClusterView view, ManagerReport report) =>
+        view.Members.Select(member => member.Id).Where(member => view.IsNamedPrimary(report, member));
+
+    static string? FindDcsFault(ClusterView view, ManagerReport report) =>
         report switch
         {
-            // An error lists the answers of all addresses if they differ.
-            { Error: { } error } => error
-                .Split("; ")
-                .Where(answer => answer.Contains(ManagerReports.DcsFault, StringComparison.Ordinal))
-                .Select(answer => $"{report.Manager} {answer}.")
-                .FirstOrDefault(),
+            { DcsError: { } error } => $"{report.Manager} {error}.",
+            _ when !report.IsFresh(view.At) || report.IsPaused => null,
+            { IsLeaderWithoutDcs: true } => $"{report.Manager} on the last leader {ManagerReports.DcsFault}.",
+            // An etcd without a quorum still serves reads, but lets no lease expire.
+            { IsLockOverdue: true } when ListLeaders(view, report).ToArray() is [var leader] =>
+                $"{report.Manager}'s DCS (etcd, Consul …) probably has no quorum, because it still lists {leader} as "
+                    + $"the leader after its ttl. If it has one, {report.Manager} still runs on {leader}.",
+            _ => null,
+        };
+
+    static string? FindRule(ClusterView view, ManagerReport report) =>
+        report switch
+        {
             // A manager that Primacy cannot reach may still work.
             _ when !report.IsFresh(view.At) => null,
             { IsPaused: true } when IsPausedEverywhere(view, report.Manager) =>
                 $"{report.Manager} is paused, and promotes no standby.",
-            { IsLeaderWithoutDcs: true } => $"{report.Manager} on the last leader {ManagerReports.DcsFault}.",
             // The manager compares the standbys only when the lock of its leader has expired.
             _ when report.Members.Any(member => member.Role is ServerRole.Primary) => null,
             { Rules.PromotesOnlySynchronous: true } when !report.Members.Any(member => member.IsSynchronous) =>

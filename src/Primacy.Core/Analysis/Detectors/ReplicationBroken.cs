@@ -12,7 +12,10 @@ internal static class ReplicationBroken
         {
             FiresAfter = TimeSpan.FromSeconds(30),
             Title = VerdictTitles.OfSubjects("does not replicate", "do not replicate"),
-            NextStep = _ => "Find out why the standby no longer replicates.",
+            NextStep = verdict =>
+                verdict.Causes.Count > 0
+                    ? "Follow the advice in the summary."
+                    : "Find out why the standby no longer replicates.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy)
@@ -41,12 +44,21 @@ internal static class ReplicationBroken
             return new Detection.Undetermined("the monitoring role may not see whether the standbys stream");
         var names = broken.Select(m => m.Member.Id).ToEquatableArray();
         var source = primary?.Id.Name ?? "the source of this standby cluster";
+        var faults = broken.Select(m => ReplicationCause.Find(view, m.Member, primary)).ToArray();
+        var summary = (broken, faults) switch
+        {
+            ([var one], [null]) => $"{one.Member.Id} does not follow {source}: it {one.Status.Reason}.",
+            ([var one], [{ } fault]) => $"{one.Member.Id} does not follow {source}: it {fault.Reason}. {fault.Advice}",
+            _ => $"{HumanReadable.List(names)} do not follow {source}."
+                + string.Concat(
+                    names.Zip(faults, (name, fault) => fault is null ? "" : $" {name} {fault.Reason}. {fault.Advice}")
+                ),
+        };
         return new Verdict
         {
             Code = VerdictCode.ReplicationBroken,
-            Summary = broken is [var one]
-                ? $"{one.Member.Id} does not follow {source}: it {one.Status.Reason}."
-                : $"{HumanReadable.List(names)} do not follow {source}.",
+            Summary = summary,
+            Causes = [.. faults.OfType<ReplicationFault>().Select(fault => fault.Cause)],
             Primaries = primary is null ? [] : [primary.Id],
             Subjects = names,
             LazyEvidence = () =>

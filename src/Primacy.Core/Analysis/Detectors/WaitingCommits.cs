@@ -8,16 +8,14 @@ internal static class WaitingCommits
     /// <summary>Commits usually wait for milliseconds.</summary>
     public const double WaitSecondsMax = 5;
 
-    public static Blockage? Describe(InstanceId primary, ServerState state, ConnectionUsage usage)
+    public static Blockage? Describe(ClusterView view, Member primary, ConnectionUsage usage)
     {
+        var state = primary.State!;
         if (usage.WaitingForStandbys == 0 && (!state.CommitsWaitForStandbys || state.SynchronousStandbyNames is ""))
             return null;
-        var required = SynchronousStandbys.Parse(state.SynchronousStandbyNames).Required;
-        // Without commits, a standby may be silent for as long as its wal_receiver_status_interval.
-        var responding = state.Standbys.Count(s =>
-            s.SyncState is "sync" or "quorum" && (s.HasRecentReply || usage.WaitingForStandbys == 0)
-        );
-        if (responding >= required && usage.LongestWaitSeconds < WaitSecondsMax)
+        var setting = SynchronousStandbys.Parse(state.SynchronousStandbyNames);
+        var responding = state.Standbys.Count(s => s.SyncState is "sync" or "quorum" && Responds(s));
+        if (responding >= setting.Required && usage.LongestWaitSeconds < WaitSecondsMax)
             return null;
         var sessions = usage.WaitingForStandbys switch
         {
@@ -25,16 +23,88 @@ internal static class WaitingCommits
             1 => "1 session waits",
             var count => $"{count} sessions wait",
         };
-        var remedy =
-            responding < required
-                ? $"{responding} of {required} {(responding == 1 ? "responds" : "respond")}. Start the missing standby"
-                : "but a connected standby does not confirm them. Check its network, disk and replay";
+        StandbyLink[] listed =
+        [
+            .. state.Standbys.Where(s => s.SyncState is "sync" or "quorum" or "potential" && Responds(s)),
+        ];
+        var working = responding < setting.Required ? listed : FindMostAdvanced(listed);
+        string[] names = [.. working.Select(link => link.ApplicationName)];
+        var finding =
+            responding < setting.Required
+                ? $"{responding} of {setting.Required} {(responding == 1 ? "responds" : "respond")}. "
+                    + DescribeMissing(FindMissing(view, primary, setting, working))
+                : "but a connected standby does not confirm them. Check the network, disk and replay of "
+                    + HumanReadable.List(listed.Except(working).Select(link => new InstanceId(link.ApplicationName)));
         return new(
-            primary,
-            $"No commit ends on {primary}: {sessions} for synchronous standbys (synchronous_standby_names = "
-                + $"'{state.SynchronousStandbyNames}'), {remedy}, or remove it from synchronous_standby_names and run SELECT "
-                + "pg_reload_conf().",
+            primary.Id,
+            $"No commit ends on {primary.Id}: {sessions} for synchronous standbys (synchronous_standby_names = "
+                + $"'{state.SynchronousStandbyNames}'), {finding}, or {Advise(view, primary.Id, setting.FormatFor(names))}.",
             CauseCode.CommitsWait
         );
+
+        // Without commits, a standby may be silent for as long as its wal_receiver_status_interval.
+        bool Responds(StandbyLink link) => link.HasRecentReply || usage.WaitingForStandbys == 0;
+    }
+
+    /// <summary>Returns the standbys that are ahead of all others. If all are equal, none is known to work.</summary>
+    static StandbyLink[] FindMostAdvanced(StandbyLink[] listed)
+    {
+        var end = listed.Max(link => link.ReplayLsn?.Value);
+        var ahead = Array.FindAll(listed, link => link.ReplayLsn?.Value == end);
+        return ahead.Length < listed.Length ? ahead : [];
+    }
+
+    /// <summary>A list is often the same on all members, and so has the primary's own name, too.</summary>
+    static InstanceId[] FindMissing(
+        ClusterView view,
+        Member primary,
+        SynchronousStandbys setting,
+        StandbyLink[] working
+    )
+    {
+        if (setting.Names.Contains("*"))
+            return
+            [
+                .. view
+                    .Members.Select(member => member.Id)
+                    .Where(id => id != primary.Id && !working.Any(link => view.Replication.MemberOf(link)?.Id == id)),
+            ];
+        string?[] present =
+        [
+            primary.Id.Name,
+            primary.LastKnown?.ApplicationName,
+            .. working.Select(link => link.ApplicationName),
+        ];
+        return
+        [
+            .. setting
+                .Names.Where(name => !present.Any(other => SynchronousStandbys.IsSameName(name, other)))
+                .Select(name => new InstanceId(name)),
+        ];
+    }
+
+    /// <summary>A missing member may be the old primary, which must not simply be started.</summary>
+    static string DescribeMissing(InstanceId[] missing) =>
+        missing switch
+        {
+            [] => "Add a standby",
+            [var one] => $"{one} is missing. Bring it back as a standby",
+            _ => $"{HumanReadable.List(missing)} are missing. Bring them back as standbys",
+        };
+
+    /// <summary>With synchronous_mode, Patroni ignores the configured value.</summary>
+    static string Advise(ClusterView view, InstanceId primary, string value)
+    {
+        var set = PlatformAdvice.SetSynchronousStandbys(view.Platform, primary, value);
+        return view
+            .Evidence.ManagerReports.Select(report => report.Rules)
+            .OfType<FailoverRules>()
+            .FirstOrDefault() switch
+        {
+            { PromotesOnlySynchronous: true } => PlatformAdvice.EndStrictMode(view.Platform),
+            null when view.Platform is ClusterPlatform.Patroni or ClusterPlatform.PatroniPods =>
+                $"{set}. If synchronous_mode is on, instead {PlatformAdvice.EndStrictMode(view.Platform)}",
+            _ => set,
+        };
     }
 }

@@ -54,8 +54,8 @@ internal static class WritesBlocked
         ListUnfenced(view) switch
         {
             [] when view.Primaries is [var fenced, ..] => DescribeFence(view, fenced),
-            [{ State: { Usage: { } usage } state } primary] => DescribeRefusal(primary.Id, usage)
-                ?? WaitingCommits.Describe(primary.Id, state, usage)
+            [{ State.Usage: { } usage } primary] => DescribeRefusal(primary.Id, usage)
+                ?? WaitingCommits.Describe(view, primary, usage)
                 ?? DescribeFullServer(primary.Id, usage)
                 ?? DescribeFailingLogins(primary),
             [var primary] => DescribeFailingLogins(primary),

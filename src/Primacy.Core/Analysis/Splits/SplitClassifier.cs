@@ -46,7 +46,11 @@ internal static class SplitClassifier
 /// <summary>The cause of a split.</summary>
 /// <param name="IsProven">True if proven; otherwise the most likely cause.</param>
 /// <param name="Reason">The explanation, as a sentence.</param>
-internal sealed record SplitClassification(SubKind Kind, bool IsProven, string Reason);
+internal sealed record SplitClassification(SubKind Kind, bool IsProven, string Reason)
+{
+    /// <summary>The causes that the reason names besides the kind.</summary>
+    public EquatableArray<Cause> Causes { get; init; }
+}
 
 /// <summary>Determines the cause of a split on one timeline number: twin promotion or same-timeline fork.</summary>
 internal static class SameTimelineClassifier

@@ -28,6 +28,7 @@ internal static class SuccessiveTimelinesClassifier
                 Reason =
                     $"Patroni has made {newer.Id} the leader. Patroni on {older.Id} does not answer, and has "
                     + "not demoted its server.",
+                Causes = [new(CauseCode.ReplacedByPatroni, [older.Id])],
             };
         return kind with { IsProven = kind.IsProven && pair is { IsNested: true, IsExact: true } };
     }

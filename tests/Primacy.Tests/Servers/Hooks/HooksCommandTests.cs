@@ -214,6 +214,55 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Install_WithASocketInTheDataDirectory_NamesTheSetting()
+    {
+        await SetVersionAsync("4.1.4");
+        await _host.SqlAsync(1, "ALTER SYSTEM SET unix_socket_directories = '/tmp', '.'");
+
+        await HooksAsync("install", 1, "unix_socket_directories");
+        await HooksAsync("check", 1, "unix_socket_directories");
+
+        await _host.SqlAsync(1, "ALTER SYSTEM RESET unix_socket_directories");
+        await HooksAsync("check", 0, "The rewind hook works");
+        await _host.ShellAsync("echo \"  parameters: { unix_socket_directories: $PWD/linked }\" >>p.yml");
+        await HooksAsync("check", 1, "unix_socket_directories");
+    }
+
+    [Fact]
+    public async Task Check_AfterARewindThatHasEmptiedTheFiles_ListsTheCopy_AndAdvisesAClone()
+    {
+        await SetVersionAsync("4.1.4");
+        await _host.ShellAsync(
+            $$$"""
+            sed -i /use_pg_rewind/d p.yml
+            echo '{"postgresql": {"use_pg_rewind": true}}' | tee {{{_host.DirectoryOf(
+                2
+            )}}}/patroni.dynamic.json >linked/patroni.dynamic.json
+            """
+        );
+        await HooksAsync("install", 0, "The rewind hook works");
+        var source = _lab.Instances[1];
+        await _host.SqlAsync(2, $"ALTER SYSTEM SET unix_socket_directories = '{source.SocketDirectory}', '.'");
+        await _lab.StopAsync(2, TestContext.Current.CancellationToken);
+        await _lab.StartAsync(2, TestContext.Current.CancellationToken);
+        await _host.PromoteAsync(2, 1);
+        await _host.SqlAsync(2, "CHECKPOINT");
+        await _host.SqlAsync(1, "CREATE TABLE lost AS SELECT 1 AS id");
+        await _lab.StopAsync(1, TestContext.Current.CancellationToken);
+
+        await _host.ShellAsync(
+            $"""
+            ! p.yml.hooks/bin/pg_rewind -D {_host.DirectoryOf(1)} \
+                --source-server 'host={source.SocketDirectory} port={source.RealPort} user=postgres'
+            """
+        );
+
+        await HooksAsync("check", 1, $"Saved: {_host.DirectoryOf(1)}.rescue/rescue-");
+        await HooksAsync("check", 1, "a rewind has emptied files");
+        await HooksAsync("install", 1, "a rewind has emptied files");
+    }
+
+    [Fact]
     public async Task Install_ForAnOldPatroni_SurvivesAnUpgradeOfPostgres()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/dpkg-deb"), "dpkg is not installed");

@@ -143,6 +143,76 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
         await commit;
     }
 
+    [Theory]
+    [InlineData("ANY 2 (db1, gone, {0})", "ANY 1 (db1, gone, {0})")]
+    [InlineData("FIRST 2 (gone, {0})", "FIRST 1 ({0}, gone)")]
+    [InlineData("2 (gone, {0}, db1)", "FIRST 1 ({0}, gone, db1)")]
+    [InlineData("gone", "")]
+    public async Task Advice_SynchronousStandbyMissing_NamesIt_AndLetsTheCommitEnd(string names, string advised)
+    {
+        var standby = $"\"{LabInstance.NameOf(2)}\"";
+        await ConfigureAsync(1, $"ALTER SYSTEM SET synchronous_standby_names = '{Fill(names)}'");
+        var commit = Task.CompletedTask;
+        Verdict? verdict = null;
+        await Eventually.Holds(
+            async () =>
+            {
+                if (commit.IsCompletedSuccessfully)
+                    commit = Servers.RunAsync(1, "CREATE TABLE advised (); DROP TABLE advised");
+                verdict = await CheckAsync(("db1", Servers.Settings(1)), ("db2", Servers.Settings(2)));
+                return verdict.Summary.Contains("1 session waits", StringComparison.Ordinal)
+                    && verdict.Summary.Contains(". gone is missing.", StringComparison.Ordinal);
+            },
+            "the waiting commit is reported with the missing standby"
+        );
+        Assert.False(commit.IsCompleted);
+
+        var statements = verdict!.Summary.Split("run on db1: ")[1].TrimEnd('.').Split(", and then ");
+        foreach (var statement in statements)
+            await Servers.RunAsync(1, statement);
+
+        await commit;
+        Assert.Equal(Fill(advised), await Servers.QueryAsync(1, "SHOW synchronous_standby_names"));
+        await ConfigureAsync(1, "ALTER SYSTEM RESET synchronous_standby_names");
+
+        string Fill(string value) => value.Replace("{0}", standby, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Check_SlotOfAStandbyIsLost_NamesIt()
+    {
+        await using var servers = await ProbeLab.StartAsync(instances: 2);
+        await servers.RunAsync(1, "SELECT pg_create_physical_replication_slot('second', true)");
+        await servers.RunAsync(1, "ALTER SYSTEM SET max_slot_wal_keep_size = 0");
+        await servers.RunAsync(1, "ALTER SYSTEM SET wal_keep_size = 0");
+        await servers.RunAsync(1, "SELECT pg_reload_conf()");
+        await servers.RunAsync(2, "ALTER SYSTEM SET primary_slot_name = 'second'");
+        await servers.Lab.StopAsync(2, Cancellation);
+        await Eventually.Holds(
+            async () =>
+            {
+                await servers.RunAsync(1, "SELECT txid_current(), pg_switch_wal()");
+                await servers.RunAsync(1, "CHECKPOINT");
+                return await servers.QueryAsync(1, "SELECT wal_status FROM pg_replication_slots") is "lost";
+            },
+            "the slot is lost"
+        );
+        await servers.Lab.StartAsync(2, Cancellation);
+
+        Verdict? verdict = null;
+        await Eventually.Holds(
+            async () =>
+                (verdict = await CheckAsync(("db1", servers.Settings(1)), ("db2", servers.Settings(2)))).Has(
+                    CauseCode.SlotLost
+                ),
+            "the lost slot is reported"
+        );
+
+        Assert.Equal([new Cause(CauseCode.SlotLost, [new("db2")])], verdict!.Causes);
+        await servers.RunAsync(1, verdict.Summary.Split("On db1, run ")[1].Split(". ")[0]);
+        Assert.Empty((await servers.Probe(1).ObserveStateAsync()).Setup!.LostSlots);
+    }
+
     [Fact]
     public async Task Check_DiskFull_IsWritesBlockedUntilThereIsSpace()
     {

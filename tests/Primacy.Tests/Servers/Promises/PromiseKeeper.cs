@@ -103,6 +103,8 @@ internal sealed partial class PromiseKeeper(PromiseCluster cluster, TimeSpan com
             await cluster.SetAsync(number, target.Value, "");
         else if (advice.Groups["limit"] is { Success: true } limit)
             await cluster.SetAsync(number, limit.Value, advice.Groups["value"].Value);
+        else if (advice.Groups["names"] is { Success: true } names)
+            await cluster.SetAsync(number, "synchronous_standby_names", names.Value);
         else if (advice.Value.EndsWith("synchronous_standby_names", StringComparison.Ordinal))
             await cluster.SetAsync(number, "synchronous_standby_names", "");
         else if (advice.Value is "Turn it off")
@@ -194,7 +196,8 @@ internal sealed partial class PromiseKeeper(PromiseCluster cluster, TimeSpan com
 
     [GeneratedRegex(
         @"has (?<target>recovery_target\w*) set|set (?<limit>max_\w+) = (?<value>\d+)|SELECT pg_\w+\([^)]*\)"
-            + "|(remove it from|change) synchronous_standby_names|Turn it off|End the query"
+            + "|SET synchronous_standby_names = '(?<names>[^']*)'|(remove it from|change) synchronous_standby_names"
+            + "|Turn it off|End the query"
             + "|Correct archive_command|Set archive_mode = on and archive_command|vacuumdb --all"
     )]
     private static partial Regex Advice();
