@@ -66,6 +66,9 @@ internal enum CauseCode
     /// <summary>An address of the application leads to no primary that accepts writes.</summary>
     AddressFails,
 
+    /// <summary>That address has also worked in between, so that a pause in its failures proves little.</summary>
+    AddressIntermittent,
+
     /// <summary>
     /// A router or an HA manager leads clients away from the primary, which explains a failing address.
     /// </summary>

@@ -49,7 +49,8 @@ internal sealed record Verdict
         Code is VerdictCode.MultiplePrimaries && Split is null && Primaries.Count < Subjects.Count;
 
     /// <summary>True if there is evidence that writes fail.</summary>
-    public bool IsOutage => Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !IsUnconfirmed;
+    public bool IsOutage =>
+        Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !Has(CauseCode.NoCommitSeen);
 
     public bool Has(CauseCode cause) => Find(cause) is not null;
 

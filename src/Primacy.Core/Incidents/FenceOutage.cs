@@ -52,7 +52,8 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
         if (
             !IsConfirmed
             || assessment.Split is not { Split: { } details } split
-            || assessment.Of(VerdictCode.WritesBlocked) is Detection.Present
+            || assessment.Of(VerdictCode.WritesBlocked) is Detection.Present { Verdict: var blocked }
+                && !blocked.Has(CauseCode.AddressFails)
         )
             return assessment;
         return assessment

@@ -19,6 +19,8 @@ internal sealed record IncidentPolicy
     /// <summary>An address is tried every two seconds, and a proxy restarts within a few.</summary>
     static TimeSpan AddressTime => TimeSpan.FromSeconds(8);
 
+    static TimeSpan IntermittentTime => TimeSpan.FromSeconds(30);
+
     static readonly TimeSpan PlannedOutageMax = TimeSpan.FromMinutes(1);
 
     /// <summary>
@@ -85,14 +87,25 @@ internal sealed record IncidentPolicy
             return StandbyReconnectTime;
         if (UnexpectedPrimary.IsBetweenSites(incident.Verdict))
             return SiteConfirmationTime;
-        var isAddress = incident is { Code: VerdictCode.WritesBlocked } && incident.Verdict.Has(CauseCode.AddressFails);
-        if (incident.Since < RestartsUntil && (isAddress || IsEffectOfRestart(incident.Code)))
-            return PlannedOutageMax;
-        return isAddress ? AddressTime : incident.Code.Descriptor.FiresAfter;
+        if (incident.Code is VerdictCode.WritesBlocked && incident.Verdict.Has(CauseCode.AddressFails))
+            return AddressTime;
+        return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
+            ? PlannedOutageMax
+            : incident.Code.Descriptor.FiresAfter;
     }
 
     /// <summary>Returns the time for which a condition must be absent before its incident resolves.</summary>
     public TimeSpan KeepFiringForCode(VerdictCode code) => Find(KeepFiringForOverrides, code) ?? KeepFiringFor;
+
+    /// <summary>
+    /// Returns that time for one incident. An address that fails now and then has to work for longer.
+    /// </summary>
+    public TimeSpan KeepFiringForIncident(Incident incident) =>
+        KeepFiringForCode(incident.Code) is var usual
+        && usual < IntermittentTime
+        && incident.Verdict.Has(CauseCode.AddressIntermittent)
+            ? IntermittentTime
+            : usual;
 
     static bool IsEffectOfRestart(VerdictCode code) =>
         code

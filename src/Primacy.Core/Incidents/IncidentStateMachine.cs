@@ -64,7 +64,7 @@ internal static class IncidentStateMachine
         if (detection is Detection.Absent)
         {
             var absentFor = firing.ObservedFor + observed;
-            return absentFor >= policy.KeepFiringForCode(firing.Code)
+            return absentFor >= policy.KeepFiringForIncident(firing)
                 ? (Resolve(firing, now), IncidentEventKind.Resolved)
                 : (firing with { ObservedFor = absentFor }, null);
         }
@@ -134,7 +134,6 @@ internal static class IncidentStateMachine
 
     static bool IsDifferent(Verdict before, Verdict after) =>
         before.Subjects != after.Subjects
-        || after.Severity > before.Severity
         || before.Primaries != after.Primaries
         || (IsLeaking(after) && !IsLeaking(before))
         // An operator's choice is notified as the progress of its repair.

@@ -94,6 +94,13 @@ internal sealed class Story(
     /// </summary>
     public Detection Continue(Incident? incident, Detection detection)
     {
+        // An outage is an incident of its own, with its own delay, so a warning about silence ends first.
+        if (
+            incident is { Phase: IncidentPhase.Firing }
+            && WritesBlocked.IsUnused(incident.Verdict)
+            && detection is Detection.Present { Verdict.IsOutage: true }
+        )
+            return Detection.None;
         if (incident is not { Verdict: var verdict } || detection is not Detection.Absent)
             return detection;
         // The failures add up if a load balancer sends only some logins to the wrong server.
@@ -105,7 +112,7 @@ internal sealed class Story(
                 && AddressFaults.HaveFailedLately(view)
                 ? new Detection.Undetermined("the application's address has only just worked again")
                 : detection;
-        if (verdict.IsOutage && (AddressFaults.FindBroken(view) is not [] || AddressFaults.AreUnknown(view)))
+        if (verdict.IsOutage && view.Primaries.Count > 0 && !AddressFaults.HaveRecovered(view, incident.Since))
             return new Detection.Undetermined("the application's address does not work yet");
         var subjects = view.Members.Where(member => verdict.Subjects.Contains(member.Id)).ToArray();
         if (verdict.Code is VerdictCode.PrimaryUnreachable && subjects.Any(member => member.State is null))

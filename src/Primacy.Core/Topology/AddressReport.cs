@@ -4,6 +4,12 @@ namespace Primacy.Topology;
 /// <param name="Address">Its host and port.</param>
 internal sealed record AddressReport(string Address, AddressOrigin Origin)
 {
+    /// <summary>The logins in a row that end a failure.</summary>
+    const int SuccessesMin = 3;
+
+    /// <summary>The logins in a row after which a further failure is a new one. They take about 30 seconds.</summary>
+    const int CalmSuccesses = 15;
+
     /// <summary>The start of that login; null if there was none yet.</summary>
     public DateTimeOffset? At { get; init; }
 
@@ -16,14 +22,53 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// <summary>True if that failure is about Primacy's own role or settings, so that others may get through.</summary>
     public bool IsOwnLoginRejected { get; init; }
 
+    /// <summary>
+    /// True if something at the address has sent an error or closed the connection, so the network works.
+    /// </summary>
+    public bool IsFailureAnswered { get; init; }
+
     /// <summary>True if it has ever led to a primary, also before a restart of Primacy.</summary>
     public bool HasWorked { get; init; }
 
     /// <summary>
-    /// The time since which it leads to no primary. It stays until several logins in a row have reached one, because a
-    /// load balancer may send only some of its clients to the wrong server.
+    /// The time since which it leads to no primary. It stays until several logins in a row have reached one.
     /// </summary>
     public DateTimeOffset? FailingSince { get; init; }
+
+    /// <summary>True while failures and successes alternate, as when a load balancer has one wrong server.</summary>
+    public bool IsIntermittent { get; init; }
+
+    /// <summary>
+    /// The logins that have reached a primary since the last failure; null if that is long ago. Not stored.
+    /// </summary>
+    public int? Successes { get; init; }
+
+    /// <summary>Adds the history of the address to the result of a login.</summary>
+    public AddressReport After(AddressReport earlier)
+    {
+        if (Server is not { IsInRecovery: false })
+            return Failed(earlier, At!.Value);
+        var successes = earlier.Successes + 1 < CalmSuccesses ? earlier.Successes + 1 : null;
+        return this with
+        {
+            HasWorked = true,
+            Successes = successes,
+            FailingSince = successes < SuccessesMin ? earlier.FailingSince : null,
+            IsIntermittent = earlier.IsIntermittent && successes is not null,
+        };
+    }
+
+    /// <summary>Notes a time at which no primary runs, so that no login is tried.</summary>
+    public AddressReport WithoutPrimary(DateTimeOffset now) => Failed(this, now) with { IsIntermittent = false };
+
+    AddressReport Failed(AddressReport earlier, DateTimeOffset at) =>
+        this with
+        {
+            HasWorked = earlier.HasWorked,
+            Successes = 0,
+            FailingSince = earlier.FailingSince ?? at,
+            IsIntermittent = earlier.IsIntermittent || earlier.Successes > 0,
+        };
 }
 
 /// <summary>A server behind an address. Its start identifies it, because a proxy hides its name and address.</summary>

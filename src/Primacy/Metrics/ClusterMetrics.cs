@@ -60,8 +60,9 @@ internal sealed class ClusterMetrics(
             foreach (var code in VerdictCodes.All)
             {
                 // The headline of a cluster may be a verdict that no detector reported, if nothing could be proven.
-                var holds =
-                    snapshot.Assessment.Headline.Code == code || snapshot.Assessment.Of(code) is Detection.Present;
+                var holds = snapshot.Assessment.Of(code) is Detection.Present found
+                    ? !found.Verdict.IsUnconfirmed
+                    : snapshot.Assessment.Headline.Code == code;
                 writer.Sample(holds, ("cluster", cluster), ("verdict", code.Slug));
             }
         }

@@ -7,9 +7,6 @@ namespace Primacy.Monitoring;
 internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, QueryDefects? defects = null)
     : IAsyncDisposable
 {
-    /// <summary>The logins in a row after which an address counts as reliable again.</summary>
-    const int SuccessesMin = 3;
-
     static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
     /// <summary>A login through a pooler takes several round trips more than a probe.</summary>
@@ -41,8 +38,8 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     {
         foreach (var address in _addresses)
         {
-            var hasWorked = earlier.Any(one => one.HasWorked && one.Address == address.Report.Address);
-            address.Report = address.Report with { HasWorked = hasWorked };
+            if (earlier.FirstOrDefault(one => one.Address == address.Report.Address) is { } known)
+                address.Report = address.Report with { HasWorked = known.HasWorked, FailingSince = known.FailingSince };
         }
         _polling = [.. _addresses.Select(address => Task.Run(() => PollAsync(address)))];
     }
@@ -80,7 +77,7 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
             if (IsPointless(_view))
             {
                 if (_view is not null)
-                    address.Note(address.Report, hasReachedPrimary: false, time.GetUtcNow());
+                    address.Report = address.Report.WithoutPrimary(time.GetUtcNow());
                 await Task.Delay(cluster.Interval, time, _stop.Token);
                 continue;
             }
@@ -93,29 +90,13 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     async Task AskAsync(PolledAddress address, CancellationToken cancellation)
     {
         var report = await address.Probe.AskAsync(AwaitsSessions(_view!), cancellation);
-        address.Note(report, report.Server is { IsInRecovery: false }, report.At!.Value);
+        address.Report = report.After(address.Report);
     }
 
     sealed class PolledAddress(AddressProbe probe, AddressReport untried)
     {
         public volatile AddressReport Report = untried;
 
-        int _successes;
-
         public AddressProbe Probe => probe;
-
-        /// <summary>Replaces the report, and adds the history of the address to it.</summary>
-        public void Note(AddressReport report, bool hasReachedPrimary, DateTimeOffset at)
-        {
-            _successes = hasReachedPrimary ? Math.Min(_successes + 1, SuccessesMin) : 0;
-            Report = report with
-            {
-                HasWorked = Report.HasWorked || hasReachedPrimary,
-                FailingSince =
-                    !hasReachedPrimary ? Report.FailingSince ?? at
-                    : _successes < SuccessesMin ? Report.FailingSince
-                    : null,
-            };
-        }
     }
 }

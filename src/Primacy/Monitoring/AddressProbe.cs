@@ -58,7 +58,14 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         {
             var error = deadline.HasExpired ? new TimeoutException() : fault;
             defects?.Log(error);
-            return report with { Error = Describe(error), IsOwnLoginRejected = LoginErrors.IsAboutOwnLogin(error) };
+            return report with
+            {
+                Error = Describe(error),
+                IsOwnLoginRejected = LoginErrors.IsAboutOwnLogin(error),
+                IsFailureAnswered =
+                    error is ServerErrorException
+                    || ProbeFailureClassifier.Classify(error, "").Failure is ProbeFailure.Disconnected,
+            };
         }
     }
 

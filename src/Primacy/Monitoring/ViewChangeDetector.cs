@@ -118,7 +118,7 @@ internal static class ViewChangeDetector
             Postmasters = member.Postmasters is { } known ? known with { SeenAt = null } : null,
         };
 
-    static AddressReport IgnoreVolatile(AddressReport report) => report with { At = default };
+    static AddressReport IgnoreVolatile(AddressReport report) => report with { At = default, Successes = null };
 
     static ManagerReport IgnoreVolatile(ManagerReport report) => report with { At = default };
 }

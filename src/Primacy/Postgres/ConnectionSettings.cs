@@ -101,10 +101,10 @@ internal sealed record ConnectionSettings
     /// <summary>Time limit for connecting, as libpq's connect_timeout; null for that of a probe.</summary>
     public TimeSpan? ConnectTimeout { get; init; }
 
-    /// <summary>Omits all secrets.</summary>
     /// <summary>The address as in a URL: "db1:5432" or "[::1]:5432".</summary>
     public string HostAndPort => $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}";
 
+    /// <summary>Omits all secrets.</summary>
     public override string ToString() => $"host={Host} port={Port} user={User} dbname={Database}";
 }
 

@@ -211,6 +211,9 @@ internal static partial class StoredMapper
 
     private static partial StoredAddressReport ToStored(AddressReport report);
 
+    [MapperIgnoreTarget(nameof(AddressReport.Successes))]
+    private static partial AddressReport ToAddress(StoredAddressReport stored);
+
     static IReadOnlyList<StoredAddressReport>? ToStored(EquatableArray<AddressReport> reports) =>
         NullIfEmpty(reports, ToStored);
 

@@ -18,6 +18,8 @@ internal sealed record StoredAddressReport(
     StoredReachedServer? Server = null,
     string? Error = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsOwnLoginRejected = false,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFailureAnswered = false,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsIntermittent = false,
     bool HasWorked = false,
     DateTimeOffset? FailingSince = null
 );

@@ -47,7 +47,7 @@ public sealed class WriteOutageTests
     public void WarningAboutAnUnusedPrimary_DoesNotProlongTheOutage()
     {
         var alert = Of(VerdictCode.WritesBlocked, 140, 505);
-        alert = alert with { Verdict = alert.Verdict with { IsUnconfirmed = true } };
+        alert = alert with { Verdict = alert.Verdict with { Causes = [new(CauseCode.NoCommitSeen)] } };
 
         Assert.Equal((391, "Exact"), Measure(Observed(99, 490), alert));
     }

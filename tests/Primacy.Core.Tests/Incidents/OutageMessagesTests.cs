@@ -230,15 +230,15 @@ public sealed class OutageMessagesTests
     }
 
     [Fact]
-    public void UnusedPrimary_ThatBeginsToRejectClients_IsUpdatedInSpiteOfAnAcknowledgement()
+    public void UnusedPrimary_ThatBeginsToRejectClients_IsFollowedByAnAlertOfItsOwn()
     {
         Write(70);
         Pass(60, Switchover);
-        Pass(20, $"{NewPrimary} logins=timeout");
+        Pass(22, $"{NewPrimary} logins=timeout");
 
-        Assert.Equal("Fired WritesBlocked, Changed WritesBlocked", Sent);
-        Assert.True(VerdictEscalation.IsWorse(_sent[0].Incident.Verdict, _sent[1].Incident.Verdict));
-        Assert.False(VerdictEscalation.IsWorse(_sent[1].Incident.Verdict, _sent[0].Incident.Verdict));
+        Assert.Equal("Fired WritesBlocked, Resolved WritesBlocked, Fired WritesBlocked", Sent);
+        Assert.NotEqual(_sent[0].Incident.Key, _sent[2].Incident.Key);
+        Assert.Equal(Severity.Critical, _sent[2].Incident.Verdict.Severity);
     }
 
     /// <summary>Lets clients write on a.</summary>

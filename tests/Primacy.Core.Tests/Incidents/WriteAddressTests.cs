@@ -11,6 +11,7 @@ namespace Primacy.Incidents;
 public sealed class WriteAddressTests
 {
     const string Refused = "refused";
+    const string Closed = "closed";
     const string Rejected = "rejected";
     const string Undeclared = "undeclared";
 
@@ -31,9 +32,6 @@ public sealed class WriteAddressTests
 
     /// <summary>Returns the member that an address reaches, or the kind of its failure.</summary>
     Func<int, string> _target = _ => "a";
-
-    int _logins;
-    int _successes;
 
     public WriteAddressTests() => _step = _polls.Look("a primary tl=1 lsn=0/5000", "b standby of=a", "c standby of=a");
 
@@ -63,23 +61,69 @@ public sealed class WriteAddressTests
     {
         for (var round = 0; round < 20; round++)
         {
-            Pass(10, "a");
+            Pass(40, "a");
             Pass(5, Refused);
         }
 
         Assert.Equal("", Sent);
     }
 
+    [Theory]
+    [InlineData(2, 1)]
+    [InlineData(2, 2)]
+    [InlineData(3, 3)]
+    public void LoadBalancer_SendsSomeLoginsToAStandby_PagesAndStaysOpen(int servers, int seed)
+    {
+        var random = new Random(seed);
+        Pass(10, "a");
+        _target = _ => random.Next(servers) == 0 ? "b" : "a";
+
+        // The first failures may come in a row, and so look like a whole outage that ends.
+        Pass(300);
+        Assert.Matches("^(Fired WritesBlocked, Resolved WritesBlocked, )?Fired WritesBlocked$", Sent);
+        Pass(40, "a");
+        Assert.EndsWith("Resolved WritesBlocked", Sent, StringComparison.Ordinal);
+    }
+
     [Fact]
-    public void LoadBalancer_SendsEverySecondLoginToAStandby_PagesAndStaysOpen()
+    public void Outage_AfterWhichTheAddressRejectsLogins_StaysOpen()
     {
         Pass(10, "a");
-        _target = _ => _logins % 2 == 0 ? "a" : "b";
+        Pass(15, Refused, Crash);
+        Pass(50, Rejected, Promotion);
 
-        Pass(20);
-        Assert.Equal("Fired WritesBlocked", Sent);
-        Pass(300);
-        Assert.Equal("Fired WritesBlocked", Sent);
+        Assert.Equal("Fired NoPrimary", Sent);
+    }
+
+    [Fact]
+    public void Outage_BesideAnAddressThatHasLongRejectedLogins_IsResolved()
+    {
+        Pass(10, "a");
+        Pass(100, Rejected);
+        Pass(15, Rejected, Crash);
+        Pass(10, Rejected, Promotion);
+
+        Assert.Contains("Resolved NoPrimary", Sent, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Pooler_IsFullBecauseTheDiskIs_NamesTheDisk()
+    {
+        Pass(10, "a");
+        Pass(20, Refused, "a primary tl=1 disk=full");
+
+        Assert.Contains("its disk is full", Page.Summary, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(Closed, true)]
+    [InlineData(Refused, false)]
+    public void NoMemberAnswers_PagesOnlyIfTheProxyAnswers(string target, bool pages)
+    {
+        Pass(10, "a");
+        Pass(20, target, "a timed-out", "b timed-out", "c timed-out");
+
+        Assert.Equal(pages, _sent.Exists(one => one.Incident.Code is VerdictCode.NoPrimary));
     }
 
     [Theory]
@@ -164,7 +208,7 @@ public sealed class WriteAddressTests
     {
         Pass(10, "a", "claim Patroni quorum a=primary b=standby c=standby");
 
-        Pass(12, target, "claim Patroni silent a");
+        Pass(12, target, "claim Patroni silent=a");
 
         Assert.Equal(expected, Sent);
         Assert.Contains("Patroni on a does not answer", Page.Summary, StringComparison.Ordinal);
@@ -221,10 +265,8 @@ public sealed class WriteAddressTests
         _sent.AddRange(_step.Events.Where(one => one.IsNotified));
     }
 
-    /// <summary>Keeps the history of each address as the service does.</summary>
     void LogIn()
     {
-        _logins++;
         _reports = [.. _reports.Select((report, index) => Ask(report, _target(index)))];
         _polls.Addresses = [.. _reports];
 
@@ -235,17 +277,14 @@ public sealed class WriteAddressTests
                 : _step.View[new(target)]?.State is { } state
                     ? new ReachedServer(state.StartedAt, state.Role is ServerRole.Standby)
                 : null;
-            var works = server is { IsInRecovery: false };
-            _successes = works ? _successes + 1 : 0;
-            return last with
+            return new AddressReport(last.Address, last.Origin)
             {
                 At = _polls.Now,
                 Server = server,
                 Error = server is null ? "refuses connections" : null,
                 IsOwnLoginRejected = target is Rejected,
-                HasWorked = last.HasWorked || works,
-                FailingSince = _successes >= 3 ? null : last.FailingSince ?? (works ? null : _polls.Now),
-            };
+                IsFailureAnswered = target is Closed or Rejected,
+            }.After(last);
         }
     }
 }

@@ -37,9 +37,25 @@ internal static class AddressFaults
     public static bool AreUnknown(ClusterView view) =>
         Array.Exists(AddressStatus.OfAll(view), one => one is { Report.HasWorked: true, State: AddressState.Unknown });
 
+    /// <summary>
+    /// Checks that no address has to work again before an outage is over. One that has begun to reject Primacy's login
+    /// in that outage may reject every login, as when the new primary's pg_hba.conf lacks the proxy.
+    /// </summary>
+    public static bool HaveRecovered(ClusterView view, DateTimeOffset outageSince) =>
+        FindBroken(view) is []
+        && !AreUnknown(view)
+        && !Array.Exists(
+            AddressStatus.OfAll(view),
+            one =>
+                one is { Report.HasWorked: true, State: AddressState.LoginRejected }
+                && outageSince - one.Report.FailingSince < TimeSpan.FromMinutes(1)
+        );
+
     /// <summary>Checks for an address that has failed within its last few logins.</summary>
     public static bool HaveFailedLately(ClusterView view) =>
-        view.Evidence.Addresses.Any(one => one is { HasWorked: true, FailingSince: not null });
+        view.Evidence.Addresses.Any(one =>
+            one is { HasWorked: true } and ({ FailingSince: not null } or { IsIntermittent: true })
+        );
 
     /// <summary>
     /// Describes an outage beside a primary that accepts writes, with the first link that is known to be broken.
@@ -58,18 +74,31 @@ internal static class AddressFaults
             : $"Check the proxy, pooler, virtual address or DNS name that has to lead to {primary.Id}.";
         return new(primary.Id, $"{finding} {primary.Id} accepts writes. {advice}", CauseCode.AddressFails)
         {
-            FurtherCause = link is null ? null : new(CauseCode.Misrouted, [link.Instance ?? primary.Id]),
+            FurtherCauses =
+            [
+                .. first.Report.IsIntermittent ? [new(CauseCode.AddressIntermittent)] : (Cause[])[],
+                .. link is null ? [] : (Cause[])[new(CauseCode.Misrouted, [link.Instance ?? primary.Id])],
+            ],
         };
     }
 
     /// <summary>
-    /// Returns a broken address that shows the end of a silent primary; null if there is none. An address that is only
-    /// silent, too, may be behind the same cut as the primary, so it does not count while a standby hears from that.
+    /// Returns a broken address that shows an outage beside a silent primary; null if there is none. An address that
+    /// does not answer either may be behind the same cut as the primary. So it counts only if standbys answer, and have
+    /// not heard from the primary since.
     /// </summary>
-    public static AddressStatus? FindBesideSilentPrimary(ClusterView view) =>
-        view.UnreachablePrimaries is [{ LastKnown: { } known }] && !PrimaryUnreachable.IsHeardAfter(view, known.SeenAt)
-            ? Array.Find(FindBroken(view), one => one.Report.At > known.SeenAt)
-            : null;
+    public static AddressStatus? FindBesideSilentPrimary(ClusterView view)
+    {
+        if (view.Evidence.Addresses.Count == 0 || view.UnreachablePrimaries is not [{ LastKnown: { } known }])
+            return null;
+        var isSilentToAll = view.Standbys.Count > 0 && !PrimaryUnreachable.IsHeardAfter(view, known.SeenAt);
+        return Array.Find(
+            FindBroken(view),
+            one =>
+                one.Report.At > known.SeenAt
+                && (isSilentToAll || one.Report is { Server: not null } or { IsFailureAnswered: true })
+        );
+    }
 
     /// <summary>
     /// Describes the configured addresses that show nothing about the application. Primacy has found the other ones

@@ -41,8 +41,6 @@ internal static class NoPrimary
                 : Detection.None;
         if (ConfigurationFaults.FindOutsideFollowers(view).Length > 0)
             return Detection.None;
-        if (view.Members.All(view.IsUnreachable))
-            return new Detection.Undetermined("no member is reachable");
         if (view.Unreachable.Count == 0)
             return DescribeOutage(view, "", []);
         if (IsLostToStandbys(view))
@@ -50,7 +48,9 @@ internal static class NoPrimary
         // A primary that answers with an error is reported as blocked writes.
         if (WritesBlocked.FindObstacle(view) is null && AddressFaults.FindBesideSilentPrimary(view) is { } address)
             return DescribeSilence(view, $"and {address.Name} {address.Sentence}", new Cause(CauseCode.AddressFails));
-        return Detection.NoneUnlessSilent(view.Unreachable);
+        return view.Members.All(view.IsUnreachable)
+            ? new Detection.Undetermined("no member is reachable")
+            : Detection.NoneUnlessSilent(view.Unreachable);
     }
 
     /// <summary>Describes an outage that the standbys have not noticed yet.</summary>

@@ -28,7 +28,7 @@ internal static class WritesBlocked
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;
-        if (FindFirstBlockage(view) is { } blockage)
+        if (FindBlockage(view) is { } blockage)
             return Describe(view, blockage);
         if (view.Primaries.Count == 0)
             return Detection.NoneUnlessSilent(view.UnreachablePrimaries);
@@ -37,17 +37,16 @@ internal static class WritesBlocked
             : Detection.None;
     }
 
-    /// <summary>An address comes before the server, unless it fails because the server admits no session.</summary>
-    static Blockage? FindFirstBlockage(ClusterView view)
-    {
-        var obstacle = FindObstacle(view);
-        return
-            view.Evidence.Addresses.Count > 0
-            && obstacle is not { Code: CauseCode.LoginsFail }
-            && ListUnfenced(view) is [{ State.IsReadOnly: false } primary]
-            ? AddressFaults.Describe(view, primary) ?? obstacle
-            : obstacle;
-    }
+    /// <summary>
+    /// A blocked server also fills the pooler before it, so its own obstacle explains a failing address.
+    /// </summary>
+    static Blockage? FindBlockage(ClusterView view) =>
+        FindObstacle(view)
+        ?? (
+            view.Evidence.Addresses.Count > 0 && ListUnfenced(view) is [{ State.IsReadOnly: false } primary]
+                ? AddressFaults.Describe(view, primary)
+                : null
+        );
 
     /// <summary>Returns the reason why clients cannot write to the only open primary; otherwise null.</summary>
     internal static Blockage? FindObstacle(ClusterView view) =>
@@ -107,7 +106,10 @@ internal static class WritesBlocked
 
     /// <summary>Checks for a reason that is more than the observation that clients do not commit.</summary>
     internal static bool HasCause(Verdict verdict) =>
-        verdict.Causes is not [{ Code: CauseCode.NoCommitSeen or CauseCode.AddressFails }];
+        verdict.Causes.Count == 0
+        || verdict.Causes.Any(one =>
+            one.Code is not (CauseCode.NoCommitSeen or CauseCode.AddressFails or CauseCode.AddressIntermittent)
+        );
 
     /// <summary>The usual case allocates nothing, because every poll asks.</summary>
     static IReadOnlyList<Member> ListUnfenced(ClusterView view) =>
@@ -225,9 +227,8 @@ internal static class WritesBlocked
 /// <param name="Text">The finding and its remedy.</param>
 internal sealed record Blockage(InstanceId Instance, string Text, CauseCode Code)
 {
-    /// <summary>The next link of the chain, if it is known to be broken, too.</summary>
-    public Cause? FurtherCause { get; init; }
+    /// <summary>What else is known, from the client inwards.</summary>
+    public EquatableArray<Cause> FurtherCauses { get; init; }
 
-    public EquatableArray<Cause> Causes =>
-        FurtherCause is null ? [new(Code, [Instance])] : [new(Code, [Instance]), FurtherCause];
+    public EquatableArray<Cause> Causes => [new(Code, [Instance]), .. FurtherCauses];
 }
