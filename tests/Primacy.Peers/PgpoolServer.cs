@@ -80,6 +80,21 @@ internal sealed class PgpoolServer : IAsyncDisposable
         return RestartDiscardingAsync(cancellation);
     }
 
+    /// <summary>Restarts it so that it notices no shutdown of a server, although it has a health check.</summary>
+    public Task RestartWithoutFailoversAsync(CancellationToken cancellation)
+    {
+        File.AppendAllLines(
+            _environment["pgpool.conf"],
+            [
+                "failover_on_backend_error = off",
+                "failover_on_backend_shutdown = off",
+                "health_check_period = 600",
+                "num_init_children = 8",
+            ]
+        );
+        return RestartDiscardingAsync(cancellation);
+    }
+
     /// <summary>Restarts it with a failover_command that only prints a line, as in Bitnami's image.</summary>
     public Task RestartWithoutFailoverScriptAsync(CancellationToken cancellation)
     {

@@ -139,6 +139,9 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     /// <summary>The name of a gap in what Primacy was able to check.</summary>
     public const string Unverified = "unverified";
 
+    /// <summary>The name of the requirement that pgpool has every streaming standby attached.</summary>
+    public const string Attached = "attached";
+
     /// <summary>A new password reaches the roles and the files at slightly different times.</summary>
     static readonly TimeSpan LoginDelay = TimeSpan.FromSeconds(10);
 
@@ -169,6 +172,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfCheck(),
             .. OfMembers(),
             .. OfPatroni(),
+            .. OfDetachedStandbys(),
             .. OfRows(),
             .. OfAutomation(),
             .. OfHooks(),
@@ -296,6 +300,22 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         let silence = DescribeSilentPatroni(View, member)
         where silence is not null
         select new ProtectionGap("manager", silence, ManagerDelay, View.At);
+
+    /// <summary>A standby that has restarted is attached again before the warning.</summary>
+    IEnumerable<ProtectionGap> OfDetachedStandbys() =>
+        from one in DetachedStandby.FindAll(View)
+        select new ProtectionGap(
+            Attached,
+            $"{one.Router.DisplayName} has detached the streaming standby {one.Member.Id}, and would not find it after "
+                + "a failover. "
+                + (
+                    View.InPods
+                        ? "If that lasts, delete the pod of that pgpool."
+                        : $"Attach it: {one.Backend.AttachCommand}"
+                ),
+            facts.Context.IsInMaintenance ? null : ManagerDelay,
+            View.At
+        );
 
     /// <summary>Asks the gate that would allow the fence.</summary>
     IEnumerable<ProtectionGap> OfAutomation()

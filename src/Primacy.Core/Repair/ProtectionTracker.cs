@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -79,6 +80,8 @@ internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
         ];
         if (facts.Context.Rules.IsAutomatic && !state.Gaps.Any(gap => gap.Name is ProtectionGaps.Unverified))
             tried.Add("manager");
+        if (facts.View.Evidence.ManagerReports.Any(report => report.IsRouter && report.IsFresh(facts.View.At)))
+            tried.Add(ProtectionGaps.Attached);
         return tried
             .Except(requirements.Where(one => !one.IsMet).Select(one => one.Name))
             .Except(state.Gaps.Select(gap => gap.Name));

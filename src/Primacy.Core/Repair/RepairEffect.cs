@@ -37,7 +37,14 @@ internal sealed record RepairEffect(
         && Action is not (RepairAction.Export or RepairAction.MoveSequences or RepairAction.LeaveGap);
 
     public bool IsAboutRouters =>
-        Action is RepairAction.MoveRouter or RepairAction.InspectRouter or RepairAction.ReplaceRouter;
+        Action
+            is RepairAction.MoveRouter
+                or RepairAction.AttachStandby
+                or RepairAction.InspectRouter
+                or RepairAction.ReplaceRouter;
+
+    /// <summary>True if it moves pgpool to a primary that has no rival, instead of away from a fenced one.</summary>
+    public bool FollowsFailover => Action is RepairAction.MoveRouter && Server.Instance == Keep?.Instance;
 
     /// <summary>True if it ends with the proof that clients no longer commit.</summary>
     public bool IsVerified => IsChangeOfFence && Action is not (RepairAction.Hold or RepairAction.Lift);
@@ -71,8 +78,11 @@ internal enum RepairAction
     /// <summary>Completing and verifying a fence that was found on a server: it may have been interrupted.</summary>
     Confirm,
 
-    /// <summary>Making pgpool leave a fenced side or, in pods, follow a failover that it has missed.</summary>
+    /// <summary>Making pgpool leave a fenced side or follow a failover that it has missed.</summary>
     MoveRouter,
+
+    /// <summary>Attaching a standby in each pgpool that has detached it.</summary>
+    AttachStandby,
 
     /// <summary>Asking pgpool and the primary whether a pod of pgpool serves clients. It changes nothing.</summary>
     InspectRouter,

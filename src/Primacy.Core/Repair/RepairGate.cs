@@ -92,15 +92,22 @@ internal static class RepairGate
         ClusterView view,
         InstanceId keep,
         TimelineId timeline,
-        InstanceId loser,
+        InstanceId? loser,
         RepairAuthority authority
     )
     {
         if (!PlanValidator.IsWritablePrimary(view, keep, timeline))
             return Objection.Of(
-                new(RefusalCode.LastPrimary, $"{keep} does not accept writes, so {loser} may be the last primary.", "")
+                new(
+                    RefusalCode.LastPrimary,
+                    $"{keep} does not accept writes, so {loser?.Name ?? "another server"} may be the last primary.",
+                    ""
+                )
             );
-        return authority is not RepairAuthority.Approval && PlanValidator.FindQuorumFor(view, loser) is { } named
+        return
+            authority is not RepairAuthority.Approval
+            && loser is { } id
+            && PlanValidator.FindQuorumFor(view, id) is { } named
             ? Objection.Waiting(ObjectionCodes.Inconclusive, named)
             : null;
     }
@@ -234,20 +241,43 @@ internal static class RepairGate
             return effect.IsRequested || FenceRelease.FindReason(view, server, context) is not null
                 ? null
                 : Objection.Waiting(ObjectionCodes.Checking, "The reason for lifting it has ended.");
+        if (effect.IsAboutRouters)
+            return CheckRouters(effect, context, view);
+        if (!effect.IsChangeOfFence)
+            return null;
+        if (!IsDecision(action) && view[server]?.State is not { IsFenced: true })
+            return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");
+        return effect.Keep is { } keep ? CheckPair(view, keep.Instance, keep.Timeline, server, effect.Authority) : null;
+    }
+
+    static Objection? CheckRouters(RepairEffect effect, RepairContext context, ClusterView view)
+    {
+        var (server, action) = (effect.Server.Instance, effect.Action);
         // On hosts, pgpool leaves a fenced server also while two others accept writes.
+        var toleratesOthers = !context.Managers.InPods && action is RepairAction.MoveRouter && !effect.FollowsFailover;
         if (
-            effect.IsAboutRouters
-            && view.Primaries.Any(one =>
-                !one.State!.IsFenced && one.Id != effect.Keep?.Instance && (context.Managers.InPods || one.Id == server)
+            view.Primaries.Any(one =>
+                !one.State!.IsFenced && one.Id != effect.Keep?.Instance && (!toleratesOthers || one.Id == server)
             )
         )
             return Objection.Waiting(ObjectionCodes.Checking, "Another primary accepts writes.");
+        if (
+            action is RepairAction.AttachStandby
+            && !(view[server] is { } standby && DetachedStandby.IsFit(view, standby))
+        )
+            return Objection.Waiting(ObjectionCodes.Checking, $"{server} no longer streams from the only primary.");
         if (action is RepairAction.ReplaceRouter && HasRecoveredRouter(effect, context, view))
             return Objection.Waiting(ObjectionCodes.Checking, "pgpool serves clients again.");
-        if (!effect.IsChangeOfFence && !effect.IsAboutRouters)
+        if (effect.Keep is not { } keep)
             return null;
-        if (effect.IsChangeOfFence && !IsDecision(action) && view[server]?.State is not { IsFenced: true })
-            return Objection.Waiting(ObjectionCodes.Checking, "Its fence was lifted.");
-        return effect.Keep is { } keep ? CheckPair(view, keep.Instance, keep.Timeline, server, effect.Authority) : null;
+        // After an ordinary failover, a quorum may name the new primary, but no other member.
+        var rival = effect.FollowsFailover
+            ? view
+                .Members.FirstOrDefault(one =>
+                    one.Id != server && PlanValidator.FindQuorumFor(view, one.Id) is not null
+                )
+                ?.Id
+            : server;
+        return CheckPair(view, keep.Instance, keep.Timeline, rival, effect.Authority);
     }
 }

@@ -19,6 +19,11 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
 
     public RouterReplacement Routers { get; init; } = new();
 
+    /// <summary>Checks for a standby that is to be attached in pgpool, or was in the last step.</summary>
+    public bool FollowsDetachedStandby(ClusterView view, RepairMode mode) =>
+        Servers.Any(one => one.DetachedSince is not null)
+        || (AutomationRules.Of(mode).FencesFirst && DetachedStandby.FindAll(view).Any(one => one.Router.CanBeMoved));
+
     /// <summary>Checks for a gap in sequences that has failed, and is tried again.</summary>
     public bool RetriesGap(ClusterView view, RepairOptions options) =>
         Servers.Any(one =>
@@ -83,6 +88,9 @@ internal sealed record ServerRepair(RepairTarget Server)
 
     /// <summary>True once a plan has had it as its loser.</summary>
     public bool WasInPlan { get; init; }
+
+    /// <summary>The time since which it is a <see cref="DetachedStandby"/> that Primacy would attach.</summary>
+    public DateTimeOffset? DetachedSince { get; init; }
 
     /// <summary>True if this process has tried to set or verify its fence, and has reported the result.</summary>
     public bool IsFenceTried => WasInPlan || Attempts.Any(one => one.Result.Effect.IsVerified);

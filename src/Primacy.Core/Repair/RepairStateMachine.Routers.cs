@@ -3,7 +3,7 @@ using Primacy.Topology;
 
 namespace Primacy.Repair;
 
-// The decisions about pgpool: when it is moved to another primary, and when its pods are replaced.
+// The decisions about pgpool: when it is moved to another primary, gets a standby back, or has its pods replaced.
 internal sealed partial class RepairStateMachine
 {
     /// <summary>Leads pgpool to the open primary. Reports from before a move do not count.</summary>
@@ -25,8 +25,8 @@ internal sealed partial class RepairStateMachine
                 when isFenced
                     && reports.Any(one => RouterCorrection.UsesFencedSide(View, one, member, keep.Instance)) =>
                 $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
-            true
-                when Context.Rules.FencesFirst
+            false when Context.Running is { IsVerifying: false } => null,
+            _ when Context.Rules.FencesFirst
                     && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
                 "pgpool has not reported the new primary.",
             _ => null,
@@ -40,6 +40,43 @@ internal sealed partial class RepairStateMachine
         Context.Running is { IsAutomatic: false } plan && plan.Loser == member.Id
             ? RepairAuthority.Approval
             : AuthorityOver(member);
+
+    /// <summary>Attaches detached standbys under protect. After a split, the plan does that.</summary>
+    void AttachStandbys()
+    {
+        var detached = DetachedStandby
+            .FindAll(View)
+            .Where(one =>
+                one.Router.CanBeMoved && Context is { Rules.FencesFirst: true, Incident: null, Running: null }
+            )
+            .Select(one => one.Member.Id)
+            // Only a ready pod is sure to keep its name in DNS.
+            .Where(id => !Context.Managers.InPods || Context.Pods.Members.Any(pod => pod.Id == id))
+            .ToHashSet();
+        for (var index = 0; index < _servers.Count; index++)
+        {
+            var (known, id) = (_servers[index], _servers[index].Server.Instance);
+            // A missed probe does not restart the delay.
+            var since =
+                detached.Contains(id) ? known.DetachedSince ?? _now
+                : DetachedStandby.MayStillBe(View, id) ? known.DetachedSince
+                : null;
+            var server = _servers[index] = known with { DetachedSince = since };
+            // pgpool rejects a request while it handles another one.
+            if (
+                detached.Contains(id)
+                && !_pending.Exists(one => one.Action is RepairAction.MoveRouter or RepairAction.AttachStandby)
+                && FindOpenPrimary() is { } keep
+                && DetachedStandby.IsDue(server, keep, _now)
+            )
+                Begin(
+                    new(RepairAction.AttachStandby, RepairAuthority.Automation, server.Server, keep)
+                    {
+                        Reason = $"pgpool has detached {id}, which streams from {keep.Instance}.",
+                    }
+                );
+        }
+    }
 
     /// <summary>Replaces pods of pgpool that serve no client: under protect, and otherwise after a fence.</summary>
     void ReplaceRouters()

@@ -84,6 +84,7 @@ internal sealed partial class RepairStateMachine
             Save(server with { Phase = PhaseOf(member, server), WasInPlan = server.WasInPlan || IsInPlan(member.Id) });
         }
         NotifyMissingGaps();
+        AttachStandbys();
         ReplaceRouters();
         return new(
             new(_split, [.. _servers]) { Pending = [.. _pending], Routers = _routers },

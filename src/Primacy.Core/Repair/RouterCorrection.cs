@@ -4,8 +4,8 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>
-/// Finds the pgpools in pods that send clients to the wrong server. They have no watchdog, and
-/// each chooses its primary again whenever it starts or attaches a backend.
+/// Finds the pgpools that send clients to the wrong server. Each chooses its primary again whenever it starts or
+/// attaches a backend.
 /// </summary>
 internal static class RouterCorrection
 {
@@ -32,6 +32,9 @@ internal static class RouterCorrection
             && view.At - promotedAt < FailoverTime;
         if (!report.IsFresh(view.At))
             return isNew && report.AcceptsNoClients;
+        // pgpool may have followed since.
+        if (primary.LastKnown is { RoleChanged: true } known && report.At < known.RoleSince)
+            return false;
         return isNew
             ? !view.IsNamedPrimary(report, primary.Id)
             : view.FollowersOf(primary).Any(one => one.State is not null && view.IsNamedPrimary(report, one.Id));

@@ -132,6 +132,9 @@ internal sealed record ReportedMember(string Name, string? Host, int? Port, Serv
     /// <summary>True if it is to get no reading clients.</summary>
     public bool IsUnbalanced { get; init; }
 
+    /// <summary>The command that attaches it in pgpool; null unless it is detached. This is not stored.</summary>
+    public string? AttachCommand { get; init; }
+
     /// <summary>The parameters in repmgr's record, such as "user=repmgr", without address and password.</summary>
     public EquatableArray<string> Login { get; init; }
 }

@@ -17,8 +17,8 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
     /// <summary>A session that is kept also works while all new ones fail, so it is replaced after this time.</summary>
     static readonly TimeSpan SessionAgeMax = TimeSpan.FromSeconds(5);
 
-    /// <inheritdoc cref="ManagerReport.CanBeMoved"/>
-    public bool CanBeMoved { get; init; }
+    /// <summary>The login with which it can be moved; null if there is none.</summary>
+    public PcpOptions? Pcp { get; init; }
 
     /// <summary>
     /// True to log in for each report. The kubelet restarts pgpool by a smart shutdown, in which it accepts no client
@@ -42,7 +42,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
         var report = await base.GetReportAsync(cancellation);
         if (IsInPod)
             await Connection.DisconnectAsync();
-        return report with { IsRouter = true, CanBeMoved = CanBeMoved, IsStuck = report.Error is Stuck };
+        return report with { IsRouter = true, CanBeMoved = Pcp is not null, IsStuck = report.Error is Stuck };
     }
 
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
@@ -60,16 +60,23 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
     }
 
     /// <summary>Reads columns by name, since 4.0 to 4.6 inserted some in the middle.</summary>
-    static ReportedMember ReadMember(QueryResult result, string?[] row)
+    ReportedMember ReadMember(QueryResult result, string?[] row)
     {
         var (role, status) = (result.Get(row, "role"), result.Get(row, "status"));
+        var login = Pcp is null ? "-p PCP_PORT -U PCP_USER" : $"-p {Pcp.Port} -U {Pcp.User}";
         return new ReportedMember(
             UntrustedText.Sanitize($"node {result.Get(row, "node_id") ?? "?"}"),
             UntrustedText.SanitizeHost(result.Get(row, "hostname")),
             int.TryParse(result.Get(row, "port"), CultureInfo.InvariantCulture, out var port) ? port : null,
             RoleOf(role, status),
             UntrustedText.Sanitize($"{role ?? "no role"}, {status ?? "no status"}")
-        );
+        )
+        {
+            AttachCommand =
+                status is "down" && byte.TryParse(result.Get(row, "node_id"), CultureInfo.InvariantCulture, out var id)
+                    ? $"pcp_attach_node -h {Settings.Host} {login} -n {id}"
+                    : null,
+        };
     }
 
     /// <summary>

@@ -145,7 +145,7 @@ internal sealed class ManagerPoller(ClusterOptions cluster, TimeProvider time, Q
             yield return new HostAliasResolver(
                 new PgpoolClient(pgpool, routerTimeout, time)
                 {
-                    CanBeMoved = managers.Pcp is not null,
+                    Pcp = managers.Pcp,
                     IsInPod = managers.IsDiscovered,
                     Defects = defects,
                 },

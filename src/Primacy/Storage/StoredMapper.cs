@@ -198,6 +198,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ReportedMember.IsUnbalanced))]
     [MapperIgnoreTarget(nameof(ReportedMember.HasFailedToStart))]
     [MapperIgnoreTarget(nameof(ReportedMember.Login))]
+    [MapperIgnoreTarget(nameof(ReportedMember.AttachCommand))]
     private static partial ReportedMember ToMember(StoredReportedMember stored);
 
     private static partial StoredDivergedMember ToStored(DivergedMember diverged);

@@ -390,6 +390,22 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Protected Absent", Check(1102));
     }
 
+    [Theory]
+    [InlineData(false, "Partly Present")]
+    [InlineData(true, "Partly Absent")]
+    public void Standby_IsDetachedInPgpool_LowersTheState_AndWarnsIfThatLasts(bool isPlanned, string expected)
+    {
+        Check(0);
+        _context = Protect with { IsInMaintenance = isPlanned };
+        _cluster = _cluster with { Claims = [DetachedStandbyTests.Detaching] };
+
+        Assert.All([Poll(1), Poll(120)], state => Assert.Matches("^Partly (Undetermined|Absent)", state));
+        Assert.Equal(expected, Poll(121));
+        Assert.EndsWith("Attach it: pcp_attach_node -n 1", _tracker.State!.Advice, StringComparison.Ordinal);
+        (_context, _cluster) = (Protect, _cluster with { Claims = [] });
+        Assert.Equal("Protected Absent", Poll(122));
+    }
+
     /// <summary>Completes a check in which these requirements fail on every member that answers.</summary>
     string Check(int second, params string[] failing)
     {

@@ -5,7 +5,7 @@ using static Primacy.Repair.SplitCluster;
 
 namespace Primacy.Repair;
 
-/// <summary>Decisions about the pgpools in pods. b is the primary to keep.</summary>
+/// <summary>Decisions about pgpool's primary. b is the primary to keep.</summary>
 public sealed class RouterCorrectionTests
 {
     static readonly RepairContext InPods = Protect with { Managers = Protect.Managers with { InPods = true } };
@@ -48,32 +48,53 @@ public sealed class RouterCorrectionTests
         );
     }
 
-    [Fact]
-    public void Pgpool_HasMissedAFailover_IsCorrectedOnlyWhileAutomationMayAct()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Pgpool_HasMissedAFailover_IsCorrectedOnlyWhileAutomationMayAct(bool inPods)
     {
+        var context = inPods ? InPods : Protect;
         var missed = Both.With(Standby("a", "b")) with { Claims = [Attaching("a b", hasPcp: true)] };
 
-        Assert.True(RepairStateMachine.HasWork(missed.View, InPods.Options));
-        Assert.True(Corrects(missed, InPods));
-        Assert.False(Corrects(missed, InPods with { Mode = RepairMode.Propose }));
-        Assert.False(Corrects(missed, InPods with { IsInMaintenance = true }));
-        Assert.False(Corrects(missed, Protect));
+        Assert.True(RepairStateMachine.HasWork(missed.View, context.Options));
+        Assert.True(Corrects(missed, context));
+        Assert.False(Corrects(missed with { Claims = [missed.Claims[0] with { At = Noon.AddSeconds(-11) }] }, context));
+        Assert.False(Corrects(missed, context with { Mode = RepairMode.Propose }));
+        Assert.False(Corrects(missed, context with { IsInMaintenance = true }));
+        Assert.False(Corrects(missed, context with { VetoedBy = "anna" }));
+        Assert.False(Corrects(missed, context with { Options = context.Options with { IsShadow = true } }));
+        Assert.Equal(inPods, Corrects(missed, context with { Running = new(new("a"), true, false) }));
+        Assert.True(Corrects(missed with { Claims = [.. missed.Claims, Quorum] }, context));
+        Assert.False(
+            Corrects(missed with { Claims = [.. missed.Claims, Quorum with { Members = Pgpool.Members }] }, context)
+        );
+        Assert.False(Corrects(missed with { Claims = [Attaching("a b", hasPcp: false)] }, context));
         Assert.False(
             Corrects(
                 missed.With(Silent("c", ProbeFailure.TimedOut)) with
                 {
                     Claims = [Attaching("c b", hasPcp: true)],
                 },
-                InPods
+                context
             )
         );
         Assert.False(
             Corrects(
                 missed.With(Silent("a", ProbeFailure.TimedOut) with { LastKnown = Both.Members[0].LastKnown }),
-                InPods
+                context
             )
         );
-        Assert.False(Corrects(missed with { Claims = [Attaching("b a", hasPcp: true)] }, InPods));
+        Assert.False(Corrects(missed with { Claims = [Attaching("b a", hasPcp: true)] }, context));
+    }
+
+    [Fact]
+    public void MoveAfterAFailover_AnotherPrimaryAppears_IsStopped()
+    {
+        var primary = RepairCaseFinder.Target(Both.View, Both.Members[1])!;
+        RepairEffect move = new(RepairAction.MoveRouter, RepairAuthority.Automation, primary, primary);
+
+        Assert.Null(RepairGate.Recheck(move, Protect, Both.With(Standby("a", "b")).View));
+        Assert.NotNull(RepairGate.Recheck(move, Protect, Both.View));
     }
 
     [Fact]

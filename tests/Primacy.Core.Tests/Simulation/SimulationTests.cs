@@ -36,7 +36,7 @@ public sealed class SimulationTests
     public void Wrong_primaries_are_stopped_at_any_rate_of_commits() => Run("traffic", Seed, Count / 25);
 
     [Fact]
-    public void Pgpool_is_never_the_reason_for_a_long_outage() => Run("router", Seed, Math.Max(21, Count / 12));
+    public void Pgpool_is_never_the_reason_for_a_long_outage() => Run("router", Seed, Math.Max(24, Count / 12));
 
     [Fact]
     public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);
@@ -55,7 +55,7 @@ public sealed class SimulationTests
         var inPods = Enumerable
             .Range(1, 3)
             .Select(Protection.ProtectionHistory.RunTraffic)
-            .Append(Protection.ProtectionHistory.RunRouter(7));
+            .Concat(Enumerable.Range(1, 8).Select(Protection.ProtectionHistory.RunRouter));
         var runs = Enumerable.Range(1, 100).Select(Protection.ProtectionHistory.Run).Concat(inPods).ToArray();
 
         Assert.Equal(Enum.GetValues<Repair.LoserPhase>(), runs.SelectMany(run => run.Phases).Distinct().Order());

@@ -55,6 +55,14 @@ internal sealed partial class EffectExecutor(
                 effect,
                 await FenceAsync(effect, keep, view, objection, stop)
             ),
+            (RepairAction.MoveRouter, { } keep, _) when effect.FollowsFailover => ResultOf(
+                effect,
+                await router.FollowFailoverAsync(view, keep.Instance, objection, stop)
+            ),
+            (RepairAction.AttachStandby, { } keep, _) => ResultOf(
+                effect,
+                await router.ReattachAsync(view, server.Instance, keep.Instance, objection, stop)
+            ),
             (RepairAction.MoveRouter, { } keep, _) => ResultOf(
                 effect,
                 view.InPods

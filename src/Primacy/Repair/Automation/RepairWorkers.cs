@@ -177,6 +177,10 @@ internal sealed partial class RepairWorkers(
             is { Split: not null }
                 or { Pending.Count: > 0 }
                 or { Routers.IsIdle: false }
+        || (_workers.GetValueOrDefault(cluster.Name)?.State ?? RepairState.Initial).FollowsDetachedStandby(
+            snapshot.View,
+            cluster.Repair
+        )
         || log.Instructions.GetValueOrDefault(cluster.Name)?.Order is not null
         || (
             cluster.Repair is not RepairMode.Observe

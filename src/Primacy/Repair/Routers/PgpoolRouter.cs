@@ -98,7 +98,65 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
         ObjectionCheck objection,
         CancellationToken cancellation,
         bool awaitsSearch = true
-    ) => ChangeAllAsync(view, () => new PrimaryMove(view, primary, awaitsSearch).Next, objection, cancellation);
+    ) =>
+        ChangeAllAsync(
+            view,
+            () => new PrimaryMove(view, primary, awaitsSearch, view.InPods).Next,
+            view.InPods,
+            objection,
+            cancellation
+        );
+
+    /// <summary>Moves the pgpools that have missed a failover. No decision about a split has preceded that.</summary>
+    public Task<StepResult> FollowFailoverAsync(
+        ClusterView view,
+        InstanceId primary,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    ) =>
+        ChangeAllAsync(
+            view,
+            () => new PrimaryMove(view, primary, awaitsSearch: true, isCautious: true).Next,
+            readsApart: true,
+            objection,
+            cancellation
+        );
+
+    /// <summary>
+    /// Attaches a standby outside of a plan, in each pgpool that writes to the primary and has just reached that
+    /// standby. An attached backend that pgpool cannot reach makes all new sessions fail.
+    /// </summary>
+    public Task<StepResult> ReattachAsync(
+        ClusterView view,
+        InstanceId standby,
+        InstanceId primary,
+        ObjectionCheck objection,
+        CancellationToken cancellation
+    )
+    {
+        return ChangeAllAsync(view, () => Next, readsApart: true, objection, cancellation);
+
+        Change Next(Backend[] backends)
+        {
+            var backend = backends.FirstOrDefault(one => one.Member?.Id == standby);
+            var obstacle = backend?.State switch
+            {
+                { IsAttached: true } => null,
+                // After an attachment, pgpool 4.3 waits for a frozen server, even if that is detached.
+                _ when backends.Any(IsSilent) => "waits for a backend that does not answer",
+                null => null,
+                { IsReachable: false } => $"cannot resolve or reach {standby}",
+                { IsReachable: null } =>
+                    $"shows only from 4.3 on, and with a health check, whether it reaches {standby}",
+                _ when !HasPrimary([.. backends.Where(one => one.Member?.Id == primary)]) =>
+                    $"does not send writes to {primary}",
+                _ => null,
+            };
+            return obstacle is null
+                ? NextForStandby(backends, backend, standby)
+                : Change.Failed($"{obstacle}, so {standby} was not attached");
+        }
+    }
 
     /// <summary>Reads whether a pgpool uses the right primary, and whether it can reach that.</summary>
     public async Task<(RouterState State, bool? ReachesPrimary)> ReadStateAsync(
@@ -138,7 +196,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     public async Task<StepResult> AttachAsync(ClusterView view, InstanceId standby, CancellationToken cancellation)
     {
         var isEarly = false;
-        var result = await ChangeAllAsync(view, () => Next, () => null, cancellation);
+        var result = await ChangeAllAsync(view, () => Next, view.InPods, () => null, cancellation);
         return result with { IsPassing = isEarly };
 
         Change Next(Backend[] backends)
@@ -170,9 +228,11 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     /// <summary>
     /// Changes one pgpool after the other, since a watchdog passes each change on to the others. Pods have none.
     /// </summary>
+    /// <param name="readsApart">True not to wait for a backend while a member is unreachable.</param>
     async Task<StepResult> ChangeAllAsync(
         ClusterView view,
         Func<Func<Backend[], Change>> createGoal,
+        bool readsApart,
         ObjectionCheck objection,
         CancellationToken cancellation
     )
@@ -193,7 +253,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             var goal = createGoal();
             Change Next(PcpBackend[] all) => goal([.. all.Select(one => Identify(view, cluster.Managers, one))]);
             // Each reading of a frozen server would take 10 s.
-            var silent = view is { InPods: true, Unreachable.Count: > 0 } ? new ConcurrentBag<int>() : null;
+            var silent = readsApart && view.Unreachable.Count > 0 ? new ConcurrentBag<int>() : null;
             return ChangeAsync(cluster, pgpool, ReadNextAsync, objection, cancellation);
 
             async Task<Change> ReadNextAsync(PcpConnection connection, CancellationToken deadline) =>
@@ -425,7 +485,8 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     }
 
     /// <summary>The steps that point one pgpool to a primary.</summary>
-    sealed class PrimaryMove(ClusterView view, InstanceId primary, bool awaitsSearch)
+    /// <param name="isCautious">True to leave a pgpool alone that may see other servers than Primacy does.</param>
+    sealed class PrimaryMove(ClusterView view, InstanceId primary, bool awaitsSearch, bool isCautious)
     {
         bool _isAttachRequested;
 
@@ -442,13 +503,13 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
                         : $"has no backend for {primary}: use the same host and port as in pgpool.conf"
                 );
             // The report that led here may be older than pgpool's own failover.
-            if (view.InPods && backends.FirstOrDefault(IsUnreachablePrimary) is { } unknown)
+            if (isCautious && backends.FirstOrDefault(IsUnreachablePrimary) is { } unknown)
                 return Change.Failed($"sends writes to {unknown.Member!.Id}, which may be a working primary");
             if (_isAttachRequested && !awaitsSearch && !HasPrimary(backends))
                 return Change.Done(
                     "has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D"
                 );
-            if (view.InPods && keep.State is { IsAttached: false, IsReachable: false })
+            if (isCautious && keep.State is { IsAttached: false, IsReachable: false })
                 return Change.Failed($"cannot resolve or reach {primary} yet");
             if (!keep.State.IsAttached)
             {

@@ -5,8 +5,8 @@ using static Primacy.Simulation.Checks.Invariant;
 namespace Primacy.Simulation.Protection;
 
 /// <summary>
-/// One fault after which pgpool serves no client, or only seems to serve none. No operator helps, and neither does
-/// pgpool's liveness probe.
+/// One fault after which pgpool serves no client, only seems to serve none, or lacks a standby. No operator helps, and
+/// neither does pgpool's liveness probe.
 /// </summary>
 sealed class RouterEpisode(ProtectionHistory history, ProtectedCluster cluster, SimulatedPgpool pgpool)
 {
@@ -31,7 +31,7 @@ sealed class RouterEpisode(ProtectionHistory history, ProtectedCluster cluster, 
     {
         cluster.Episode = new() { IsBusy = true, FailingPlans = 0 };
         cluster.HasPcp = true;
-        Action[] faults = [Restart, PromoteDetached, Freeze, Break, BreakEveryPod, Fill, Hide];
+        Action[] faults = [Restart, PromoteDetached, Freeze, Break, BreakEveryPod, Fill, Hide, DetachStandby];
         _scheduler.Within(3000, 6000, faults[Math.Abs(seed % faults.Length)]);
     }
 
@@ -111,6 +111,13 @@ sealed class RouterEpisode(ProtectionHistory history, ProtectedCluster cluster, 
     {
         cluster.Trace("Primacy cannot reach pgpool, whose clients are idle");
         (pgpool.IsHidden, cluster.Episode.IsBusy) = (true, false);
+    }
+
+    void DetachStandby()
+    {
+        cluster.Trace($"pgpool detaches {_next.Name}");
+        pgpool.Detach(_next);
+        _scheduler.After(90_000, () => Require(pgpool.IsAttached(_next), $"12: {_next.Name} stays detached"));
     }
 
     void Crash()

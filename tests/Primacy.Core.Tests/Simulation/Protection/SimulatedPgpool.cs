@@ -61,6 +61,17 @@ sealed class SimulatedPgpool
 
     public void Detach(SimulatedServer server) => _attached.Remove(server);
 
+    public bool IsAttached(SimulatedServer server) => _attached.Contains(server);
+
+    public bool Attach(SimulatedServer standby, SimulatedServer keep)
+    {
+        Require(standby.Mode is not ServerMode.Primary, $"12: the primary {standby.Name} is attached as a standby");
+        if (!IsRunning || IsHidden || _primary != keep || !HasName(standby))
+            return false;
+        _attached.Add(standby);
+        return true;
+    }
+
     public PodStates ReadPods(DateTimeOffset now) =>
         new(
             [new(Name, "manager", IsReady, now.AddMilliseconds(_createdAt - Now))],
@@ -83,11 +94,13 @@ sealed class SimulatedPgpool
             CanBeMoved = _cluster.HasPcp,
             AcceptsNoClients = !answers,
             Error = answers ? null : "did not answer in time",
-            Members = answers ? [.. _attached.Select(Describe)] : [],
+            Members = answers ? [.. _cluster.Model.Servers.Select(Describe)] : [],
         };
 
         ReportedMember Describe(SimulatedServer one) =>
-            new(one.Name, one.Name, 5432, one == _primary ? ServerRole.Primary : ServerRole.Standby, "up");
+            _attached.Contains(one)
+                ? new(one.Name, one.Name, 5432, one == _primary ? ServerRole.Primary : ServerRole.Standby, "up")
+                : new(one.Name, one.Name, 5432, null, "down") { AttachCommand = "pcp_attach_node" };
     }
 
     public RouterInspection Inspect(SimulatedServer keep)

@@ -189,6 +189,8 @@ sealed class SimulatedWorker : IWatchObserver
                 return Fence(server, Cluster[keep.Instance]);
             case { Action: RepairAction.MoveRouter, Keep: { } keep }:
                 return Move(Cluster[keep.Instance]);
+            case { Action: RepairAction.AttachStandby, Keep: { } keep }:
+                return Cluster.Pgpool!.Attach(server, Cluster[keep.Instance]) ? EffectStatus.Done : EffectStatus.Failed;
             case { Action: RepairAction.ReplaceRouter }:
                 Cluster.Pgpool!.Replace(server);
                 return EffectStatus.Done;

@@ -108,6 +108,8 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
 
         var refused = await Router.PointToAsync(view, Id(3), () => null, Cancellation);
         Assert.Contains("may be a working primary", refused.Outcome, StringComparison.Ordinal);
+        ClusterView onHosts = new(view.Cluster, view.At, view.System, view.Members, view.Evidence);
+        Assert.Equal(refused, await Router.FollowFailoverAsync(onHosts, Id(3), () => null, Cancellation));
         Lab.Freeze(1);
         var moved = await Router.PointToAsync(view, Id(3), () => null, Cancellation);
 
@@ -126,6 +128,8 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         await Lab.StopAsync(3, Cancellation);
 
         Assert.True(await Router.AttachAsync(view, Id(3), Cancellation) is { IsDone: false, IsPassing: true });
+        var refused = await Router.ReattachAsync(await ViewAsync(), Id(3), Id(1), () => null, Cancellation);
+        Assert.EndsWith("was not attached. Nothing was changed.", refused.Outcome, StringComparison.Ordinal);
 
         await Lab.StartAsync(3, Cancellation);
         Assert.True((await Router.AttachAsync(view, Id(3), Cancellation)).IsDone);

@@ -32,7 +32,10 @@ public sealed class PgpoolResponseTests
         Assert.Equal(
             [
                 new ReportedMember("node 0", "db1", 5432, ServerRole.Primary, "primary, up"),
-                new ReportedMember("node 1", "db2", 5432, null, "standby, down"),
+                new ReportedMember("node 1", "db2", 5432, null, "standby, down")
+                {
+                    AttachCommand = "pcp_attach_node -h 127.0.0.1 -p PCP_PORT -U PCP_USER -n 1",
+                },
                 new ReportedMember("node 2", "/tmp", 5433, ServerRole.Standby, "standby, waiting"),
             ],
             report.Members
