@@ -135,7 +135,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                 IsDisplacedByRestore = revert is not null || IsOlderCopy(view, primary, fork),
                 WasSynchronous =
                     Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
-                SynchronousClients = Synchronous?.Clients ?? 0,
+                WaitingSessions = Synchronous?.Waiting ?? 0,
             },
             Platform = view.Platform.ToStorable(),
             Copies = new() { Holders = FindHolders(view, primary, revert, fork) },

@@ -137,14 +137,14 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
 
     /// <summary>
     /// True if all of its commits were still waiting for a synchronous standby. A session waits for one commit at a
-    /// time, so more commits than clients show that some did not wait, as after SET synchronous_commit = local.
+    /// time, so any commit beyond the waiting sessions may have succeeded, as after SET synchronous_commit = local.
     /// </summary>
     public bool IsUnacknowledged =>
         Branch is { Split: null, WasSynchronous: true, LowestSetting: CommitSetting.Remote }
         && !IsOfRestore
         && IsCounted
         && !HasUncountedCommit
-        && Transactions <= Math.Max(1, Branch.SynchronousClients);
+        && Transactions <= Math.Max(1, Branch.WaitingSessions);
 
     /// <summary>True if clients are known to have lost work; otherwise its alert is a warning.</summary>
     public bool IsCritical => IsCertain && !IsUnacknowledged;

@@ -55,8 +55,8 @@ internal sealed record LostBranch
     /// <summary>True if a commit after the fork cannot have been confirmed by its synchronous standbys.</summary>
     public bool WasSynchronous { get; init; }
 
-    /// <summary>The highest number of clients that were observed while it was synchronous.</summary>
-    public int SynchronousClients { get; init; }
+    /// <summary>The sessions whose commit waited for a synchronous standby in its last answer.</summary>
+    public int WaitingSessions { get; init; }
 
     public CommitSetting LowestSetting { get; init; }
 

@@ -62,7 +62,7 @@ internal sealed record StoredLoss(
     [property: JsonIgnore(Condition = WhenWritingDefault)] bool HadNoClient = false,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? SilentReplica = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] string? Security = null,
-    [property: JsonIgnore(Condition = WhenWritingDefault)] int SynchronousClients = 0
+    [property: JsonIgnore(Condition = WhenWritingDefault)] int WaitingSessions = 0
 );
 
 internal sealed record StoredCommitPeriod(string First, string Last);

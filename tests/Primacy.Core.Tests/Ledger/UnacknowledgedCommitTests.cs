@@ -5,7 +5,8 @@ using Xunit;
 namespace Primacy.Ledger;
 
 /// <summary>
-/// The severity of commits that a synchronous primary with two clients has written, but not replicated.
+/// The severity of commits that a synchronous primary with 200 clients has written, but not replicated. Unless a test
+/// says otherwise, two of them wait for a standby.
 /// </summary>
 public sealed class UnacknowledgedCommitTests
 {
@@ -31,7 +32,7 @@ public sealed class UnacknowledgedCommitTests
     }
 
     [Fact]
-    public void Warning_MoreCommitsThanClientsAreFound_BecomesCritical()
+    public void Warning_MoreCommitsThanWaitingSessionsAreFound_BecomesCritical()
     {
         FailOver("sync-names=b", CommitSetting.Remote);
         Rescue(1);
@@ -44,11 +45,24 @@ public sealed class UnacknowledgedCommitTests
         );
     }
 
-    void FailOver(string names, CommitSetting setting)
+    [Theory]
+    [InlineData(1, "warning")]
+    [InlineData(2, "critical")]
+    [InlineData(150, "critical")]
+    public void Loss_NoSessionWaitedAtTheEnd_IsAWarningOnlyForOneCommit(int commits, string severity)
     {
-        var primary = $"a primary tl=3 lsn=0/5000 clients=2 {names}";
-        _cluster.Poll(primary, "b standby of=a", "c standby of=a");
-        _cluster.Poll(primary, "b standby lsn=0/5000", "c standby lsn=0/5000");
+        FailOver("sync-names=b", CommitSetting.Remote, waiting: 0);
+
+        Rescue(commits);
+
+        Assert.Equal(severity, Assert.Single(_cluster.Notified).Incident.Verdict.SeverityLabel);
+    }
+
+    void FailOver(string names, CommitSetting setting, int waiting = 2)
+    {
+        var primary = $"a primary tl=3 lsn=0/5000 clients=200 {names}".TrimEnd();
+        _cluster.Poll($"{primary} waiting=180", "b standby of=a", "c standby of=a");
+        _cluster.Poll($"{primary} waiting={waiting}", "b standby lsn=0/5000", "c standby lsn=0/5000");
         _cluster.Poll(
             "a refused",
             "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed",
