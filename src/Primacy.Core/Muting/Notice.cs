@@ -48,11 +48,16 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
             && (
                 SplitNews.HasChangedSides(told.Verdict, now.Verdict)
                 || CurrentAdvice.IsWithdrawn(told.Verdict, now.Verdict)
-                || (IsContained(told.Verdict) && now.Verdict.Split is not null && !IsContained(now.Verdict))
+                || IsOpenAgain(told, now)
             );
     }
 
-    static bool IsContained(Verdict verdict) => verdict.Split?.Sides.Count(side => side.AcceptsWrites) == 1;
+    /// <summary>The verdict in the report of a lifted fence is from the poll before, and still shows it.</summary>
+    static bool IsOpenAgain(Incident told, Incident now) =>
+        now is { IsFiringSplit: true, Repair.Phase: RepairPhase.Lifted }
+        || (
+            now.Verdict.Split is not null && IncidentStatus.Of(told).IsContained && !IncidentStatus.Of(now).IsContained
+        );
 
     static bool HasNewAdvice(Verdict told, Verdict now) =>
         now.Recommendation is { IsPending: false } advice

@@ -105,6 +105,21 @@ public sealed class PageLimitTests
     }
 
     [Fact]
+    public void Fence_IsLifted_PagesOnceMore()
+    {
+        Pass(5, [Old, .. Promotion]);
+        Pass(5, $"{Old} fenced");
+        Report(RepairPhase.Fenced);
+
+        Report(RepairPhase.Lifted);
+        Assert.Equal("MultiplePrimaries, MultiplePrimaries", Pages);
+
+        Pass(5, Old);
+        _sent.Add(_split!);
+        Assert.Equal("MultiplePrimaries, MultiplePrimaries", Pages);
+    }
+
+    [Fact]
     public void Split_GetsAThirdPrimary_PagesAgain()
     {
         Pass(5, [Old, .. Promotion]);
