@@ -64,7 +64,7 @@ internal static class VerdictEscalation
         || HasMoreToLose(known, now)
         || HasOtherRecommendation(known.Recommendation, now.Recommendation);
 
-    static bool HasMoreToLose(Verdict known, Verdict now) =>
+    public static bool HasMoreToLose(Verdict known, Verdict now) =>
         now.Recommendation is not { LosesNothing: true }
         && (known.Recommendation is { LosesNothing: true } || CountDiverged(now) > CountDiverged(known));
 

@@ -20,15 +20,15 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
     /// <summary>Classifies the notifications of one incident to one receiver.</summary>
     /// <param name="sent">The incident in each of them, oldest first.</param>
     public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent) =>
-        [.. sent.Select((one, index) => new Notice(one, ReasonOf(one, index == 0 ? null : sent[index - 1])))];
+        [.. sent.Select((one, index) => new Notice(one, ReasonOf(one, [.. sent.Take(index)])))];
 
-    static NoticeReason ReasonOf(Incident now, Incident? told)
+    static NoticeReason ReasonOf(Incident now, Incident[] earlier)
     {
-        if (told is null || now.Verdict.Severity > told.Verdict.Severity)
+        if (earlier is not [.., var told] || now.Verdict.Severity > told.Verdict.Severity)
             return NoticeReason.Alert;
         if (NeedsPerson(told, now))
             return NoticeReason.ActionNeeded;
-        if (IsWorse(told, now))
+        if (IsWorse(earlier, now))
             return NoticeReason.Worse;
         if (now.Repair is { Phase: RepairPhase.Announced })
             return NoticeReason.Veto;
@@ -39,8 +39,9 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         (now.Repair?.NeedsPerson() is true && now.Repair != told.Repair)
         || (now.Loss is { Copies.Failure: not null } && told.Loss is { Copies.Failure: null });
 
-    static bool IsWorse(Incident told, Incident now)
+    static bool IsWorse(Incident[] earlier, Incident now)
     {
+        var told = earlier[^1];
         if (now.Loss is { } loss)
             return loss.MissingBeyondMerges > 0 && told.Loss is { MissingBeyondMerges: 0 };
         // Writes already fail, whichever members come and go meanwhile.
@@ -49,8 +50,23 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
                 SplitNews.HasChangedSides(told.Verdict, now.Verdict)
                 || CurrentAdvice.IsWithdrawn(told.Verdict, now.Verdict)
                 || IsOpenAgain(told, now)
+                || HasMoreToLose(earlier, now.Verdict)
             );
     }
+
+    /// <summary>
+    /// Compares with the last finished comparison. The first result for an unknown risk is not worse.
+    /// </summary>
+    static bool HasMoreToLose(Incident[] earlier, Verdict now) =>
+        IsCompared(now)
+        && earlier.Select(one => one.Verdict).LastOrDefault(IsCompared) is { } known
+        && (
+            known.Recommendation is { LosesNothing: true }
+            || known.Divergences.All(pair => pair.State is not DivergenceState.Unknown)
+        )
+        && VerdictEscalation.HasMoreToLose(known, now);
+
+    static bool IsCompared(Verdict verdict) => verdict is { Split: not null, Recommendation.IsPending: false };
 
     /// <summary>The verdict in the report of a lifted fence is from the poll before, and still shows it.</summary>
     static bool IsOpenAgain(Incident told, Incident now) =>

@@ -119,6 +119,28 @@ public sealed class PageLimitTests
         Assert.Equal("MultiplePrimaries, MultiplePrimaries", Pages);
     }
 
+    [Theory]
+    [InlineData("Open Overlap, Open Diverged", 2)]
+    [InlineData("NothingLost Overlap, Pending Unknown, Open Diverged", 2)]
+    [InlineData("NothingLost Overlap, Open Unknown, Open Diverged", 2)]
+    [InlineData("Pending Unknown, Open Diverged", 1)]
+    [InlineData("Open Unknown, Open Diverged, Open Diverged", 1)]
+    public void Split_PutsDataNewlyAtRisk_PagesOnceMore(string states, int pages)
+    {
+        Pass(5, [Old, .. Promotion]);
+        var verdict = _split!.Verdict;
+        _sent.Clear();
+
+        foreach (var state in states.Split(", ").Select(one => one.Split(' ')))
+        {
+            var advice = new PrimaryRecommendation.Undecidable("", new("b"), Enum.Parse<RecommendationBasis>(state[0]));
+            var pair = verdict.Divergences[0] with { State = Enum.Parse<DivergenceState>(state[1]) };
+            _sent.Add(_split with { Verdict = verdict with { Recommendation = advice, Divergences = [pair] } });
+        }
+
+        Assert.Equal(Enumerable.Repeat("MultiplePrimaries", pages), Pages.Split(", "));
+    }
+
     [Fact]
     public void Split_GetsAThirdPrimary_PagesAgain()
     {
