@@ -67,6 +67,13 @@ internal sealed class WebhookReceiver : IAsyncDisposable
         using var body = await JsonDocument.ParseAsync(request.Body);
         foreach (var alert in body.RootElement.GetProperty("alerts").EnumerateArray())
         {
+            // The end of the updates is a part of the resolution of their alert.
+            if (
+                alert.GetProperty("status").ValueEquals("resolved")
+                && alert.GetProperty("labels").TryGetProperty("severity", out var severity)
+                && severity.ValueEquals("info")
+            )
+                continue;
             var name = alert.GetProperty("labels").GetProperty("alertname").GetString()!;
             var cluster = alert.GetProperty("labels").TryGetProperty("cluster", out var label) ? $"{label}" : "";
             _arrivals.Enqueue(new(receiver, alert.GetProperty("status").GetString()!, name, cluster, timestamp));

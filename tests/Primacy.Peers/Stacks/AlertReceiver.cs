@@ -55,6 +55,9 @@ internal sealed class AlertReceiver(Timeline timeline) : IDisposable
         // The end of a warning is a part of the critical notification that replaces it.
         if ($"{Text("annotations", "incident")}".EndsWith("/warning", StringComparison.Ordinal))
             return;
+        // The end of the updates is a part of the resolution of their alert.
+        if (Text("labels", "severity") == "info" && alert.GetProperty("status").ValueEquals("resolved"))
+            return;
         var sentences = ((string[])["state", "summary", "repair"]).Select(name => Text("annotations", name)).Distinct();
         timeline.Add(
             Source,

@@ -3,6 +3,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
+using Primacy.Peers.Stacks;
 using Primacy.Tests.Storage;
 using Xunit;
 
@@ -58,12 +59,33 @@ public sealed class UpdateTests
         );
     }
 
+    [Fact]
+    public async Task ReceiverOfCampaigns_GetsAnUpdateAndTheEnd_CountsEachMessageOnce()
+    {
+        using var receiver = new AlertReceiver(new());
+        receiver.Start("127.0.0.1");
+        var split = TestIncidents.Firing("orders");
+
+        await SendAsync(new Uri(receiver.Url), split, split);
+
+        Assert.Equal(
+            [(true, true), (true, false), (false, true)],
+            receiver.Alerts.Select(one => (one.IsFiring, one.IsCritical))
+        );
+    }
+
     /// <summary>Sends these states and the resolution, and returns the alerts of each message.</summary>
     static async Task<string[]> SendAsync(params Incident[] states)
     {
         await using var hook = await RecordingReceiver.Start();
+        await SendAsync(hook.Url, states);
+        return [.. hook.Bodies.Select(Describe)];
+    }
+
+    static async Task SendAsync(Uri hook, params Incident[] states)
+    {
         await using var harness = new OutboxHarness();
-        harness.Run(new Receiver("hook", new WebhookOptions(hook.Url)));
+        harness.Run(new Receiver("hook", new WebhookOptions(hook)));
         IncidentEvent[] events =
         [
             TestIncidents.FiredEvent(states[0]),
@@ -75,7 +97,6 @@ public sealed class UpdateTests
             harness.Append(change);
             await Eventually.Holds(() => harness.Records.Count(one => one.IsDelivered is true) > index, "it is sent");
         }
-        return [.. hook.Bodies.Select(Describe)];
     }
 
     static string Describe(string body) =>
