@@ -12,7 +12,7 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
 
     readonly Lock _gate = new();
     readonly List<Delivery> _waiting = [];
-    readonly HashSet<(string Receiver, string Incident)> _notified = [];
+    readonly Queue<Delivery> _delivered = new();
     long _lastId;
 
     public event Action? Added;
@@ -66,11 +66,22 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
         }
     }
 
-    /// <summary>Returns nothing: successful deliveries are not kept in memory.</summary>
+    /// <summary>Returns nothing: only the journal restores the schedule of repeats.</summary>
     public IReadOnlyList<(Delivery, DateTimeOffset)> LastDelivered(string receiver) => [];
 
-    /// <inheritdoc cref="LastDelivered"/>
-    public IReadOnlyList<Incident> Delivered(string receiver, string incident) => [];
+    public IReadOnlyList<Incident> Delivered(string receiver, string incident)
+    {
+        lock (_gate)
+        {
+            return
+            [
+                .. from one in _delivered
+                where one.Receiver == receiver && one.Event.Incident.Key == incident
+                where one.Event.Kind is not IncidentEventKind.Resolved
+                select one.Event.Incident,
+            ];
+        }
+    }
 
     public Delivery? Refresh(Delivery delivery) => delivery;
 
@@ -80,20 +91,16 @@ internal sealed class InMemoryDeliveryStore(TimeProvider time) : IDeliveryStore
             return [.. _waiting.Where(one => one.Receiver == receiver && one.Event.Incident.Key == incident)];
     }
 
-    public bool WasNotified(string receiver, string incident)
-    {
-        lock (_gate)
-            return _notified.Contains((receiver, incident));
-    }
+    public bool WasNotified(string receiver, string incident) => Delivered(receiver, incident).Count > 0;
 
     public void MarkDelivered(long id)
     {
         lock (_gate)
         {
-            if (_notified.Count >= CountMax)
-                _notified.Clear();
+            if (_delivered.Count >= CountMax)
+                _delivered.Dequeue();
             if (_waiting.Find(one => one.Id == id) is { } delivered)
-                _notified.Add((delivered.Receiver, delivered.Event.Incident.Key));
+                _delivered.Enqueue(delivered);
             Remove(id);
         }
     }

@@ -93,7 +93,14 @@ internal sealed partial class SendStage(
     {
         try
         {
-            return [.. context.Stores.SelectMany(store => store.Delivered(context.Receiver, queued.Incident))];
+            var parts = context
+                .Stores.Select(store => store.Delivered(context.Receiver, queued.Incident))
+                .Where(part => part.Count > 0)
+                .ToArray();
+            // Only the clock orders those of different stores. At equal times, the journal's came first.
+            return parts is [var only]
+                ? [.. only]
+                : [.. Enumerable.Reverse(parts).SelectMany(part => part).OrderBy(one => one.LastSeen)];
         }
         catch (Exception fault) when (fault is JournalException or JsonException or FormatException)
         {

@@ -83,7 +83,8 @@ internal sealed record WebhookMessage(
             : incident.Loss is { IsEscalated: true };
         if (replacesWarning)
             yield return EndOfWarning(incident, page);
-        if (incident.Phase is IncidentPhase.Resolved && delivery.Earlier.Any(one => one.IsUpdate))
+        // Another replica, or a process with a full disk, may have sent an update.
+        if (incident is { Phase: IncidentPhase.Resolved, Verdict.Severity: Severity.Critical })
             yield return AlertOf(incident, page, isUpdate: true);
     }
 

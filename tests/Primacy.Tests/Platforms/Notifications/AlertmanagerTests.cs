@@ -111,6 +111,26 @@ public sealed class AlertmanagerTests : IAsyncLifetime
             (await server.AlertsAsync()).Min(alert => alert.GetProperty("endsAt").GetDateTimeOffset());
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task ActionNeeded_OnAFullDisk_IsSentAgain(bool isAlertJournaled)
+    {
+        Run(TimeSpan.FromSeconds(1), Server.Url);
+        var split = Now(Snapshots.Split().Incidents[0]);
+        if (isAlertJournaled)
+            _harness.Append(TestIncidents.FiredEvent(split));
+        else
+            _harness.AppendUnjournaled(TestIncidents.FiredEvent(split));
+        await FiresAsync("MultiplePrimaries");
+
+        var suspended = split with { Repair = new("The disk is full.", "Fence by hand.", RepairPhase.Suspended) };
+        _harness.AppendUnjournaled(new IncidentEvent(IncidentEventKind.Changed, split.LastSeen, suspended));
+
+        await FiresAsync("MultiplePrimaries", "MultiplePrimariesActionNeeded");
+        await IsSentAgainAsync("MultiplePrimariesActionNeeded");
+    }
+
     [Fact]
     public async Task Two_Primacy_instances_cause_one_Alertmanager_notification()
     {
@@ -304,6 +324,25 @@ public sealed class AlertmanagerTests : IAsyncLifetime
 
     async Task<DateTimeOffset> EndAsync() =>
         await Server.AlertsAsync() is [var alert] ? alert.GetProperty("endsAt").GetDateTimeOffset() : default;
+
+    Task FiresAsync(params string[] names) =>
+        Eventually.Holds(
+            async () => (await Server.AlertsAsync()).Select(NameOf).Order(StringComparer.Ordinal).SequenceEqual(names),
+            $"exactly these fire: {string.Join(", ", names)}"
+        );
+
+    async Task IsSentAgainAsync(string name)
+    {
+        var end = await ReadEndAsync();
+        await Eventually.Holds(async () => await ReadEndAsync() > end.AddSeconds(2), $"{name} is sent again");
+
+        async Task<DateTimeOffset> ReadEndAsync() => (await FindAsync(name)).GetProperty("endsAt").GetDateTimeOffset();
+    }
+
+    async Task<JsonElement> FindAsync(string name) =>
+        Assert.Single(await Server.AlertsAsync(), alert => NameOf(alert) == name);
+
+    static string NameOf(JsonElement alert) => $"{alert.GetProperty("labels").GetProperty("alertname")}";
 
     static string? Cluster(JsonElement alert) => alert.GetProperty("labels").GetProperty("cluster").GetString();
 

@@ -95,6 +95,9 @@ sealed class OutboxHarness : IAsyncDisposable
         _journal.Append(last.Cluster, LastKnownCluster.Empty, open, events);
     }
 
+    /// <summary>Delivers events as the service does on a full disk.</summary>
+    public void AppendUnjournaled(params EquatableArray<IncidentEvent> events) => _outbox!.DeliverUnjournaled(events);
+
     public async Task StopAsync()
     {
         // A failure is rethrown only once.

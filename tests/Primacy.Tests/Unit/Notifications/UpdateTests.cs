@@ -60,6 +60,13 @@ public sealed class UpdateTests
     }
 
     [Fact]
+    public async Task Resolution_NoUpdateIsKnown_EndsTheUpdatesAnyway() =>
+        Assert.Equal(
+            ["firing critical", "resolved critical, resolved info"],
+            await SendAsync(TestIncidents.Firing("orders"))
+        );
+
+    [Fact]
     public async Task ReceiverOfCampaigns_GetsAnUpdateAndTheEnd_CountsEachMessageOnce()
     {
         using var receiver = new AlertReceiver(new());

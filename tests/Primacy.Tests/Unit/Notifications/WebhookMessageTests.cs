@@ -89,7 +89,14 @@ public sealed class WebhookMessageTests
             select $"{alert.GetProperty("labels").GetProperty("severity")} {alert.GetProperty("status")}";
 
         Assert.Equal(
-            ["warning firing", "critical firing", "warning resolved", "critical resolved", "warning resolved"],
+            [
+                "warning firing",
+                "critical firing",
+                "warning resolved",
+                "critical resolved",
+                "warning resolved",
+                "info resolved",
+            ],
             sent
         );
     }
