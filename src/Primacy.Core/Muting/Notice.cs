@@ -22,6 +22,23 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
     public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent) =>
         [.. sent.Select((one, index) => new Notice(one, ReasonOf(one, [.. sent.Take(index)])))];
 
+    /// <summary>
+    /// Returns the time since which its announcement no longer applies; null if it does, or if it is none. A fence or a
+    /// retry does not end it, because a rejoin may follow. The start of a rejoin shows only as a primary that has gone.
+    /// </summary>
+    /// <param name="later">The notices after it.</param>
+    /// <param name="now">The present state of the incident.</param>
+    public DateTimeOffset? FindEndOfVeto(IEnumerable<Notice> later, Incident now)
+    {
+        if (Reason is not NoticeReason.Veto)
+            return null;
+        return later.FirstOrDefault(one => Replaces(one.Incident.Repair))?.Incident.LastSeen
+            ?? (now.Verdict.Primaries.Count < Incident.Verdict.Primaries.Count ? now.LastSeen : null);
+
+        static bool Replaces(RepairProgress? report) =>
+            report is { Phase: RepairPhase.Announced or RepairPhase.Lifted } || report?.NeedsPerson() is true;
+    }
+
     static NoticeReason ReasonOf(Incident now, Incident[] earlier)
     {
         if (earlier is not [.., var told] || now.Verdict.Severity > told.Verdict.Severity)

@@ -101,14 +101,21 @@ internal static class AlertmanagerAlerts
     {
         var incident = delivery.Event.Incident;
         var alerts = new JsonArray(AlertOf(incident, WebhookLabels.Of(incident), context, lasts));
-        var urgent = delivery.Earlier.Append(delivery.Notice).OfType<Notice>().Where(one => one.IsUrgent).ToArray();
-        foreach (var (index, notice) in urgent.Index())
+        Notice[] notices = [.. delivery.Earlier.Append(delivery.Notice).OfType<Notice>()];
+        var number = 0;
+        foreach (var (index, notice) in notices.Index().Where(one => one.Item.IsUrgent))
         {
             var labels = WebhookLabels.Of(notice.Incident);
-            // Alertmanager may not have notified yet, and a resend has no report of a repair.
-            var keepsReport =
-                index == urgent.Length - 1 && delivery.Notice?.IsUrgent is not true && incident.ResolvedAt is null;
-            var shown = keepsReport ? incident with { Repair = notice.Incident.Repair } : incident;
+            // Alertmanager may not have notified yet, so an earlier notice keeps its own report.
+            var shown =
+                index == delivery.Earlier.Count || incident.ResolvedAt is not null
+                    ? incident
+                    : incident with
+                    {
+                        Repair = notice.Incident.Repair,
+                    };
+            var vetoEnd =
+                index < delivery.Earlier.Count ? notice.FindEndOfVeto(notices[(index + 1)..], incident) : null;
             var alert = AlertOf(
                 shown,
                 labels with
@@ -118,7 +125,9 @@ internal static class AlertmanagerAlerts
                 context,
                 lasts
             );
-            alert["labels"]!["notice"] = (index + 1).ToString(CultureInfo.InvariantCulture);
+            alert["labels"]!["notice"] = (++number).ToString(CultureInfo.InvariantCulture);
+            if (vetoEnd is { } end && incident.ResolvedAt is null)
+                alert["endsAt"] = WebhookMessage.Time(end);
             if (shown is { Repair: { } repair, ResolvedAt: null })
                 alert["annotations"]!["summary"] = $"{repair.Summary} {repair.Next}";
             alerts.Add((JsonNode)alert);

@@ -112,6 +112,37 @@ public sealed class AlertmanagerTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("vetoed")]
+    [InlineData("started")]
+    public async Task Veto_IsFollowedByAdvice_KeepsItsCommandUntilItNoLongerApplies(string sequel)
+    {
+        Run(TimeSpan.FromSeconds(1), Server.Url);
+        var split = Now(Snapshots.Split().Incidents[0]);
+        var keep = new PrimaryRecommendation.Keep(new("db2"), "of a rule");
+        var pending = new PrimaryRecommendation.Undecidable("of a count", Basis: RecommendationBasis.Pending);
+        split = split with { Verdict = split.Verdict with { Recommendation = pending } };
+        _harness.Append(TestIncidents.FiredEvent(split));
+        Change(split with { Repair = new("Primacy will rejoin db1.", "Veto it.", RepairPhase.Announced) });
+        split = split with { Verdict = split.Verdict with { Recommendation = keep } };
+        Change(split);
+
+        await FiresAsync("MultiplePrimaries", "MultiplePrimariesAdvice", "MultiplePrimariesVeto");
+        await IsSentAgainAsync("MultiplePrimariesVeto");
+        Assert.Equal("Primacy will rejoin db1. Veto it.", await SummaryAsync("MultiplePrimariesVeto"));
+
+        if (sequel is "vetoed")
+        {
+            Change(split with { Repair = new("It was vetoed.", "Review the plan.", RepairPhase.Declined) });
+            await FiresAsync("MultiplePrimaries", "MultiplePrimariesActionNeeded", "MultiplePrimariesAdvice");
+        }
+        else
+        {
+            Change(split with { Verdict = split.Verdict with { Split = null, Primaries = [keep.Instance] } });
+            await FiresAsync("MultiplePrimaries", "MultiplePrimariesAdvice");
+        }
+    }
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task ActionNeeded_OnAFullDisk_IsSentAgain(bool isAlertJournaled)
@@ -324,6 +355,12 @@ public sealed class AlertmanagerTests : IAsyncLifetime
 
     async Task<DateTimeOffset> EndAsync() =>
         await Server.AlertsAsync() is [var alert] ? alert.GetProperty("endsAt").GetDateTimeOffset() : default;
+
+    void Change(Incident incident) =>
+        _harness.Append(new IncidentEvent(IncidentEventKind.Changed, incident.LastSeen, incident));
+
+    async Task<string> SummaryAsync(string name) =>
+        $"{(await FindAsync(name)).GetProperty("annotations").GetProperty("summary")}";
 
     Task FiresAsync(params string[] names) =>
         Eventually.Holds(
