@@ -74,7 +74,6 @@ internal static class ClockStep
             Incidents = [.. state.Incidents.Select(one => Shift(one, step))],
             LastPolledAt = state.LastPolledAt + step,
             SettlingSince = state.SettlingSince + step,
-            PagedAt = state.PagedAt + step,
             LastPrimary = state.LastPrimary is { } last
                 ? last with
                 {

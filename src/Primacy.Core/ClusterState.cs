@@ -41,9 +41,6 @@ internal sealed record ClusterState(LastKnownCluster LastKnown, EquatableArray<I
     /// <summary>See <see cref="Story.SettlingSince"/>. It is not persisted: without it, alerts come sooner.</summary>
     public DateTimeOffset? SettlingSince { get; init; }
 
-    /// <summary>See <see cref="Story.PagedAt"/>. It is not persisted: without it, alerts come sooner.</summary>
-    public DateTimeOffset? PagedAt { get; init; }
-
     /// <summary>
     /// True if an event has reported that the primary to keep is gone. It is not persisted, because receivers do not
     /// get the same advice twice.

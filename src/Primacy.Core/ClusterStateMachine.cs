@@ -134,12 +134,11 @@ internal static class ClusterStateMachine
         // The members of a site need the same time to follow a promotion at another site.
         var database = step.Sites?.View ?? step.View;
         var settlingSince = Story.SettlingSince(step.State.SettlingSince, step.State.Incidents, assessment, database);
-        var pagedAt = Story.PagedAt(step.State.PagedAt, step.State.Incidents, step.View);
         var (incidents, events) = IncidentTracker.Step(
             step.State.Incidents,
             step.View.Cluster,
             assessment,
-            new Story(step.View, assessment, settlingSince, policy.Incidents) { HasPaged = pagedAt is not null },
+            new Story(step.View, assessment, settlingSince, policy.Incidents) { Before = step.State.Incidents },
             step.State.LastPolledAt,
             now,
             policy.Incidents
@@ -150,7 +149,6 @@ internal static class ClusterStateMachine
             Incidents = incidents,
             LastPolledAt = now,
             SettlingSince = settlingSince,
-            PagedAt = pagedAt,
         };
         if (events.Count > 0)
         {

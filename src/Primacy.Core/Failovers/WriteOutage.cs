@@ -29,7 +29,8 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
         var measured = parts.Where(one => one.Bound is not OutageBound.AtLeast).SelectMany(one => one.Periods).ToList();
         foreach (var outage in group.Outages)
         {
-            var period = new Period(outage.Since, outage.ResolvedAt is null ? now : outage.LastSeen);
+            var isOver = outage is { ResolvedAt: not null } or { Phase: IncidentPhase.Firing, ObservedFor.Ticks: > 0 };
+            var period = new Period(outage.Since, isOver ? outage.LastSeen : now);
             if (!measured.Exists(one => Includes(one, period, outage)))
                 parts.Add(AtLeast(period, observed));
         }

@@ -17,6 +17,7 @@ internal static class IncidentStateMachine
     /// True to keep a pending incident from firing; its duration starts when this becomes false. A firing one keeps
     /// the verdict that was notified, so that only a change that lasts is notified afterwards.
     /// </param>
+    /// <param name="staysOpen">True to delay the end of a firing incident, without extending its condition.</param>
     public static (Incident? Next, IncidentEventKind? Event) Step(
         Incident? current,
         string cluster,
@@ -24,10 +25,20 @@ internal static class IncidentStateMachine
         TimeSpan observed,
         DateTimeOffset now,
         IncidentPolicy policy,
-        bool isInhibited = false
+        bool isInhibited = false,
+        bool staysOpen = false
     )
     {
         current = current?.ClampTo(now);
+        if (current is { Phase: IncidentPhase.Firing })
+        {
+            // If its condition returns after its end was due, that is a new incident.
+            var isOver = current.ObservedFor.Ticks > 0 && current.ObservedFor >= policy.KeepFiringForIncident(current);
+            if (staysOpen && (detection is Detection.Absent || (isOver && detection is not Detection.Present)))
+                return (current with { ObservedFor = current.ObservedFor + observed }, null);
+            if (isOver)
+                return (Resolve(current, now), IncidentEventKind.Resolved);
+        }
         if (current is { Phase: not IncidentPhase.Pending })
             return StepFiring(current, detection, observed, now, policy, isInhibited);
         var verdict = (detection as Detection.Present)?.Verdict;

@@ -37,7 +37,8 @@ internal static class IncidentTracker
                 observed,
                 now,
                 policy,
-                story.Covers(verdict, next)
+                story.Covers(verdict, next),
+                story.KeepsOpen(finding.Code)
             );
             if (incident is { Phase: not IncidentPhase.Resolved })
                 next.Add(incident);

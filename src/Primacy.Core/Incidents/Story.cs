@@ -26,8 +26,8 @@ internal sealed class Story(
     /// <summary>That time ends early in an outage of this age, so that none lasts for 30 s without a page.</summary>
     static TimeSpan UnpagedMax => TimeSpan.FromSeconds(17);
 
-    /// <summary>True if <see cref="PagedAt"/> has a result.</summary>
-    public bool HasPaged { get; init; }
+    /// <summary>The incidents that were open before this poll.</summary>
+    public EquatableArray<Incident> Before { get; init; }
 
     bool IsSettling => settlingSince is not null;
 
@@ -69,16 +69,15 @@ internal sealed class Story(
     }
 
     /// <summary>
-    /// Returns the last time at which the loss of the primary was alerting. Null if that is longer ago than
-    /// <see cref="SettleTime"/>.
+    /// Checks whether an alert stands in for the suspicion of a silent old primary, until that has an alert of its own.
     /// </summary>
-    /// <param name="before">The result of the previous poll.</param>
-    public static DateTimeOffset? PagedAt(DateTimeOffset? before, EquatableArray<Incident> open, ClusterView view)
-    {
-        if (open.Count > 0 && open.Any(one => one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing }))
-            return view.At;
-        return before is { } time && IsRecent(time, view) ? time : null;
-    }
+    public bool KeepsOpen(VerdictCode code) =>
+        code is VerdictCode.NoPrimary
+        && assessment.Of(VerdictCode.IsolatedPrimarySuspected) is Detection.Present { Verdict: var suspicion }
+        && !policy.HasConfiguredDuration(suspicion.Code)
+        && !suspicion.Subjects.All(WasSeenStopped)
+        && suspicion.Subjects.All(IsNamedByOutage)
+        && !Before.Any(one => one.IsFiringSplit || (one.Code == suspicion.Code && one.Phase is IncidentPhase.Firing));
 
     /// <summary>Checks whether a finding is a consequence of the event, and must not be notified by itself.</summary>
     /// <param name="open">The incidents of more important findings.</param>
@@ -188,8 +187,9 @@ internal sealed class Story(
             // A standby that streams looks healthy, so no manager will rewind it.
             VerdictCode.StandbyOnLosingBranch => IsSettling
                 && !finding.Subjects.Any(one => IsStreaming(one) || StaysFenced(one)),
-            // The page has named the silent primary. A host that reboots refuses connections before it is silent.
-            VerdictCode.IsolatedPrimarySuspected => IsSettling && (HasPaged || finding.Subjects.All(WasSeenStopped)),
+            // A host that reboots refuses connections before it is silent.
+            VerdictCode.IsolatedPrimarySuspected => IsSettling
+                && (KeepsOpen(VerdictCode.NoPrimary) || finding.Subjects.All(WasSeenStopped)),
             _ => false,
         };
 
@@ -212,6 +212,14 @@ internal sealed class Story(
     /// <summary>An operator that only rewinds primaries keeps sending readers to such a standby.</summary>
     bool StaysFenced(InstanceId member) =>
         ReplayedFence.IsOn(view[member]) && ReplayedFence.FindRebuildCommand(view, member) is not null;
+
+    bool IsNamedByOutage(InstanceId member) =>
+        Before.Any(one =>
+            one is { Code: VerdictCode.NoPrimary, Phase: IncidentPhase.Firing }
+            && one.Verdict.Causes.Any(cause =>
+                cause.Code is CauseCode.MembersUnreachable && cause.Subjects.Contains(member)
+            )
+        );
 
     bool WasSeenStopped(InstanceId member) => view[member] is { LastKnown.HasRefused: true };
 

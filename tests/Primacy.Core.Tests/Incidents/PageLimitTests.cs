@@ -22,6 +22,7 @@ public sealed class PageLimitTests
 
     readonly PolledLedger _cluster = new();
     readonly List<Incident> _sent = [];
+    readonly List<IncidentEvent> _events = [];
     Incident? _split;
 
     public PageLimitTests() => Pass(5, "a primary tl=3 lsn=0/5000 clients=3", "b standby of=a", "c standby of=a");
@@ -86,6 +87,45 @@ public sealed class PageLimitTests
     {
         LosePrimary("a timed-out");
         Pass(70, Promotion);
+
+        Assert.Contains("IsolatedPrimarySuspected", Pages, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void SilentOldPrimary_IsHeldBack_KeepsTheOutageOpenWithoutExtendingIt()
+    {
+        LosePrimary("a timed-out");
+        var promotion = _cluster.Now;
+        Pass(80, Promotion);
+
+        var events = _events
+            .Where(one => one.Incident.Code is VerdictCode.NoPrimary or VerdictCode.IsolatedPrimarySuspected)
+            .ToArray();
+        Assert.Equal(
+            ["NoPrimary Fired", "IsolatedPrimarySuspected Fired", "NoPrimary Resolved"],
+            events.Select(one => $"{one.Incident.Code} {one.Kind}")
+        );
+        Assert.InRange(events[^1].Incident.LastSeen, promotion.AddSeconds(-1), promotion);
+    }
+
+    [Fact]
+    public void Outage_BeginsWhileAnEarlierOneIsKeptOpen_PagesByItself()
+    {
+        LosePrimary("a timed-out");
+        Pass(20, Promotion);
+
+        Pass(15, "b primary tl=4 lsn=0/5100 recovered=0/5000 streamed read-only");
+
+        Assert.Equal(2, _sent.Where(one => one.Code is VerdictCode.NoPrimary).DistinctBy(one => one.Key).Count());
+    }
+
+    [Fact]
+    public void SilentOldPrimary_FollowsTheOutageOfAnother_IsNotHeldBack()
+    {
+        LosePrimary("a refused");
+        Pass(2, Promotion);
+
+        Pass(10, "b timed-out", "c primary tl=5 lsn=0/5300 recovered=0/5100 streamed");
 
         Assert.Contains("IsolatedPrimarySuspected", Pages, StringComparison.Ordinal);
     }
@@ -212,6 +252,7 @@ public sealed class PageLimitTests
         {
             var step = _cluster.Poll(poll == 0 ? lines : []);
             _split = step.State.Incidents.FirstOrDefault(one => one.IsFiringSplit) ?? _split;
+            _events.AddRange(step.Events.Where(one => one.IsNotified));
             _sent.AddRange(
                 step.Events.Concat(_cluster.Notified)
                     .Where(one => one.IsNotified && one.Incident.Phase is IncidentPhase.Firing)
