@@ -61,10 +61,15 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         var told = earlier[^1];
         if (now.Loss is { } loss)
             return loss.MissingBeyondMerges > 0 && told.Loss is { MissingBeyondMerges: 0 };
+        // A member that leaves and returns is not a further one.
+        var known = told.Verdict with
+        {
+            Subjects = [.. earlier.SelectMany(one => one.Verdict.Subjects).Distinct()],
+        };
         // Writes already fail, whichever members come and go meanwhile.
         return !now.Verdict.IsOutage
             && (
-                SplitNews.HasChangedSides(told.Verdict, now.Verdict)
+                SplitNews.HasChangedSides(known, now.Verdict)
                 || CurrentAdvice.IsWithdrawn(told.Verdict, now.Verdict)
                 || IsOpenAgain(told, now)
                 || HasMoreToLose(earlier, now.Verdict)

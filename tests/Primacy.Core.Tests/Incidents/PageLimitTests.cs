@@ -192,6 +192,20 @@ public sealed class PageLimitTests
     }
 
     [Fact]
+    public void Member_LeavesAnAlertAndReturns_PagesOnlyTheFirstTime()
+    {
+        LosePrimary("a timed-out");
+        Pass(70, Promotion);
+        var alert = _sent.Last(one => one.Code is VerdictCode.IsolatedPrimarySuspected);
+        var wider = alert with { Verdict = alert.Verdict with { Subjects = [new("a"), new("c")] } };
+
+        Assert.Equal(
+            [NoticeReason.Alert, NoticeReason.Worse, NoticeReason.Progress, NoticeReason.Progress],
+            Notice.Classify([alert, wider, alert, wider]).Select(one => one.Reason)
+        );
+    }
+
+    [Fact]
     public void BrokenReplication_MembersComeAndGo_IsSentAgainOnlyForMoreOfThem()
     {
         Pass(120, "b refused");
