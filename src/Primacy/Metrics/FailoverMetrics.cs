@@ -22,7 +22,10 @@ internal static class FailoverMetrics
         writer.Gauge("primacy_lost_transactions", "Lower bound of the transactions in those losses.");
         foreach (var snapshot in snapshots)
             writer.Sample(snapshot.Losses.Sum(one => (double)(one.Loss?.Missing ?? 0)), ("cluster", snapshot.Cluster));
-        writer.Gauge("primacy_possible_losses", "Those of the losses in which nothing is known to be missing.");
+        writer.Gauge(
+            "primacy_possible_losses",
+            "Those of the losses in which no acknowledged commit is known to be missing."
+        );
         foreach (var snapshot in snapshots)
             writer.Sample(snapshot.Losses.Count(one => one.Verdict.IsUnconfirmed), ("cluster", snapshot.Cluster));
         writer.Gauge("primacy_failover_ready", "1 if it is known that a standby can take over without obstacles.");

@@ -111,6 +111,25 @@ public sealed class AlertmanagerTests : IAsyncLifetime
             (await server.AlertsAsync()).Min(alert => alert.GetProperty("endsAt").GetDateTimeOffset());
     }
 
+    [Fact]
+    public async Task Split_GetsWorseAndNeedsAPerson_HasAnAlertWithEachReport()
+    {
+        Run(TimeSpan.FromSeconds(1), Server.Url);
+        var split = Now(Snapshots.Split().Incidents[0]);
+        _harness.Append(TestIncidents.FiredEvent(split));
+
+        Change(split with { Repair = new("The fence is lifted.", "Check it.", RepairPhase.Lifted, "db1") });
+        Change(split with { Repair = new("No route.", "Retry.", RepairPhase.Failed, "Fence failed.") });
+
+        await FiresAsync("MultiplePrimaries", "MultiplePrimariesActionNeeded", "MultiplePrimariesWorse");
+        await IsSentAgainAsync("MultiplePrimariesWorse");
+        Assert.Equal("The fence is lifted. Check it.", await SummaryAsync("MultiplePrimariesWorse"));
+        Assert.Equal("No route. Retry.", await SummaryAsync("MultiplePrimariesActionNeeded"));
+        _harness.Append(TestIncidents.ResolvedEvent(Ended(split)));
+        await Eventually.Holds(() => _harness.Records.All(one => one.IsDelivered == true), "the end is delivered");
+        Assert.Empty(await Server.AlertsAsync());
+    }
+
     [Theory]
     [InlineData("vetoed")]
     [InlineData("started")]
