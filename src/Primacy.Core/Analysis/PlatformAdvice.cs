@@ -141,14 +141,15 @@ internal static class PlatformAdvice
     }
 
     /// <summary>Returns how to replace the data of a standby, as the end of a sentence.</summary>
-    public static string Rebuild(ClusterPlatform platform) =>
+    /// <param name="slot">The existing slot that it is to use; null for none.</param>
+    public static string Rebuild(ClusterPlatform platform, string? slot = null) =>
         platform switch
         {
             ClusterPlatform.Patroni => "rebuild it with 'patronictl reinit'",
             ClusterPlatform.PatroniPods => "rebuild it with 'patronictl reinit' in its pod",
             ClusterPlatform.Repmgr => "stop it, and rebuild it with 'repmgr standby clone --force'",
             ClusterPlatform.Pods => "rebuild it on a new volume",
-            _ => "stop it, and rebuild it with pg_basebackup -R",
+            _ => "stop it, and rebuild it with pg_basebackup -R" + (slot is null ? "" : $" -S {slot}"),
         };
 
     public static string Resume(ClusterPlatform platform) =>

@@ -28,8 +28,10 @@ internal static class ReplicationCause
             : new(
                 new(CauseCode.SlotLost, [member.Id]),
                 $"has lost its replication slot {slot} on {upstream.Id}, which has removed WAL that it needs",
-                $"On {upstream.Id}, run SELECT pg_drop_replication_slot('{slot}'). Then, unless lost-commits names "
-                    + $"{member.Id}, {PlatformAdvice.Rebuild(view.Platform)}."
+                // Neither Patroni nor pg_basebackup creates a dropped slot again.
+                $"On {upstream.Id}, run SELECT pg_drop_replication_slot('{slot}'), and then SELECT "
+                    + $"pg_create_physical_replication_slot('{slot}', true). Then, unless lost-commits names "
+                    + $"{member.Id}, {PlatformAdvice.Rebuild(view.Platform, slot)}."
             );
     }
 

@@ -6,6 +6,7 @@ using Primacy.Lab;
 using Primacy.Lab.Binaries;
 using Primacy.Monitoring;
 using Primacy.Postgres;
+using Primacy.Tests.DataDirectory;
 using Primacy.Topology;
 using Xunit;
 
@@ -209,8 +210,32 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
         );
 
         Assert.Equal([new Cause(CauseCode.SlotLost, [new("db2")])], verdict!.Causes);
-        await servers.RunAsync(1, verdict.Summary.Split("On db1, run ")[1].Split(". ")[0]);
+        await servers.RunAsync(1, "ALTER SYSTEM RESET max_slot_wal_keep_size");
+        await servers.RunAsync(1, "SELECT pg_reload_conf()");
+        foreach (var statement in verdict.Summary.Split("On db1, run ")[1].Split(". ")[0].Split(", and then "))
+            await servers.RunAsync(1, statement);
         Assert.Empty((await servers.Probe(1).ObserveStateAsync()).Setup!.LostSlots);
+
+        var host = new RejoinedServer(servers.Lab);
+        Assert.SkipUnless(File.Exists($"{host.Programs}/pg_basebackup"), "this version has no pg_basebackup");
+        var rebuild = verdict.Summary.Split("stop it, and rebuild it with ")[1].TrimEnd('.');
+        var (primary, data) = (servers.Lab.Instances[0], host.DirectoryOf(2));
+        await servers.Lab.StopAsync(2, Cancellation);
+        await host.ShellAsync(
+            $"""
+            mv {data} {data}.old
+            {host.Programs}/{rebuild} -D {data} -c fast -N -h {primary.Host} -p {primary.RealPort} \
+                -d 'user={LabCluster.SuperuserRole} password={servers.Lab.Password} sslmode=disable'
+            cp {data}.old/postgresql.conf {data}
+            """
+        );
+        await servers.Lab.StartAsync(2, Cancellation);
+        await Eventually.Holds(
+            async () =>
+                await servers.QueryAsync(2, "SELECT slot_name FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+                    is "second",
+            "the standby streams through its slot"
+        );
     }
 
     [Fact]
