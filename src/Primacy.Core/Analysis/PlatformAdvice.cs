@@ -13,6 +13,8 @@ internal static class PlatformAdvice
     const string CloneAfterRewind =
         "Clone it only if it cannot start after its rewind, and 'primacy hooks check' there lists that rewind's copy.";
 
+    const string FewerCopies = ". Commits then exist on fewer servers, so restore the setting when the standby is back";
+
     /// <summary>
     /// Returns how to save the commits that only a stopped member has. The step includes their merge, because the
     /// service may learn only of that.
@@ -73,7 +75,7 @@ internal static class PlatformAdvice
             : $"The manager's log on {member} has the error. Unless 'primacy hooks check' there lists that rewind's "
                 + $"copy, copy its data directory. Then {Rebuild(platform)}.";
 
-    /// <summary>Returns how to set synchronous_standby_names, as the end of a sentence.</summary>
+    /// <summary>Returns how to set synchronous_standby_names, as the end of a sentence, and its risk.</summary>
     public static string SetSynchronousStandbys(ClusterPlatform platform, InstanceId primary, string value) =>
         platform switch
         {
@@ -89,14 +91,16 @@ internal static class PlatformAdvice
                 $"set synchronous_standby_names to {SqlLiteral.Of(value)} through the resource or chart",
             _ => $"run on {primary}: ALTER SYSTEM SET synchronous_standby_names = {SqlLiteral.Of(value)}, and then "
                 + "SELECT pg_reload_conf()",
-        };
+        } + FewerCopies;
 
     /// <summary>Returns how commits go on under Patroni's synchronous_mode, as the end of a sentence.</summary>
     public static string EndStrictMode(ClusterPlatform platform) =>
-        platform is ClusterPlatform.Patroni or ClusterPlatform.PatroniPods
-            ? "run patronictl edit-config -s synchronous_mode_strict=false. Patroni then corrects "
-                + "synchronous_standby_names, unless it is paused or hangs"
-            : "allow the HA manager to go on without a synchronous standby";
+        (
+            platform is ClusterPlatform.Patroni or ClusterPlatform.PatroniPods
+                ? "run patronictl edit-config -s synchronous_mode_strict=false. Patroni then corrects "
+                    + "synchronous_standby_names, unless it is paused or hangs"
+                : "allow the HA manager to go on without a synchronous standby"
+        ) + FewerCopies;
 
     /// <summary>Returns how to promote a standby, as the end of a sentence.</summary>
     public static string Promote(ClusterPlatform platform, InstanceId standby) =>

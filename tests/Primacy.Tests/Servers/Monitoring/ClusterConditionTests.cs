@@ -168,7 +168,7 @@ public sealed class ClusterConditionTests(TwoServers fixture) : IClassFixture<Tw
         );
         Assert.False(commit.IsCompleted);
 
-        var statements = verdict!.Summary.Split("run on db1: ")[1].TrimEnd('.').Split(", and then ");
+        var statements = verdict!.Summary.Split("run on db1: ")[1].Split(". ")[0].Split(", and then ");
         foreach (var statement in statements)
             await Servers.RunAsync(1, statement);
 
