@@ -145,10 +145,12 @@ internal sealed record ReportedMember(string Name, string? Host, int? Port, Serv
 /// </param>
 /// <param name="PromotesOnlySynchronous">True if it promotes no other standbys than synchronous ones.</param>
 /// <param name="LagBytesMax">It promotes no standby that lacks more WAL.</param>
+/// <param name="LockAgeMax">The time in which a lock that is not renewed expires; null if unknown.</param>
 internal sealed record FailoverRules(
     int? RequiredStandbys,
     bool PromotesOnlySynchronous = false,
-    ulong LagBytesMax = ulong.MaxValue
+    ulong LagBytesMax = ulong.MaxValue,
+    TimeSpan? LockAgeMax = null
 );
 
 /// <summary>Evaluates reports of HA managers.</summary>

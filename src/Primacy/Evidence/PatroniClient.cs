@@ -31,9 +31,6 @@ internal sealed class PatroniClient(
     /// </summary>
     const int LeaderSilenceSecondsMin = 4;
 
-    /// <summary>etcd renews all leases when it elects another leader of its own, which takes some seconds.</summary>
-    static readonly TimeSpan ExpiryDelayMax = TimeSpan.FromSeconds(10);
-
     static readonly TimeSpan RulesAgeMax = TimeSpan.FromSeconds(30);
 
     readonly PatroniHttpClient _api = new(options);
@@ -48,9 +45,6 @@ internal sealed class PatroniClient(
     ReportedPromotion? _scheduled;
     FailoverRules? _rules;
     long? _rulesAskedAt;
-
-    /// <summary>The lifetime of the leader key; null until the rules are read.</summary>
-    TimeSpan? _ttl;
 
     /// <summary>The listed leader, and the time since which no response has confirmed its key.</summary>
     (string Name, long Since)? _unconfirmed;
@@ -126,7 +120,7 @@ internal sealed class PatroniClient(
             Rules = _rules,
             SilentMembers = _addresses.FindSilent(responses),
             IsLeaderWithoutDcs = Array.Exists(responses, one => one.Url == _lastLeader && one.IsWithoutDcs),
-            IsLockOverdue = _unconfirmed is var (_, since) && time.GetElapsedTime(since) > _ttl + ExpiryDelayMax,
+            IsLockOverdue = _unconfirmed is var (_, since) && time.GetElapsedTime(since) > _rules?.LockAgeMax,
         };
 
         // The leader's response is the one that counts: the others get a little more time only.
@@ -155,8 +149,8 @@ internal sealed class PatroniClient(
                 PatroniJson.Default.Settings,
                 deadline.Token
             );
-            if (status == 200 && new PatroniSettings(values) is var settings)
-                (_rules, _ttl) = (settings.Rules, settings.Ttl);
+            if (status == 200)
+                _rules = new PatroniSettings(values).Rules;
         }
         catch (Exception fault) when (fault is ManagerClientException or OperationCanceledException)
         {

@@ -13,7 +13,10 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
     const long LagBytesDefault = 1024 * 1024;
     const long TtlSecondsDefault = 30;
 
-    public TimeSpan Ttl => TimeSpan.FromSeconds(Math.Clamp(Number("ttl") ?? TtlSecondsDefault, 0, int.MaxValue));
+    /// <summary>etcd renews all leases when it elects another leader of its own, which takes some seconds.</summary>
+    static readonly TimeSpan ExpiryDelayMax = TimeSpan.FromSeconds(10);
+
+    TimeSpan Ttl => TimeSpan.FromSeconds(Math.Clamp(Number("ttl") ?? TtlSecondsDefault, 0, int.MaxValue));
 
     public int Priority => IsOn("nofailover") ? 0 : (int)Math.Clamp(Number("failover_priority") ?? 1, 0, int.MaxValue);
 
@@ -22,7 +25,8 @@ internal readonly struct PatroniSettings(IReadOnlyDictionary<string, JsonElement
         new(
             IsOn("synchronous_mode") ? (IsOn("synchronous_mode_strict") ? 1 : 0) : null,
             IsOn("synchronous_mode"),
-            (ulong)Math.Max(0, Number("maximum_lag_on_failover") ?? LagBytesDefault)
+            (ulong)Math.Max(0, Number("maximum_lag_on_failover") ?? LagBytesDefault),
+            Ttl + ExpiryDelayMax
         );
 
     public bool IsOn(string name) => Text(name)?.ToLowerInvariant() is "true" or "on" or "yes" or "1" or "quorum";

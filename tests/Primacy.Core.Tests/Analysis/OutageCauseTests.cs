@@ -38,6 +38,32 @@ public sealed class OutageCauseTests
         );
     }
 
+    [Theory]
+    [InlineData(38, false)]
+    [InlineData(40, true)]
+    public void Outage_AfterALongSilenceOfTheApi_NamesTheDcs_OnlyWhenTheServerIsGoneAsLong(int seconds, bool isNamed)
+    {
+        var polls = new PollingSequence("a,b");
+        polls.Look("a primary tl=1 lsn=0/5000", "b standby of=a", "claim Patroni overdue lock-age=40s a=primary");
+        polls.Now += TimeSpan.FromSeconds(seconds);
+
+        var verdict = polls.Look("a refused", "b standby tl=1 lsn=0/5000").Assessment.Headline;
+
+        Assert.Equal((VerdictCode.NoPrimary, isNamed), (verdict.Code, verdict.Has(CauseCode.DcsUnavailable)));
+    }
+
+    [Theory]
+    [InlineData("a timed-out", true)]
+    [InlineData("a refused", false)]
+    public void Outage_OfTheDcs_WarnsOfAPromotion_WhileThePrimaryMayRun(string primary, bool warns)
+    {
+        var verdict = Crash("claim Patroni overdue a=primary", primary).Assessment.Headline;
+
+        var next = IncidentStatus.Of("orders", verdict).Next!;
+        Assert.StartsWith("Check the cause in the DCS", next, StringComparison.Ordinal);
+        Assert.Equal(warns, next.Contains("Promote no standby by hand", StringComparison.Ordinal));
+    }
+
     [Fact]
     public void Outage_WithoutARepmgrdOnAnyStandby_BeginsWithThat()
     {

@@ -180,6 +180,13 @@ sealed class EvidenceLines(ScenarioCluster cluster)
                 current.Age
             ),
             ["overdue"] => (current.Report with { IsLockOverdue = true }, current.Age),
+            ["lock-age", var limit] => (
+                current.Report with
+                {
+                    Rules = new(null, LockAgeMax: ScenarioDuration.Parse(limit)),
+                },
+                current.Age
+            ),
             ["leader-no-dcs"] => (current.Report with { IsLeaderWithoutDcs = true }, current.Age),
             ["sync-mode"] => (current.Report with { Rules = new(0, PromotesOnlySynchronous: true) }, current.Age),
             ["stopped", var member] => (current.Report with { Source = member, IsStopped = true }, current.Age),

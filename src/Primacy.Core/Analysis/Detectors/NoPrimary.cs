@@ -21,11 +21,15 @@ internal static class NoPrimary
         verdict.Has(CauseCode.PromotionWithheld) || verdict.Has(CauseCode.ArchivingFailed);
 
     static string NextStep(Verdict verdict) =>
+        verdict.Has(CauseCode.MembersUnreachable) || IsOnlySilent(verdict)
+            ? $"{FirstStep(verdict)} Promote no standby by hand while the primary may still run."
+            : FirstStep(verdict);
+
+    static string FirstStep(Verdict verdict) =>
         verdict.Has(CauseCode.DcsUnavailable)
             ? "Check the cause in the DCS, as with 'etcdctl endpoint health', and start its members that are down. "
                 + "Patroni chooses a leader when the DCS has a quorum."
-        : IsOnlySilent(verdict)
-            ? "Give an HA manager time to fail over. Promote no standby by hand while the primary may still run."
+        : IsOnlySilent(verdict) ? "Give an HA manager time to fail over."
         : HasCause(verdict) || verdict.Primaries.Count > 0
             ? "Check the cause that the summary names; the cluster accepts no writes."
         : "Find out why no standby was promoted; the cluster accepts no writes.";

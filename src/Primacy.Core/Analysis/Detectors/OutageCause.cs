@@ -35,11 +35,19 @@ internal static class OutageCause
             _ when !report.IsFresh(view.At) || report.IsPaused => null,
             { IsLeaderWithoutDcs: true } => $"{report.Manager} on the last leader {ManagerReports.DcsFault}.",
             // An etcd without a quorum still serves reads, but lets no lease expire.
-            { IsLockOverdue: true } when ListLeaders(view, report).ToArray() is [var leader] =>
+            { IsLockOverdue: true }
+                when ListLeaders(view, report).ToArray() is [var leader]
+                    && !HasServedWithin(view, leader, report.Rules?.LockAgeMax) =>
                 $"{report.Manager}'s DCS (etcd, Consul …) probably has no quorum, because it still lists {leader} as "
                     + $"the leader after its ttl. If it has one, {report.Manager} still runs on {leader}.",
             _ => null,
         };
+
+    /// <summary>
+    /// A Patroni whose API is silent may have renewed its lock for as long as its server was the primary.
+    /// </summary>
+    static bool HasServedWithin(ClusterView view, InstanceId leader, TimeSpan? period) =>
+        view[leader]?.LastKnown is { Role: ServerRole.Primary } known && view.At - known.SeenAt <= period;
 
     static string? FindRule(ClusterView view, ManagerReport report) =>
         report switch

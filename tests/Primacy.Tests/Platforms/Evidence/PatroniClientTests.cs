@@ -106,7 +106,8 @@ public sealed class PatroniClientTests : IClassFixture<PatroniFixture>, IAsyncDi
             async () =>
             {
                 await using var client = CreateClient([.. _cluster.Urls]);
-                return (await client.GetReportAsync(Cancellation)).Rules == new FailoverRules(null, false, 1048577);
+                return (await client.GetReportAsync(Cancellation)).Rules
+                    is { RequiredStandbys: null, PromotesOnlySynchronous: false, LagBytesMax: 1048577 };
             },
             "the limit is reported"
         );
