@@ -269,6 +269,8 @@ internal sealed record StandbyLink(
 
     public bool IsStreaming => State == "streaming";
 
+    public bool IsCatchingUp => State == "catchup";
+
     /// <summary>
     /// True for a logical subscriber or another client with a database. It is not a physical standby.
     /// </summary>

@@ -25,14 +25,16 @@ internal static class WaitingCommits
         };
         StandbyLink[] listed =
         [
-            .. state.Standbys.Where(s => s.SyncState is "sync" or "quorum" or "potential" && Responds(s)),
+            .. state.Standbys.Where(s =>
+                s.SyncState is "sync" or "quorum" or "potential" && s.IsStreaming && Responds(s)
+            ),
         ];
         var working = responding < setting.Required ? listed : FindMostAdvanced(listed);
         string[] names = [.. working.Select(link => link.ApplicationName)];
         var finding =
             responding < setting.Required
                 ? $"{responding} of {setting.Required} {(responding == 1 ? "responds" : "respond")}. "
-                    + DescribeMissing(FindMissing(view, primary, setting, working))
+                    + DescribeShortage(view, primary, setting, working)
                 : "but a connected standby does not confirm them. Check the network, disk and replay of "
                     + HumanReadable.List(listed.Except(working).Select(link => new InstanceId(link.ApplicationName)));
         return new(
@@ -52,6 +54,21 @@ internal static class WaitingCommits
         var end = listed.Max(link => link.ReplayLsn?.Value);
         var ahead = Array.FindAll(listed, link => link.ReplayLsn?.Value == end);
         return ahead.Length < listed.Length ? ahead : [];
+    }
+
+    /// <summary>A standby confirms commits only after it has caught up.</summary>
+    static string DescribeShortage(ClusterView view, Member primary, SynchronousStandbys setting, StandbyLink[] working)
+    {
+        StandbyLink[] behind =
+        [
+            .. primary.State!.Standbys.Where(s => s.IsCatchingUp && setting.Includes(s.ApplicationName)),
+        ];
+        var missing = DescribeMissing(FindMissing(view, primary, setting, [.. working, .. behind]));
+        if (behind is [])
+            return missing;
+        var names = HumanReadable.List(behind.Select(link => new InstanceId(link.ApplicationName)));
+        var remedy = working.Length + behind.Length < setting.Required ? missing : "Wait for that";
+        return $"{names} {(behind is [_] ? "is" : "are")} catching up. {remedy}";
     }
 
     /// <summary>A list is often the same on all members, and so has the primary's own name, too.</summary>
