@@ -37,10 +37,11 @@ internal static class WaitingCommits
                     + DescribeShortage(view, primary, setting, working)
                 : "but a connected standby does not confirm them. Check the network, disk and replay of "
                     + HumanReadable.List(listed.Except(working).Select(link => new InstanceId(link.ApplicationName)));
+        var advice = Advise(view, primary, setting.FormatFor(names), isStalled: responding >= setting.Required);
         return new(
             primary.Id,
             $"No commit ends on {primary.Id}: {sessions} for synchronous standbys (synchronous_standby_names = "
-                + $"'{state.SynchronousStandbyNames}'), {finding}, or {Advise(view, primary.Id, setting.FormatFor(names))}.",
+                + $"'{state.SynchronousStandbyNames}'), {finding}, or {advice}.",
             CauseCode.CommitsWait
         );
 
@@ -109,18 +110,30 @@ internal static class WaitingCommits
             _ => $"{HumanReadable.List(missing)} are missing. Bring them back as standbys",
         };
 
-    /// <summary>With synchronous_mode, Patroni ignores the configured value.</summary>
-    static string Advise(ClusterView view, InstanceId primary, string value)
+    /// <summary>
+    /// With synchronous_mode, Patroni ignores the configured value, and keeps a standby that streams.
+    /// </summary>
+    /// <param name="isStalled">True if enough standbys respond, but one of them does not confirm.</param>
+    static string Advise(ClusterView view, Member primary, string value, bool isStalled)
     {
-        var set = PlatformAdvice.SetSynchronousStandbys(view.Platform, primary, value);
+        var set = PlatformAdvice.SetSynchronousStandbys(view.Platform, primary.Id, value);
+        var endStrict = PlatformAdvice.EndStrictMode(view.Platform);
+        var replace = isStalled
+            ? $"stop the stalled standby and its Patroni, so that Patroni on {primary.Id} no longer waits for it"
+            : $"check that Patroni on {primary.Id} runs and is not paused, because it corrects that setting";
+        var isAlone = !primary.State!.Standbys.Any(link => link is { HasRecentReply: true, IsLogical: false });
         return view
             .Evidence.ManagerReports.Select(report => report.Rules)
             .OfType<FailoverRules>()
             .FirstOrDefault() switch
         {
-            { PromotesOnlySynchronous: true } => PlatformAdvice.EndStrictMode(view.Platform),
+            { PromotesOnlySynchronous: true, RequiredStandbys: > 0 } => isAlone && !isStalled
+                ? endStrict
+                : $"{replace}. If no other standby can be synchronous, also {endStrict}",
+            { PromotesOnlySynchronous: true } => replace,
             null when view.Platform is ClusterPlatform.Patroni or ClusterPlatform.PatroniPods =>
-                $"{set}. If synchronous_mode is on, instead {PlatformAdvice.EndStrictMode(view.Platform)}",
+                $"{set}. If synchronous_mode is on, instead {replace}. If that mode is strict and no other standby "
+                    + $"can be synchronous, also {endStrict}",
             _ => set,
         };
     }
