@@ -51,7 +51,7 @@ internal static class RewindObstacles
                 ? $"{SocketSetting} = '{value}' puts a socket into the data directory. Set it to another directory, such as "
                     + $"/var/run/postgresql, on every member{(member.Manager is HaManagers.Patroni ? " in Patroni's configuration" : "")}, and restart the servers"
             : member.HasServer
-            && Directory.GetFiles(member.DataDirectory, ".s.PGSQL.*").Order(StringComparer.Ordinal).FirstOrDefault()
+            && Directory.GetFiles(member.DataDirectory, ".s.PGSQL.*").Where(IsSocket).Min(StringComparer.Ordinal)
                 is { } socket
                 ? $"{socket} is left from an earlier value of {SocketSetting}. Restart the server, and delete that file if it stays"
             : null;
@@ -60,6 +60,9 @@ internal static class RewindObstacles
                 $"the rewind hook is installed, but a rewind from this member will fail and empty the files of the other one: {remedy}"
             );
     }
+
+    /// <summary>A base backup copies the lock file of a socket, which a rewind can read.</summary>
+    static bool IsSocket(string path) => !path.EndsWith(".lock", StringComparison.Ordinal);
 
     /// <summary>A relative directory starts at the data directory. A name with @ is not in the file system.</summary>
     static bool IsWithinData(ManagedMember member, string directories) =>

@@ -229,6 +229,18 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Install_WithTheCopiedLockFileOfASocket_Works()
+    {
+        await SetVersionAsync("4.1.4");
+        await _host.ShellAsync("touch linked/.s.PGSQL.5432.lock");
+
+        await HooksAsync("install", 0, "The rewind hook works");
+
+        await _host.ShellAsync("touch linked/.s.PGSQL.5432");
+        await HooksAsync("check", 1, ".s.PGSQL.5432 is left from");
+    }
+
+    [Fact]
     public async Task Check_AfterARewindThatHasEmptiedTheFiles_ListsTheCopy_AndAdvisesAClone()
     {
         await SetVersionAsync("4.1.4");
