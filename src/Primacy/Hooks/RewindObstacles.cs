@@ -12,7 +12,8 @@ internal static class RewindObstacles
 
     /// <summary>
     /// pg_rewind empties the files that it replaces before it fetches them, among them Patroni's copy of its dynamic
-    /// configuration. A database's pg_filenode.map is one of the first, and is never empty otherwise.
+    /// configuration. A database's pg_filenode.map is one of the first, and is empty otherwise only in a directory that
+    /// a crash has left behind.
     /// </summary>
     /// <exception cref="HookException">A rewind has left files empty.</exception>
     public static void RefuseEmptiedFiles(ManagedMember member)
@@ -20,6 +21,7 @@ internal static class RewindObstacles
         var databases = $"{member.DataDirectory}/base";
         if (
             !member.HasServer
+            || member.IsRunning
             || !Directory.Exists(databases)
             || !Directory
                 .GetDirectories(databases)
@@ -30,10 +32,10 @@ internal static class RewindObstacles
         var saved =
             KeptRescue.List(member).Count > 0
                 ? $"A clone keeps the copies in {member.KeptDirectory}. If the newest is from that rewind,"
-                : "No copy is saved. Copy its pg_wal, and then";
+                : "No copy is saved. Copy the data directory, and then";
         throw new HookException(
-            $"a rewind has emptied files in {member.DataDirectory}. Unless pg_rewind still runs, it has failed, and "
-                + $"the server cannot start. {saved} {PlatformAdvice.Rebuild(platform)}"
+            $"a rewind has emptied files in {member.DataDirectory}. Unless pg_rewind still runs or the server can "
+                + $"start, it has failed. {saved} {PlatformAdvice.Rebuild(platform)}"
         );
     }
 

@@ -241,6 +241,18 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Install_WithAnEmptyMapFile_AdvisesACloneOnlyIfTheServerIsDown()
+    {
+        await SetVersionAsync("4.1.4");
+        await _host.ShellAsync("mkdir linked/base/99999 && touch linked/base/99999/pg_filenode.map");
+
+        await HooksAsync("install", 0, "The rewind hook works");
+
+        await _lab.StopAsync(1, TestContext.Current.CancellationToken);
+        await HooksAsync("check", 1, "No copy is saved. Copy the data directory");
+    }
+
+    [Fact]
     public async Task Check_AfterARewindThatHasEmptiedTheFiles_ListsTheCopy_AndAdvisesAClone()
     {
         await SetVersionAsync("4.1.4");
