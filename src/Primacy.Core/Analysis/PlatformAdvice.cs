@@ -70,10 +70,11 @@ internal static class PlatformAdvice
     /// <summary>Returns how to bring back an old primary that its manager cannot start.</summary>
     public static string AfterFailedRewind(ClusterPlatform platform, InstanceId member) =>
         platform.IsPods()
-            ? $"The log of {member} has the error. Copy $PGDATA/pg_wal and $PGDATA.rescue out of its volume, and then "
-                + $"{Rebuild(platform)}."
-            : $"The manager's log on {member} has the error. Unless 'primacy hooks check' there lists that rewind's "
-                + $"copy, copy its data directory. Then {Rebuild(platform)}.";
+            ? $"Remove the cause that the log of {member} names. If a rewind has failed, copy $PGDATA/pg_wal and "
+                + $"$PGDATA.rescue out of its volume, and then {Rebuild(platform)}."
+            : $"Remove the cause that the manager's log on {member} names. If a rewind has failed, copy its data "
+                + $"directory unless 'primacy hooks check' there lists that rewind's copy, and then "
+                + $"{Rebuild(platform)}.";
 
     /// <summary>Returns how to set synchronous_standby_names, as the end of a sentence, and its risk.</summary>
     public static string SetSynchronousStandbys(ClusterPlatform platform, InstanceId primary, string value) =>

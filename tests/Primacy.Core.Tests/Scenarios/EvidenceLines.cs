@@ -190,6 +190,13 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["leader-no-dcs"] => (current.Report with { IsLeaderWithoutDcs = true }, current.Age),
             ["sync-mode"] => (current.Report with { Rules = new(0, PromotesOnlySynchronous: true) }, current.Age),
             ["strict-mode"] => (current.Report with { Rules = new(1, PromotesOnlySynchronous: true) }, current.Age),
+            ["start-failed"] => (
+                current.Report with
+                {
+                    Members = [.. current.Report.Members.Select(one => one with { HasFailedToStart = true })],
+                },
+                current.Age
+            ),
             ["stopped", var member] => (current.Report with { Source = member, IsStopped = true }, current.Age),
             ["max-lag", var bytes] => (
                 current.Report with

@@ -37,7 +37,7 @@ internal static class ReplicationCause
 
     /// <summary>
     /// Patroni reports no rewind, and the hook's files can only be read while the server runs. Patroni may start an old
-    /// primary as a standby before it rewinds it.
+    /// primary as a standby before it rewinds it. A start also fails for other reasons, such as a full disk.
     /// </summary>
     static ReplicationFault? FindFailedRewind(ClusterView view, Member member, Member? primary) =>
         member
@@ -50,7 +50,7 @@ internal static class ReplicationCause
         && view.ReportsOn(member).Any(one => one.Entry.HasFailedToStart)
             ? new(
                 new(CauseCode.RewindFailed, [member.Id]),
-                "was a primary, and Patroni cannot start it, so its rewind has probably failed",
+                "was a primary, and Patroni cannot start it",
                 PlatformAdvice.AfterFailedRewind(view.Platform, member.Id)
             )
             : null;
