@@ -27,6 +27,7 @@ internal static partial class StoredMapper
 
     [MapPropertyFromSource(nameof(Verdict.Situation), Use = nameof(SituationOf))]
     [MapPropertyFromSource(nameof(Verdict.Causes), Use = nameof(CausesOf))]
+    [MapPropertyFromSource(nameof(Verdict.Summary), Use = nameof(SummaryOf))]
     [MapperIgnoreTarget(nameof(Verdict.LazyEvidence))]
     public static partial Verdict ToVerdict(this StoredVerdict stored);
 
@@ -227,6 +228,11 @@ internal static partial class StoredMapper
     [UserMapping(Default = false)]
     static EquatableArray<Cause> CausesOf(StoredVerdict stored) =>
         [.. (stored.Causes ?? FormerCauses.Of(stored)).Select(ToCause)];
+
+    /// <summary>The first sentence of a summary is its finding. Version 0.8 had this advice in it.</summary>
+    [UserMapping(Default = false)]
+    static string SummaryOf(StoredVerdict stored) =>
+        stored.Summary.Replace(": check its free space.", ". Check its free space.", StringComparison.Ordinal);
 
     private static partial StoredStandby ToStored(StandbyLink link);
 

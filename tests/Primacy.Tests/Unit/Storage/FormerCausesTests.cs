@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Storage;
+using Primacy.Timelines;
 using Xunit;
 
 namespace Primacy.Tests.Storage;
@@ -88,6 +89,13 @@ public sealed class FormerCausesTests
 
         Assert.Equal([new Cause(CauseCode.Fenced)], stored.ToVerdict().Causes);
     }
+
+    [Fact]
+    public void Finding_OfAFailureToArchive_HasNoAdvice() =>
+        Assert.Equal(
+            "a was failing to archive its WAL before it stopped answering.",
+            EventCause.FindingOf(Create("no-primary", $"{Archiving} {Outage}.").ToVerdict())
+        );
 
     static StoredVerdict Create(string code, string summary) => new(code, summary, ["b"], ["a"], null, [], []);
 }
