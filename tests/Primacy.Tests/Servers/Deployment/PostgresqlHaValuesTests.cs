@@ -1,3 +1,4 @@
+using System.Runtime.Versioning;
 using CliWrap.Buffered;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Evidence;
@@ -7,6 +8,7 @@ using YamlDotNet.RepresentationModel;
 namespace Primacy.Tests.Deployment;
 
 /// <summary>Runs the scripts of the values for Bitnami's chart on the data directories of real servers.</summary>
+[SupportedOSPlatform("linux")]
 public sealed class PostgresqlHaValuesTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
