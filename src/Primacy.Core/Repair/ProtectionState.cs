@@ -310,7 +310,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 + "a failover. "
                 + (
                     View.InPods
-                        ? "If that lasts, delete the pod of that pgpool."
+                        ? $"If that lasts, check that the pod {one.Member.Id} is ready, and read pgpool's log."
                         : $"Attach it: {one.Backend.AttachCommand}"
                 ),
             facts.Context.IsInMaintenance ? null : ManagerDelay,

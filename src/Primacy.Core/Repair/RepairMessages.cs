@@ -25,6 +25,9 @@ internal static class RepairMessages
         var server = effect.Server.Instance;
         if (effect.Action is RepairAction.ReplaceRouter)
             return new(RouterAction, $"{effect.Reason} Deleting {string.Join(", ", effect.Pods)}.");
+        // A retry for one pgpool may change another one.
+        if (effect.Action is RepairAction.AttachStandby)
+            return new(RouterAction, $"{effect.Reason} Attaching it.");
         if (effect.Plan is not null || last is { Status: not EffectStatus.Done })
             return null;
         return effect.Action switch
@@ -36,7 +39,6 @@ internal static class RepairMessages
             RepairAction.UrgentFence or RepairAction.Fence => new(FenceAction, $"Fencing {server}. {effect.Reason}"),
             RepairAction.Lift => new(ReopenAction, $"Lifting the fence of {server}. {effect.Reason}"),
             RepairAction.MoveRouter => new(RouterAction, $"{effect.Reason} Moving it to {effect.Keep?.Instance}."),
-            RepairAction.AttachStandby => new(RouterAction, $"{effect.Reason} Attaching it."),
             _ when last is not null => null,
             RepairAction.Confirm => new(FenceAction, $"Verifying the fence that was found on {server}."),
             RepairAction.Tighten => new(FenceAction, $"Clients still commit on {server}. Closing its databases."),

@@ -26,15 +26,22 @@ internal static class RouterCorrection
         // A standby that Primacy cannot reach may have been promoted, too.
         if (view.Members.Where(view.IsUnreachable).Any(one => view.ReportsOn(one).Any(NamesPrimary)))
             return false;
+        // A watchdog passes a move on to a pgpool that may still reach the former primary.
+        if (
+            !view.InPods
+            && view.PossiblyWritablePrimaries.Any()
+            && view.Evidence.ManagerReports.Any(one => one.IsRouter && one != report && !one.IsFresh(view.At))
+        )
+            return false;
+        // pgpool may have followed since.
+        if (primary.LastKnown is { RoleChanged: true } known && report.At < known.RoleSince)
+            return false;
         var isNew =
             primary.LastKnown is { RoleChanged: true, RoleSince: var promotedAt }
             && view.At - promotedAt >= SearchTime
             && view.At - promotedAt < FailoverTime;
         if (!report.IsFresh(view.At))
             return isNew && report.AcceptsNoClients;
-        // pgpool may have followed since.
-        if (primary.LastKnown is { RoleChanged: true } known && report.At < known.RoleSince)
-            return false;
         return isNew
             ? !view.IsNamedPrimary(report, primary.Id)
             : view.FollowersOf(primary).Any(one => one.State is not null && view.IsNamedPrimary(report, one.Id));

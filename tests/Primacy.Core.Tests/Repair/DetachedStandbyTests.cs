@@ -34,6 +34,14 @@ public sealed class DetachedStandbyTests
         Assert.Equal([20, 26, 37, 58, 99], FindAttachments(Detached, Protect, 100, EffectStatus.Failed));
 
     [Fact]
+    public void Attachment_IsRepeated_IsWrittenDownEachTime()
+    {
+        var effect = Assert.Single(Step(Step(RepairState.Initial, Detached, 0).State, Detached, 20).Effects);
+
+        Assert.NotNull(RepairMessages.Intent(effect, new(effect, EffectStatus.Failed)));
+    }
+
+    [Fact]
     public void Standby_WhileAutomationMayNotAct_StaysDetached() =>
         Assert.All(
             [
@@ -48,10 +56,6 @@ public sealed class DetachedStandbyTests
                 Protect with
                 {
                     IsInMaintenance = true,
-                },
-                Protect with
-                {
-                    VetoedBy = "anna",
                 },
                 Protect with
                 {

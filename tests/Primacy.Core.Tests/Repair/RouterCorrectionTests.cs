@@ -110,7 +110,23 @@ public sealed class RouterCorrectionTests
         var promoted = Both.With(Standby("a", "b")) with { Claims = [silent] };
 
         Assert.True(Corrects(promoted, InPods));
+        Assert.False(Corrects(promoted with { Claims = [silent with { At = Noon.AddHours(-1) }] }, InPods));
         Assert.False(Corrects(promoted.With(Established(promoted.Members.Single(one => one.Id.Name == "b"))), InPods));
+    }
+
+    [Fact]
+    public void PgpoolOnAHost_AnotherOneMayReachTheSilentFormerPrimary_IsLeftAlone()
+    {
+        var silent = Pgpool with { Error = "does not answer", Members = [] };
+        var stuck = silent with { CanBeMoved = true, AcceptsNoClients = true };
+        var former = Silent("a", ProbeFailure.TimedOut) with
+        {
+            LastKnown = Both.Members[0].LastKnown! with { SeenAt = Noon.AddMinutes(-5) },
+        };
+        var cluster = Both with { Members = [former, Both.Members[1]], Comparisons = [], Claims = [stuck] };
+
+        Assert.True(Corrects(cluster, Protect));
+        Assert.False(Corrects(cluster with { Claims = [stuck, silent with { Source = "other:9999" }] }, Protect));
     }
 
     [Fact]

@@ -62,6 +62,17 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
         return ParseBackend(id, fields);
     }
 
+    /// <summary>Checks for a script that pgpool runs for each other backend after a change of its primary.</summary>
+    public async Task<bool> HasFollowCommandAsync(CancellationToken cancellation)
+    {
+        await SendAsync('B', "", cancellation);
+        var hasCommand = false;
+        while (Split(await ReceiveAsync('b', cancellation)) is var fields and not ["CommandComplete", ..])
+            // The second name is that of versions before 4.2.
+            hasCommand |= fields is ["ProcessConfig", "follow_primary_command" or "follow_master_command", not "", ..];
+        return hasCommand;
+    }
+
     /// <summary>Sends a request, which pgpool queues and carries out later.</summary>
     public async Task RequestAsync(PcpRequest request, int backend, CancellationToken cancellation)
     {

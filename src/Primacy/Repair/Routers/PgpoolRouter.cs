@@ -12,7 +12,7 @@ namespace Primacy.Repair.Routers;
 /// The primary is changed by a promotion in pgpool's state, not by detaching the former one. That would run
 /// failover_command, which usually promotes the attached backend with the lowest number, even if it is a standby.
 /// </remarks>
-internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
+internal sealed partial class PgpoolRouter(ServerLookup lookup, TimeProvider time)
 {
     const string NoLogin =
         "Primacy cannot move pgpool without a login: set 'user' and 'passwordFile' under 'managers: pcp'.";
@@ -107,7 +107,10 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             cancellation
         );
 
-    /// <summary>Moves the pgpools that have missed a failover. No decision about a split has preceded that.</summary>
+    /// <summary>
+    /// Moves the pgpools that have missed a failover. No decision about a split has preceded that, and no server's rows
+    /// were saved for it.
+    /// </summary>
     public Task<StepResult> FollowFailoverAsync(
         ClusterView view,
         InstanceId primary,
@@ -116,7 +119,7 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     ) =>
         ChangeAllAsync(
             view,
-            () => new PrimaryMove(view, primary, awaitsSearch: true, isCautious: true).Next,
+            () => new PrimaryMove(view, primary, awaitsSearch: true, isCautious: true) { AllowsScript = false }.Next,
             readsApart: true,
             objection,
             cancellation
@@ -256,12 +259,19 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
             var silent = readsApart && view.Unreachable.Count > 0 ? new ConcurrentBag<int>() : null;
             return ChangeAsync(cluster, pgpool, ReadNextAsync, objection, cancellation);
 
-            async Task<Change> ReadNextAsync(PcpConnection connection, CancellationToken deadline) =>
-                Next(
+            async Task<Change> ReadNextAsync(PcpConnection connection, CancellationToken deadline)
+            {
+                var next = Next(
                     silent is null
                         ? await connection.ReadBackendsAsync(deadline)
                         : await ReadApartAsync(cluster, pgpool, connection, silent, deadline)
                 );
+                return !next.AllowsScript && await connection.HasFollowCommandAsync(deadline)
+                    ? Change.Failed(
+                        $"was not moved to {next.Name}, because its follow_primary_command may overwrite other members"
+                    )
+                    : next;
+            }
         }
     }
 
@@ -464,95 +474,5 @@ internal sealed class PgpoolRouter(ServerLookup lookup, TimeProvider time)
     {
         var host = managers.HostAliases.FirstOrDefault(alias => alias.Matches(backend.Host))?.Host ?? backend.Host;
         return new(backend, view.FindMember(new ReportedMember($"node {backend.Id}", host, backend.Port, null, "")));
-    }
-
-    sealed record Backend(PcpBackend State, Member? Member);
-
-    /// <summary>The next request, or the result if there is none.</summary>
-    sealed record Change(PcpRequest Request, int Id, string Name, StepResult? Result)
-    {
-        /// <summary>True if writes go to the right backend without it, so that a repair can go on.</summary>
-        public bool IsOptional { get; init; }
-
-        public static Change Of(PcpRequest request, Backend backend) =>
-            new(request, backend.State.Id, backend.Member!.Id.Name, null);
-
-        public static Change Done(string outcome) => new(PcpRequest.None, 0, "", StepResult.Done(outcome));
-
-        public static Change Failed(string outcome) => new(PcpRequest.None, 0, "", StepResult.Failed(outcome));
-
-        public override string ToString() => $"{Request.ToString().ToLowerInvariant()} {Name} (node {Id})";
-    }
-
-    /// <summary>The steps that point one pgpool to a primary.</summary>
-    /// <param name="isCautious">True to leave a pgpool alone that may see other servers than Primacy does.</param>
-    sealed class PrimaryMove(ClusterView view, InstanceId primary, bool awaitsSearch, bool isCautious)
-    {
-        bool _isAttachRequested;
-
-        /// <summary>The backends that were attached at first. A promotion detaches them.</summary>
-        int[]? _attached;
-
-        public Change Next(Backend[] backends)
-        {
-            _attached ??= [.. backends.Where(one => one.State.IsAttached).Select(one => one.State.Id)];
-            if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
-                return Change.Failed(
-                    backends.Any(IsSilent)
-                        ? $"gets no answer from {primary}"
-                        : $"has no backend for {primary}: use the same host and port as in pgpool.conf"
-                );
-            // The report that led here may be older than pgpool's own failover.
-            if (isCautious && backends.FirstOrDefault(IsUnreachablePrimary) is { } unknown)
-                return Change.Failed($"sends writes to {unknown.Member!.Id}, which may be a working primary");
-            if (_isAttachRequested && !awaitsSearch && !HasPrimary(backends))
-                return Change.Done(
-                    "has no primary yet, and handles no request while it searches for one. If clients do not get through, restart it with -D"
-                );
-            if (isCautious && keep.State is { IsAttached: false, IsReachable: false })
-                return Change.Failed($"cannot resolve or reach {primary} yet");
-            if (!keep.State.IsAttached)
-            {
-                _isAttachRequested = true;
-                return Change.Of(PcpRequest.Attach, keep);
-            }
-            if (!keep.State.IsPrimary)
-                return Change.Of(PcpRequest.Promote, keep);
-            var followers = view.FollowersOf(keep.Member!)
-                .Where(member => member.State is not null)
-                .Except(RouterCorrection.FindCutOff(view, keep.Member!.Id))
-                .ToArray();
-            // Other primaries come first: after each attachment, pgpool chooses again among the attached primaries.
-            if (backends.FirstOrDefault(one => one != keep && IsAttachedPrimary(one)) is { } other)
-                return Change.Of(PcpRequest.Detach, other) with { IsOptional = true };
-            // Their rows are outdated. Only in pods does a probe attach them again when they follow the primary.
-            if (view.InPods && backends.FirstOrDefault(IsAttachedElsewhere) is { } outdated)
-                return Change.Of(PcpRequest.Detach, outdated) with { IsOptional = true };
-            // After an attachment, pgpool 4.3 waits for a frozen server, even if that is detached.
-            if (
-                !backends.Any(IsSilent)
-                && backends.FirstOrDefault(one => IsDetachedByMove(one) && followers.Contains(one.Member))
-                    is { } standby
-            )
-                return Change.Of(PcpRequest.Attach, standby) with { IsOptional = true };
-            return Change.Done($"sends writes to {primary}");
-
-            // After an ordinary failover, a running standby is about to follow the new primary.
-            bool IsAttachedElsewhere(Backend one) =>
-                one != keep
-                && one is { State.IsAttached: true, Member: { } member }
-                && !followers.Contains(member)
-                && (view.Primaries.Count > 1 || view.IsDown(member));
-        }
-
-        bool IsUnreachablePrimary(Backend backend) =>
-            backend is { State: { IsAttached: true, IsPrimary: true, IsReachable: not false }, Member: { } member }
-            && view.IsUnreachable(member);
-
-        bool IsDetachedByMove(Backend backend) =>
-            backend.State is { IsAttached: false, IsReachable: not false } && _attached!.Contains(backend.State.Id);
-
-        static bool IsAttachedPrimary(Backend backend) =>
-            backend is { State.IsAttached: true, Member.State.Role: ServerRole.Primary };
     }
 }

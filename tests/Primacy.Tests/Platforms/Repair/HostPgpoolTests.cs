@@ -39,18 +39,27 @@ public sealed class HostPgpoolTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Pgpool_MissesASwitchoverWithoutPcp_IsNamedInThePage()
+    public async Task Pgpool_MissesASwitchover_AndHasAScriptThatMayRewind_IsLeftToAPerson()
     {
-        await StartAsync("protect", noticesShutdowns: false, hasPcp: false);
-        var feed = _service!.Services.GetRequiredService<SnapshotFeed>();
-        await Eventually.Holds(
-            () => feed.Newest["orders"].View.Evidence.Addresses.Any(one => one.HasWorked),
-            "the service has logged in through pgpool"
-        );
+        await StartAsync("protect", noticesShutdowns: false, hasFollowCommand: true);
+        await AwaitLoginAsync();
 
         await SwitchOverAsync();
 
-        await _service.NotifiedAsync($"Clients cannot write through pgpool (127.0.0.1:{_pgpool!.Port})");
+        await _service!.NotifiedAsync($"Clients cannot write through pgpool (127.0.0.1:{_pgpool!.Port})");
+        await _service.PageShowsAsync("/api/v1/audit", "follow_primary_command may overwrite");
+        Assert.Empty(_pgpool.Commands);
+    }
+
+    [Fact]
+    public async Task Pgpool_MissesASwitchoverWithoutPcp_IsNamedInThePage()
+    {
+        await StartAsync("protect", noticesShutdowns: false, hasPcp: false);
+        await AwaitLoginAsync();
+
+        await SwitchOverAsync();
+
+        await _service!.NotifiedAsync($"Clients cannot write through pgpool (127.0.0.1:{_pgpool!.Port})");
         Assert.Null(await TryCommitAsync());
     }
 
@@ -108,7 +117,7 @@ public sealed class HostPgpoolTests : IAsyncDisposable
             File.SetUnixFileMode(path, UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
-    async Task StartAsync(string mode, bool noticesShutdowns = true, bool hasPcp = true)
+    async Task StartAsync(string mode, bool noticesShutdowns = true, bool hasPcp = true, bool hasFollowCommand = false)
     {
         ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
         _lab = await LabCluster.StartAsync(
@@ -117,6 +126,8 @@ public sealed class HostPgpoolTests : IAsyncDisposable
         _pgpool = await PgpoolServer.StartAsync(Lab, Cancellation, detachesServers: true);
         if (!noticesShutdowns)
             await _pgpool.RestartWithoutFailoversAsync(Cancellation);
+        if (hasFollowCommand)
+            await _pgpool.RestartWithFollowCommandAsync(Cancellation);
         var file = Path.Combine(Lab.Directory, "pcp.password");
         await WriteSecretAsync(file, Lab.Password);
         var pcp = hasPcp
@@ -129,6 +140,15 @@ public sealed class HostPgpoolTests : IAsyncDisposable
             $"managers: {{ pgpool: [\"host=127.0.0.1 port={_pgpool.Port}\"]{pcp} }}"
         );
         await CommitsOnAsync(1);
+    }
+
+    Task AwaitLoginAsync()
+    {
+        var feed = _service!.Services.GetRequiredService<SnapshotFeed>();
+        return Eventually.Holds(
+            () => feed.Newest["orders"].View.Evidence.Addresses.Any(one => one.HasWorked),
+            "the service has logged in through pgpool"
+        );
     }
 
     async Task SwitchOverAsync()
