@@ -34,7 +34,7 @@ internal static class IncidentStateMachine
         {
             // If its condition returns after its end was due, that is a new incident.
             var isOver = current.ObservedFor.Ticks > 0 && current.ObservedFor >= policy.KeepFiringForIncident(current);
-            if (staysOpen && (detection is Detection.Absent || (isOver && detection is not Detection.Present)))
+            if ((staysOpen && detection is Detection.Absent) || (isOver && detection is Detection.Undetermined))
                 return (current with { ObservedFor = current.ObservedFor + observed }, null);
             if (isOver)
                 return (Resolve(current, now), IncidentEventKind.Resolved);

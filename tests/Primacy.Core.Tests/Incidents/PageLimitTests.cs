@@ -120,6 +120,20 @@ public sealed class PageLimitTests
     }
 
     [Fact]
+    public void Outage_IsKeptOpen_AndTheNewPrimaryFallsSilent_IsNotResolved()
+    {
+        LosePrimary("a timed-out");
+        Pass(20, Promotion);
+
+        Pass(15, "b timed-out", "c timed-out");
+
+        Assert.DoesNotContain(
+            _events,
+            one => one is { Incident.Code: VerdictCode.NoPrimary, Kind: IncidentEventKind.Resolved }
+        );
+    }
+
+    [Fact]
     public void SilentOldPrimary_FollowsTheOutageOfAnother_IsNotHeldBack()
     {
         LosePrimary("a refused");
