@@ -102,15 +102,22 @@ internal sealed class Story(
             return Detection.None;
         if (incident is not { Verdict: var verdict } || detection is not Detection.Absent)
             return detection;
+        if (incident.Phase is IncidentPhase.Firing)
+            return ContinueFiring(incident, detection);
         // The failures add up if a load balancer sends only some logins to the wrong server.
-        if (incident.Phase is not IncidentPhase.Firing)
-            return
-                verdict is { Code: VerdictCode.WritesBlocked }
-                && verdict.Has(CauseCode.AddressFails)
-                && view.Primaries.Count > 0
-                && AddressFaults.HaveFailedLately(view)
-                ? new Detection.Undetermined("the application's address has only just worked again")
-                : detection;
+        return
+            verdict is { Code: VerdictCode.WritesBlocked }
+            && verdict.Has(CauseCode.AddressFails)
+            && view.Primaries.Count > 0
+            && AddressFaults.HaveFailedLately(view)
+            ? new Detection.Undetermined("the application's address has only just worked again")
+            : detection;
+    }
+
+    /// <summary>Returns the detection for a firing incident that its detector no longer reports.</summary>
+    Detection ContinueFiring(Incident incident, Detection detection)
+    {
+        var verdict = incident.Verdict;
         if (verdict.IsOutage && view.Primaries.Count > 0 && !AddressFaults.HaveRecovered(view, incident.Since))
             return new Detection.Undetermined("the application's address does not work yet");
         var subjects = view.Members.Where(member => verdict.Subjects.Contains(member.Id)).ToArray();
