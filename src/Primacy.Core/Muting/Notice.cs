@@ -12,7 +12,13 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
     /// <summary>True if it belongs to a critical alert, but is not critical itself.</summary>
     public bool IsUpdate =>
         Incident.Verdict.Severity is Severity.Critical
-        && Reason is NoticeReason.Veto or NoticeReason.Advice or NoticeReason.Progress;
+        && (Reason is NoticeReason.Veto or NoticeReason.Advice or NoticeReason.Progress || AwaitsOnlyRejoin);
+
+    /// <summary>The fence has ended the danger, and the split's own page has already called a person.</summary>
+    bool AwaitsOnlyRejoin =>
+        Reason is NoticeReason.ActionNeeded
+        && Incident.Repair is { Phase: RepairPhase.Declined }
+        && IncidentStatus.Of(Incident).IsContained;
 
     /// <summary>True if it follows an alert, and a person must see it in time.</summary>
     public bool IsUrgent => Reason is not (NoticeReason.Alert or NoticeReason.Progress);

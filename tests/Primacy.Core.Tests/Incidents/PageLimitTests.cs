@@ -73,6 +73,21 @@ public sealed class PageLimitTests
     }
 
     [Fact]
+    public void CrashedPrimary_IsFencedAndItsRejoinNeedsAnApproval_PagesThreeTimes()
+    {
+        LosePrimary("a refused");
+        Pass(20, Promotion);
+        CountLoss();
+        Pass(1, Old);
+        Pass(15, $"{Old} fenced");
+
+        Report(RepairPhase.Declined);
+
+        Assert.Equal(ThreePages, Pages);
+        Assert.True(Notice.Classify([.. _sent.Where(one => one.Key == _split!.Key)])[^1].IsUrgent);
+    }
+
+    [Fact]
     public void Partition_ShowsBothSides_PagesTwice()
     {
         Pass(5, Old, "b standby lsn=0/5000", "c standby lsn=0/5000");
