@@ -22,6 +22,7 @@ try
         ["split-brain", .. var rest] => await SplitBrainBench.RunAsync(
             BenchSettings.Read(rest, SplitBrainOptions.Read)
         ),
+        ["probe", "address", .. var rest] => await AddressBench.RunAsync(rest),
         ["probe", .. var rest] => await ProbeBench.RunAsync(BenchSettings.Read(rest, ProbeOptions.Read)),
         ["scale", .. var rest] => await ScaleBench.RunAsync(BenchSettings.Read(rest, ScaleOptions.Read)),
         ["scrape", .. var rest] => await ScrapeBench.RunAsync(BenchSettings.Read(rest, ScrapeOptions.Read)),
@@ -43,6 +44,7 @@ try
         ["rescue", "busy", .. var rest] => await BusyBench.RunAsync(rest),
         ["rescue", "distant", .. var rest] => await DistantStandbyRound.RunAllAsync(rest) ? 0 : 1,
         ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
+        ["operations", "switchovers", .. var rest] => await SwitchoverCampaign.RunAsync(rest),
         ["operations", .. var rest] => await OperationsBench.RunAsync(rest),
         ["wall", .. var rest] => await WallBench.RunAsync(BenchSettings.Read(rest, WallOptions.Read)),
         ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(

@@ -7,12 +7,33 @@ internal sealed class AlertJudge(Site site)
 {
     public const int PageSeconds = 15;
 
+    /// <summary>What has happened, what needs a person, and what was lost.</summary>
+    public const int PagesMax = 3;
+
+    /// <summary>The violations of the rules for alerts. They do no harm to the cluster, so the year goes on.</summary>
+    public List<string> Violations { get; } = [];
+
+    public void Require(bool holds, string violation)
+    {
+        if (holds)
+            return;
+        site.Note($"VIOLATION {violation}");
+        Violations.Add($"{violation} (in {site.Step})");
+    }
+
+    /// <summary>Call it when an event is over.</summary>
+    public void CheckPagesAreFew(double start)
+    {
+        string[] pages = [.. PagedSince(start).Select(one => one.Name)];
+        Require(pages.Length <= PagesMax, $"noisy: one event has paged with {string.Join(", ", pages)}");
+    }
+
     /// <summary>Call it at the end of an outage. A short one needs no alert.</summary>
     public void CheckOutageIsPaged(double start)
     {
         var seconds = (FindOutage(start)?.At ?? Timeline.Now) - start;
         site.Note($"the outage was paged or over after {seconds:0.0} s");
-        site.Judge.Require(seconds <= PageSeconds, $"late: an outage had no critical alert for {seconds:0} s");
+        Require(seconds <= PageSeconds, $"late: an outage had no critical alert for {seconds:0} s");
     }
 
     /// <summary>Waits for the first alert about an outage that begins now.</summary>
@@ -21,14 +42,14 @@ internal sealed class AlertJudge(Site site)
         var start = Timeline.Now;
         await site.Hosts.UntilAsync(() => FindOutage(start) is not null, "the outage is paged");
         var sentence = FindOutage(start)!.Text.Split(". ")[0];
-        site.Judge.Require(sentence.Contains(cause, StringComparison.Ordinal), $"cause: the alert says '{sentence}'");
+        Require(sentence.Contains(cause, StringComparison.Ordinal), $"cause: the alert says '{sentence}'");
     }
 
     /// <summary>Call it after a fault in which no client has lost a commit.</summary>
     public void CheckNoLossIsPaged(double start)
     {
         var loss = PagedSince(start).FirstOrDefault(one => one.IsLoss);
-        site.Judge.Require(loss is null, $"false: no client has lost a commit, but an alert says '{loss?.Text}'");
+        Require(loss is null, $"false: no client has lost a commit, but an alert says '{loss?.Text}'");
     }
 
     /// <summary>Call it after a split in which the customers have worked on the other primary.</summary>
@@ -36,11 +57,11 @@ internal sealed class AlertJudge(Site site)
     {
         var advice = PagedSince(start)
             .FirstOrDefault(one => one.Description.Contains($"Keep {idle}", StringComparison.Ordinal));
-        site.Judge.Require(advice is null, $"advice: {idle} has no customers, but an alert says '{advice?.Text}'");
+        Require(advice is null, $"advice: {idle} has no customers, but an alert says '{advice?.Text}'");
     }
 
     ReceivedAlert? FindOutage(double start) => PagedSince(start).FirstOrDefault(one => one.Name == "NoPrimary");
 
-    IEnumerable<ReceivedAlert> PagedSince(double start) =>
+    public IEnumerable<ReceivedAlert> PagedSince(double start) =>
         site.Receiver.Alerts.Where(one => one is { IsFiring: true, IsCritical: true } && one.At > start);
 }

@@ -13,9 +13,6 @@ internal abstract class ClusterManager(Site site, ManagedStack stack)
     /// <summary>True if the standbys have copies of the subscriber's slot.</summary>
     public abstract bool KeepsLogicalSlots { get; }
 
-    /// <summary>The addresses that clients try.</summary>
-    public abstract IReadOnlyList<(string Host, int Port)> Entrances { get; }
-
     protected Site Site => site;
 
     protected StackHosts Hosts => site.Hosts;
@@ -36,6 +33,9 @@ internal abstract class ClusterManager(Site site, ManagedStack stack)
 
     /// <summary>Waits until a whole cluster can fail over.</summary>
     public abstract Task WaitUntilReadyAsync();
+
+    /// <summary>Does what the routers need when the primary is back after a stop.</summary>
+    public virtual Task ReopenRoutersAsync() => Task.CompletedTask;
 
     public abstract Task PauseAsync();
 

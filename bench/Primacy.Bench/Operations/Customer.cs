@@ -4,10 +4,10 @@ using Primacy.Peers.Stacks;
 namespace Primacy.Bench.Operations;
 
 /// <summary>
-/// Orders once a second, and pays an earlier invoice. After an error, the customer tries that payment again, and also
-/// pays every other recent invoice that the shop shows as open again.
+/// Orders through a router, and pays an earlier invoice. After an error, the customer tries that payment again, and
+/// also pays every other recent invoice that the shop shows as open again.
 /// </summary>
-internal sealed class Customer(Site site, int number)
+internal sealed class Customer(Site site, int number, Router router)
 {
     const int OpenInvoices = 20;
     const int RememberedPayments = 30;
@@ -18,6 +18,7 @@ internal sealed class Customer(Site site, int number)
     readonly List<string> _paid = [];
     Task _pending = Task.CompletedTask;
     string _state = "";
+    double _sentAt;
     int _count;
     bool _hasEnded;
     bool _reconnects;
@@ -34,32 +35,36 @@ internal sealed class Customer(Site site, int number)
 
     async Task RunAsync()
     {
-        for (var attempt = number; !_hasEnded; attempt++)
+        while (!_hasEnded)
         {
             (IsAway, _reconnects) = (site.Shop.IsClosed, false);
-            if (!IsAway && site.Shop.Entrances is var entrances)
-                await VisitAsync(entrances[attempt % entrances.Count]);
+            if (!IsAway)
+                await VisitAsync();
             await site.DelayAsync(0.5);
         }
     }
 
-    async Task VisitAsync((string Host, int Port) entrance)
+    async Task VisitAsync()
     {
         var connection = ManagedStack.Connection(
-            entrance.Host,
-            entrance.Port,
+            router.Address.Host,
+            router.Address.Port,
             ManagedStack.ApplicationRole,
             Site.Database
         );
         string? unanswered = null;
         try
         {
+            _sentAt = Timeline.Now;
             await (_pending = connection.OpenAsync()).WaitAsync(Timeout);
             if (await QueryAsync(connection, "SHOW transaction_read_only") != "off")
+            {
+                Fail("the server is read-only");
                 return;
+            }
             foreach (var invoice in _paid.Index().TakeLast(RememberedPayments).Where(one => one.Index % 2 == 0))
                 await PayAsync(connection, invoice.Item);
-            for (; Stays; await site.DelayAsync(_paid is [] ? 0 : 1))
+            for (; Stays; await site.DelayAsync(_paid is [] ? 0 : site.Shop.PauseSeconds))
             {
                 if (_open.Count >= OpenInvoices)
                 {
@@ -77,7 +82,7 @@ internal sealed class Customer(Site site, int number)
         {
             if (unanswered is not null)
                 site.Shop.Unanswered.Enqueue(unanswered);
-            Report($"fails: {e.Message.Split('\n')[0]}");
+            Fail(e.Message.Split('\n')[0]);
         }
         finally
         {
@@ -97,6 +102,7 @@ internal sealed class Customer(Site site, int number)
     /// </summary>
     Task CommitAsync(NpgsqlConnection connection, string sql, string invoice, string mark)
     {
+        _sentAt = Timeline.Now;
         return (_pending = SendAsync()).WaitAsync(Timeout);
 
         async Task SendAsync()
@@ -118,13 +124,19 @@ internal sealed class Customer(Site site, int number)
     void Record(string address, string invoice, string mark)
     {
         var server = site.Hosts.HostAt(address);
-        site.Shop.Receipts.Enqueue(new(Timeline.Now, number, server, invoice, mark));
+        site.Shop.Receipts.Enqueue(new(Timeline.Now, number, router.Kind, server, invoice, mark));
         Report($"commits on {server}");
+    }
+
+    void Fail(string reason)
+    {
+        site.Shop.Failures.Enqueue(new(_sentAt, router.Kind));
+        Report($"fails: {reason}");
     }
 
     void Report(string state)
     {
         if (state != _state)
-            site.Timeline.Add($"customer {number}", _state = state);
+            site.Timeline.Add($"customer {number} at {router.Kind}", _state = state);
     }
 }

@@ -5,8 +5,8 @@ namespace Primacy.Bench.Operations;
 /// <summary>The crashes and splits between the planned work. Only <see cref="OnCall"/> repairs their effects.</summary>
 internal static class Faults
 {
-    /// <summary>Long enough for an outage that needs an alert.</summary>
-    const int OutageSeconds = OutageJudge.SilenceSeconds + 10;
+    /// <summary>Long enough for an outage that needs a page.</summary>
+    const int OutageSeconds = OutageJudge.UnpagedSeconds + 10;
 
     public static Task CrashAsync(Site site) => CrashAsync(site, []);
 
@@ -86,31 +86,57 @@ internal static class Faults
     /// <summary>
     /// Open sessions and replication go on, but no client can log in. Patroni keeps its leader, and repmgr fails over.
     /// </summary>
-    public static async Task FreezePostmasterAsync(Site site)
+    public static Task FreezePostmasterAsync(Site site) =>
+        BlockLoginsAsync(site, "kill -STOP $id", "kill -CONT $id", OutageJudge.SilenceSeconds + 10);
+
+    /// <summary>The same, but each login fails at once, because the postmaster may start no further process.</summary>
+    public static Task LimitProcessesAsync(Site site) =>
+        BlockLoginsAsync(
+            site,
+            "prlimit --pid $id --nproc=1:",
+            "prlimit --pid $id --nproc=$(prlimit --pid $id --nproc --output HARD --noheadings --raw):",
+            OutageSeconds
+        );
+
+    /// <summary>Patroni keeps its leader key, but HAProxy drops the primary.</summary>
+    public static async Task SilencePatroniApiAsync(Site site)
     {
-        var (old, postmaster) = (site.Primary, $"$(head -n 1 {site.Data}/postmaster.pid)");
-        site.Note($"the postmaster of {old} hangs");
-        await site.Systems.RunQuietlyAsync(old, $"kill -STOP {postmaster}");
-        site.Shop.Reconnect();
+        site.Note($"the API of Patroni on {site.Primary} stops answering");
+        await site.Hosts.SilencePortAsync(site.Primary, PatroniStack.ApiPort);
         await site.DelayAsync(OutageSeconds);
-        await NotePromotionAsync(site, site.Standbys);
-        site.Note($"the postmaster of {old} resumes");
-        await site.Systems.TryRootAsync(old, $"kill -CONT {postmaster}");
+        site.Note("the API answers again");
+        await site.Hosts.OpenPortsAsync(site.Primary);
     }
 
-    /// <summary>The switchover works, but the customers' address stays at the old primary.</summary>
-    public static async Task KeepAddressAsync(Site site)
+    public static async Task StopRouterAsync(Site site, Router router)
     {
-        // Primacy misses only clients that have been writing for a minute.
+        site.Note($"{router.Kind} is stopped");
+        await router.StopAsync();
         await site.DelayAsync(OutageSeconds);
-        var (old, candidate) = (site.Primary, site.DrawStandby());
-        site.Note($"the address stays at {old}");
-        site.Shop.StuckAt = old;
-        await site.Manager.SwitchOverAsync(candidate);
+        site.Note($"{router.Kind} is started");
+        await router.ResetAsync();
+    }
+
+    public static async Task FreezeRouterAsync(Site site, Router router)
+    {
+        site.Note($"{router.Kind} hangs");
+        await site.Hosts.SignalAsync(router.Kind.Host!, HostSignal.Stop);
+        await site.DelayAsync(OutageSeconds);
+        site.Note($"{router.Kind} resumes");
+        await site.Hosts.SignalAsync(router.Kind.Host!, HostSignal.Continue);
+    }
+
+    /// <summary>The switchover works, but a router stays at the old primary.</summary>
+    public static async Task StickRouterAsync(Site site, Router router)
+    {
+        site.Note($"{router.Kind} stays at {site.Primary}");
+        await router.StickAsync();
+        await site.Shop.WaitForCustomersAsync();
+        await site.Manager.SwitchOverAsync(site.DrawStandby());
         await WaitForPromotionAsync(site);
         await site.DelayAsync(OutageSeconds);
-        site.Note("the address moves");
-        site.Shop.StuckAt = null;
+        site.Note($"the DBA corrects {router.Kind}");
+        await router.ResetAsync();
     }
 
     /// <summary>One standby misses the failover, and streams from the old primary again when that returns.</summary>
@@ -148,6 +174,17 @@ internal static class Faults
         // Not earlier, because the kernel would still deliver what the killed processes have sent.
         await site.Hosts.HealAsync(old, cut);
         await site.Manager.BootAsync(old);
+    }
+
+    /// <summary>Runs two commands on the primary, in which $id is its postmaster.</summary>
+    static async Task BlockLoginsAsync(Site site, string block, string release, int seconds)
+    {
+        var (old, postmaster) = (site.Primary, $"id=$(head -n 1 {site.Data}/postmaster.pid)");
+        await site.Systems.PostgresAsync(old, $"{postmaster}; {block}");
+        site.Shop.Reconnect();
+        await site.DelayAsync(seconds);
+        await NotePromotionAsync(site, site.Standbys);
+        await site.Systems.TryPostgresAsync(old, $"{postmaster}; {release}");
     }
 
     static async Task WaitForPromotionAsync(Site site)

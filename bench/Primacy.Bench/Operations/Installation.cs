@@ -38,6 +38,9 @@ internal sealed class Installation(Site site)
         await RunAsync(
             $"primacy init {Login} --name orders --repair protect --apply --yes --webhook {site.Receiver.Url}"
         );
+        await AdmitAtPoolersAsync();
+        if (IsCurrent)
+            await NameAddressesAsync();
         await site.Manager.CompleteConfigurationAsync();
         await RunAsync("systemctl enable --now primacy");
         await WaitForServiceAsync();
@@ -50,6 +53,15 @@ internal sealed class Installation(Site site)
         if (IsCurrent)
             await GiveAnswersAsync();
         IsInstalled = true;
+    }
+
+    /// <summary>Gives PgBouncer and pgpool the current password of Primacy's role.</summary>
+    public async Task AdmitAtPoolersAsync()
+    {
+        var password = await Systems.RunQuietlyAsync(Site.Watcher, "cat /etc/primacy/orders.password");
+        site.Stack.RouterLogins["primacy"] = password.Trim();
+        foreach (var pooler in site.Routers.Where(one => one is PgBouncer or Pgpool))
+            await pooler.ResetAsync();
     }
 
     public async Task InstallOnMemberAsync(string node)
@@ -92,6 +104,7 @@ internal sealed class Installation(Site site)
             $"grep -q '^ *sequenceGap' {Configuration} || "
                 + $@"sed -i -E 's/^( *)mode: protect.*/&\n\1sequenceGap: auto/' {Configuration}"
         );
+        await NameAddressesAsync();
         await RepeatInitAsync();
         await GiveAnswersAsync();
     }
@@ -155,6 +168,18 @@ internal sealed class Installation(Site site)
             is ['[', ..] json
             ? JsonNode.Parse(json)?.AsArray().FirstOrDefault(one => $"{one?["cluster"]}" == cluster)
             : null;
+
+    /// <summary>A configured pgpool needs no setting, unless the application has another address, too.</summary>
+    async Task NameAddressesAsync()
+    {
+        if (site.Routers is [Pgpool])
+            return;
+        var addresses = string.Join(", ", site.Routers.Select(one => $"\"{one.Address.Host}:{one.Address.Port}\""));
+        await RunAsync(
+            $"grep -q '^ *writeAddresses' {Configuration} || "
+                + $@"sed -i '/^    repair:/i\    writeAddresses: [{addresses}]' {Configuration}"
+        );
+    }
 
     Task WaitForServiceAsync() =>
         site.Hosts.UntilAsync(async () => await ReadStatusAsync() is not null, "the service answers");

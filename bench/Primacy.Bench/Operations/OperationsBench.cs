@@ -3,7 +3,10 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
-/// <summary>Runs one installation through the year of each seed, and ends a year at its first violation.</summary>
+/// <summary>
+/// Runs one installation through the year of each seed, and ends a year at its first violation that is not about
+/// alerts.
+/// </summary>
 internal static class OperationsBench
 {
     public static async Task<int> RunAsync(string[] arguments)
@@ -21,26 +24,22 @@ internal static class OperationsBench
         );
         var chosen = names is ""
             ? []
-            : Year.Parse(names) ?? throw new BenchUsageException($"'{names}' has an unknown step.");
+            : Year.Parse(names, options.Manager)
+                ?? throw new BenchUsageException($"'{names}' has a step that is unknown under this manager.");
         BenchSettings.PrintLimit($"the status is right within {YearJudge.StatusSeconds} s of each step");
         BenchSettings.PrintLimit($"a power cut is paged within {AlertJudge.PageSeconds} s");
         BenchSettings.PrintLimit(
             $"each outage of over {OutageJudge.SilenceSeconds} s has an alert, and no alert invents one"
         );
+        BenchSettings.PrintLimit(
+            $"each outage of over {OutageJudge.UnpagedSeconds} s is paged by then, and until writes work"
+        );
+        BenchSettings.PrintLimit($"one event has at most {AlertJudge.PagesMax} critical notifications");
         BenchSettings.PrintLimit($"a post-mortem's outage is right within {OutageJudge.ToleranceSeconds} s");
         BenchSettings.PrintLimit(Footprint.Limit);
         if (options.BeginsWithEarlierRelease)
             BenchSettings.PrintDeviation($"{Installation.FormerCatchUpTimeout} for the earlier release's catch-up");
-        if (
-            !StackHosts.AreSupported
-            || !Directory.Exists(options.System)
-            || !File.Exists(options.Package)
-            || !File.Exists(options.FormerPackage)
-        )
-        {
-            await Console.Error.WriteLineAsync("This needs root, iproute2, nftables, the hosts' system and a .deb.");
-            return 1;
-        }
+        options.RequireMachine();
         var failures = 0;
         await Parallel.ForEachAsync(
             seeds,
@@ -69,10 +68,12 @@ internal static class OperationsBench
             foreach (var step in steps.Prepend(Year.Installation).TakeWhile(_ => violations is []))
             {
                 var start = Timeline.Now;
-                site.Note($"STEP {step.Name} at {start:0.0}, with the primary {site.Primary}");
+                site.Begin(step.Name);
                 await step.RunAsync(site);
                 await site.Judge.CheckAsync(step, start);
-                Console.WriteLine($"{name}: {step.Name} took {Timeline.Now - start:0} s; {site.Judge.LastFootprint}");
+                Console.WriteLine(
+                    $"{name}: {step.Name} took {Timeline.Now - start:0} s, with {site.Alerts.PagedSince(start).Count()} pages; {site.Judge.LastFootprint}"
+                );
                 Save();
             }
             if (violations is [])
@@ -85,6 +86,11 @@ internal static class OperationsBench
         }
         Save();
         site.Systems.ReportExitOfService(Site.Watcher);
+        violations.AddRange(site.Alerts.Violations);
+        Console.WriteLine(
+            $"{name}: from the first failed write to the page, with a goal of {AlertJudge.PageSeconds} s: "
+                + string.Join(", ", site.Outages.Delays.Select(one => $"{one.Step} {one.Seconds:0.0} s"))
+        );
         Console.WriteLine(
             $"{name} {(violations is [] ? "passed" : "FAILED")} after {Timeline.Now - origin:0} s, with "
                 + $"{site.Shop.Receipts.Count(one => one.IsPayment)} payments; {site.Judge.Lost} commits needed a merge"
@@ -92,10 +98,7 @@ internal static class OperationsBench
         );
         return violations is [];
 
-        void Save() =>
-            new RunResult { Timeline = site.Timeline.Format(origin, []), Logs = site.Hosts.Logs() }.Save(
-                Path.Combine(output, name)
-            );
+        void Save() => site.Save(Path.Combine(output, name), origin);
     }
 }
 
@@ -103,7 +106,22 @@ internal static class OperationsBench
 /// <param name="FormerPackage">The package with which the year begins, until the step "upgrade".</param>
 internal sealed record YearOptions(PeerKind Manager, string System, string Package, string FormerPackage)
 {
+    public IReadOnlyList<RouterKind> Routers { get; init; } =
+        Array.FindAll(RouterKind.All, one => one.Manager == Manager);
+
     public bool BeginsWithEarlierRelease => FormerPackage != Package;
+
+    /// <exception cref="BenchUsageException">This machine or the options lack something.</exception>
+    public void RequireMachine()
+    {
+        if (
+            !StackHosts.AreSupported
+            || !Directory.Exists(System)
+            || !File.Exists(Package)
+            || !File.Exists(FormerPackage)
+        )
+            throw new BenchUsageException("This needs root, iproute2, nftables, the hosts' system and a .deb.");
+    }
 
     public static YearOptions Read(BenchSettings settings)
     {

@@ -8,52 +8,121 @@ namespace Primacy.Bench.Operations;
 /// <summary>Compares what the alerts and the post-mortems say about outages with the customers' receipts.</summary>
 internal sealed partial class OutageJudge(Site site)
 {
-    /// <summary>A longer outage needs an alert.</summary>
+    /// <summary>A longer outage needs a critical page.</summary>
+    public const int UnpagedSeconds = 30;
+
+    /// <summary>A longer outage needs an alert that reports it, even if a split has been paged.</summary>
     public const int SilenceSeconds = 60;
 
     /// <summary>The error that a post-mortem's outage may have.</summary>
     public const int ToleranceSeconds = 10;
 
-    /// <summary>Three customers commit every second, so a longer pause is an outage.</summary>
+    /// <summary>Two customers commit every second at each router, so a longer pause is an outage.</summary>
     const double PauseSeconds = 2.5;
 
     /// <summary>The time that Primacy may take to notice a commit, and a notification to arrive.</summary>
     const double DelaySeconds = 10;
 
+    /// <summary>For each outage that was paged, the seconds from its first failed write to the page.</summary>
+    public List<(string Step, double Seconds)> Delays { get; } = [];
+
     /// <summary>Call it when the customers commit again after a step.</summary>
     public async Task CheckAsync(double start)
     {
-        var pauses = ListPauses(start);
-        var outages = Array.FindAll(pauses, one => !site.Shop.ClosedAt.Any(one.Contains));
-        site.Note($"the customers' outages: {string.Join(", ", outages.Select(one => $"{one.Seconds:0.0} s"))}");
-        foreach (var outage in outages.Where(one => one.Seconds > SilenceSeconds))
-            Require(IsReported(outage), $"silent: an outage of {outage.Seconds:0} s had no alert");
+        var outages = ListOutages(start);
+        site.Note($"the customers' outages: {string.Join(", ", outages.AsEnumerable())}");
+        foreach (var outage in outages.Where(one => !IsInWindow(one)))
+        {
+            Require(outage.Seconds <= UnpagedSeconds || IsPaged(outage), $"unpaged: {outage} had no page in time");
+            Require(outage.Seconds <= SilenceSeconds || IsReported(outage), $"silent: {outage} had no alert");
+        }
         foreach (var alert in site.Receiver.Alerts.Where(one => one.At > start))
+        {
             Require(IsTrue(alert, outages), $"false: the customers' log contradicts '{alert.Text}'");
-        await CheckPostmortemsAsync(start, outages.Sum(one => one.Seconds), pauses.Sum(one => one.Seconds));
+            var outage = Array.Find(outages, one => IsResolvedEarly(alert, one));
+            Require(outage is null, $"resolved: {alert.Name} has ended during {outage}");
+        }
+        foreach (var outage in Join(outages))
+            NoteDelay(outage);
+        await CheckPostmortemsAsync(start);
+    }
+
+    /// <summary>Joins the outages that overlap, at whichever router they are.</summary>
+    static List<Outage> Join(Outage[] outages)
+    {
+        List<Outage> joined = [];
+        foreach (var outage in outages.OrderBy(one => one.From))
+        {
+            if (joined is [.., var last] && outage.From <= last.To)
+                joined[^1] = last with { To = Math.Max(last.To, outage.To) };
+            else
+                joined.Add(outage);
+        }
+        return joined;
     }
 
     static bool IsAboutOutage(ReceivedAlert alert) =>
         alert.Name is "NoPrimary" or "WritesBlocked" or "RouterUnavailable" || NoCommit().IsMatch(alert.Text);
 
+    Outage[] ListOutages(double start) =>
+        Array.FindAll(ListPauses(start), one => !site.Shop.ClosedAt.Any(one.Contains));
+
     /// <summary>Includes the pauses in which the operator had stopped the application.</summary>
-    Outage[] ListPauses(double start)
+    Outage[] ListPauses(double start) => [.. site.Routers.SelectMany(router => ListPauses(start, router.Kind))];
+
+    IEnumerable<Outage> ListPauses(double start, RouterKind router)
     {
-        double[] commits = [start, .. site.Shop.Receipts.Select(one => one.At).Where(at => at > start).Order()];
-        return
-        [
-            .. from outage in commits.Zip(commits.Skip(1), (last, next) => new Outage(last, next))
-            where outage.Seconds > PauseSeconds
-            select outage,
-        ];
+        var receipts = site.Shop.Receipts.Where(one => one.Router == router && one.At > start);
+        double[] commits = [start, .. receipts.Select(one => one.At).Order()];
+        return commits
+            .Zip(commits.Skip(1), (last, next) => new Outage(last, next, router))
+            .Where(one => one.Seconds > PauseSeconds);
     }
 
     /// <summary>In a maintenance window, the operator has asked for silence.</summary>
+    bool IsInWindow(Outage outage) =>
+        site.Installation.Windows.Any(window => window.From <= outage.From && outage.From <= window.To);
+
     bool IsReported(Outage outage) =>
-        site.Installation.Windows.Any(window => window.From <= outage.From && outage.From <= window.To)
-        || site.Receiver.Alerts.Any(one =>
+        site.Receiver.Alerts.Any(one =>
             one.IsFiring && IsAboutOutage(one) && outage.Contains(one.At) && one.At <= outage.From + SilenceSeconds
         );
+
+    bool IsPaged(Outage outage) => HasOpenPage(outage.From) || FindPage(outage)?.At <= outage.From + UnpagedSeconds;
+
+    /// <summary>A page about lost commits is about the past, so it does not count.</summary>
+    ReceivedAlert? FindPage(Outage outage) =>
+        site.Alerts.PagedSince(outage.From).FirstOrDefault(one => !one.IsLoss && one.At <= outage.To + DelaySeconds);
+
+    /// <summary>The updates of a page are not critical themselves.</summary>
+    bool HasOpenPage(double time) =>
+        site
+            .Receiver.Alerts.Where(one => one.At <= time)
+            .GroupBy(one => one.Incident)
+            .Any(same => same.Last() is { IsFiring: true, IsLoss: false } && same.Any(one => one.IsCritical));
+
+    /// <summary>
+    /// Checks for the end of a page after which a write has failed, in an outage that Primacy could know of. A page
+    /// about something else may end while another one stays open.
+    /// </summary>
+    bool IsResolvedEarly(ReceivedAlert alert, Outage outage) =>
+        alert is { IsFiring: false, IsLoss: false }
+        && site.Receiver.Alerts.Any(one => one.Incident == alert.Incident && one.IsCritical)
+        && (IsAboutOutage(alert) || !HasOpenPage(alert.At))
+        && outage.From + DelaySeconds < alert.At
+        && site.Shop.Failures.Any(one =>
+            one.Router == outage.Router && alert.At < one.SentAt && one.SentAt < outage.To
+        );
+
+    /// <summary>A write that hangs counts from the moment at which it was sent.</summary>
+    void NoteDelay(Outage outage)
+    {
+        if (HasOpenPage(outage.From) || FindPage(outage) is not { } page)
+            return;
+        var failures = site.Shop.Failures.Select(one => one.SentAt).Where(outage.Contains);
+        Delays.Add((site.Step, page.At - failures.DefaultIfEmpty(outage.From).Min()));
+        site.Note($"{page.Name} was paged {Delays[^1].Seconds:0.0} s after the first failed write");
+    }
 
     static bool IsTrue(ReceivedAlert alert, Outage[] outages)
     {
@@ -66,11 +135,11 @@ internal sealed partial class OutageJudge(Site site)
             || !outages.Any(one => one.Contains(alert.At) && one.To > alert.At + DelaySeconds);
     }
 
-    /// <summary>The incidents of one event share a post-mortem, which is counted once.</summary>
-    /// <param name="pausedSeconds">
-    /// The time without a commit. While the application is stopped, its log cannot show whether writes worked.
-    /// </param>
-    async Task CheckPostmortemsAsync(double start, double seconds, double pausedSeconds)
+    /// <summary>
+    /// The incidents of one event share a post-mortem, which is counted once. It also covers an outage that has ended
+    /// shortly before, so it is compared with the customers' log from the start that it states.
+    /// </summary>
+    async Task CheckPostmortemsAsync(double start)
     {
         var incidents = await site.Systems.RunQuietlyAsync(Site.Watcher, "primacy incidents --all --output json");
         var keys =
@@ -89,6 +158,10 @@ internal sealed partial class OutageJudge(Site site)
             return;
         var said = string.Join(" | ", claims);
         site.Note($"the post-mortems say: {said}");
+        var since = claims.Select(ReadStart).Append(start).Min()!.Value;
+        var seconds = Join(ListOutages(since)).Sum(one => one.Seconds);
+        // While the application is stopped, its log cannot show whether writes worked.
+        var pausedSeconds = Join(ListPauses(since)).Sum(one => one.Seconds);
         var claimed = claims.Sum(ReadSeconds);
         var isLowerBound = said.Contains("at least", StringComparison.OrdinalIgnoreCase);
         Require(
@@ -96,6 +169,13 @@ internal sealed partial class OutageJudge(Site site)
             $"post-mortem: writes failed for {seconds:0} s, but it says '{said}'"
         );
     }
+
+    static double? ReadStart(string claim) =>
+        Start().Match(claim) is { Success: true, Value: var time }
+            ? DateTimeOffset
+                .Parse(time, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal)
+                .ToUnixTimeSeconds()
+            : null;
 
     static double ReadSeconds(string claim)
     {
@@ -108,7 +188,7 @@ internal sealed partial class OutageJudge(Site site)
                 : 0;
     }
 
-    void Require(bool holds, string violation) => site.Judge.Require(holds, violation);
+    void Require(bool holds, string violation) => site.Alerts.Require(holds, violation);
 
     [GeneratedRegex(@"No client has committed on \w+ since")]
     private static partial Regex NoCommit();
@@ -119,14 +199,19 @@ internal sealed partial class OutageJudge(Site site)
     [GeneratedRegex(@"\*\*Writes failed:\*\* (?<claim>.*)")]
     private static partial Regex WritesFailed();
 
+    [GeneratedRegex(@"(?<=(from|since) )\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")]
+    private static partial Regex Start();
+
     [GeneratedRegex(@"^For (up to |at least )?((?<minutes>\d+) min ?)?((?<seconds>[\d.]+) s)?")]
     private static partial Regex Duration();
 
-    /// <summary>The time between two acknowledged commits.</summary>
-    sealed record Outage(double From, double To)
+    /// <summary>The time between two acknowledged commits through a router.</summary>
+    sealed record Outage(double From, double To, RouterKind Router)
     {
         public double Seconds => To - From;
 
         public bool Contains(double time) => From <= time && time <= To;
+
+        public override string ToString() => $"an outage of {Seconds:0.0} s at {Router}";
     }
 }

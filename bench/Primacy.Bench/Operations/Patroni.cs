@@ -22,9 +22,6 @@ internal sealed class Patroni(Site site, StackOptions options)
 
     public override bool KeepsLogicalSlots => true;
 
-    public override IReadOnlyList<(string Host, int Port)> Entrances =>
-        [(Hosts.Address(StackHosts.Router), ManagedStack.RouterPort)];
-
     public override Task PrepareHostAsync(string node) =>
         Systems.RunQuietlyAsync(node, "ln -sf \"$PWD/patroni.yml\" /etc/patroni/config.yml");
 

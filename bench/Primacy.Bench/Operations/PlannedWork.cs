@@ -32,6 +32,7 @@ internal static class PlannedWork
                 await StopAllAsync(site);
                 await site.DelayAsync(15);
                 await site.Manager.BootAsync(site.Primary);
+                await site.Manager.ReopenRoutersAsync();
                 await site.Shop.WaitForCustomersAsync();
                 await Task.WhenAll(site.Standbys.Select(site.Manager.BootAsync));
                 await site.WaitUntilWholeAsync();
@@ -139,6 +140,7 @@ internal static class PlannedWork
             await site.QueryAsync($"ALTER ROLE {role} PASSWORD '{password}'");
             await site.Installation.RunAsync($"echo {password} >/etc/primacy/{file}.password");
         }
+        await site.Installation.AdmitAtPoolersAsync();
         await site.Installation.RunAsync("primacy plan orders --readiness");
         await site.Installation.RunAsync(
             $"echo {Guid.NewGuid():N} >/etc/primacy/admin.token\nsystemctl reload primacy"

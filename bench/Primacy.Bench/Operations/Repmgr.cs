@@ -2,7 +2,7 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Operations;
 
-/// <summary>repmgr with ssh between the hosts. Its clients list all members, and can find a second primary.</summary>
+/// <summary>repmgr with ssh between the hosts. In a split, its two routers can lead to different primaries.</summary>
 internal sealed class Repmgr(Site site, StackOptions options)
     : ClusterManager(site, new RepmgrStack(site.Hosts, options))
 {
@@ -17,9 +17,6 @@ internal sealed class Repmgr(Site site, StackOptions options)
     public override string FileName => "repmgr.conf";
 
     public override bool KeepsLogicalSlots => false;
-
-    public override IReadOnlyList<(string Host, int Port)> Entrances =>
-        [.. Stack.Nodes.Select(node => (Hosts.Address(node), ManagedStack.Port))];
 
     /// <summary>The one key of all members and of the service.</summary>
     string Key => $"{Hosts.Root}/key";
@@ -45,10 +42,18 @@ internal sealed class Repmgr(Site site, StackOptions options)
         await Site.QueryAsync(Subscriber.Publication);
     }
 
-    public override Task CompleteConfigurationAsync()
+    public override async Task CompleteConfigurationAsync()
     {
+        if (Site.FindRouter(RouterKind.Pgpool) is { Address: var (host, port) })
+            await Site.Installation.RunAsync(
+                $$"""
+                echo {{ManagedStack.PasswordOf("pcp")}} | install -g primacy -m 640 /dev/stdin /etc/primacy/pcp.password
+                pool='pgpool: [host={{host}} port={{port}}], pcp: { user: pcp, passwordFile: pcp.password }'
+                sed -i "/^    managers:/s| }\$|, $pool }|" {{Installation.Configuration}}
+                """
+            );
         File.AppendAllText(Systems.PathOf(Site.Watcher, Installation.Configuration), $"{Commands}\n");
-        return Systems.RootAsync(
+        await Systems.RootAsync(
             Site.Watcher,
             $"""
             install -d -o primacy -g primacy -m 700 /var/lib/primacy
@@ -58,10 +63,25 @@ internal sealed class Repmgr(Site site, StackOptions options)
         );
     }
 
-    public override Task ChangeMembersAsync(string? retired) =>
-        retired is null ? Task.CompletedTask : RunAsync(Site.Primary, $"standby unregister --node-id={retired[^1]}");
+    public override async Task ChangeMembersAsync(string? retired)
+    {
+        if (retired is not null)
+            await RunAsync(Site.Primary, $"standby unregister --node-id={retired[^1]}");
+        await ReopenRoutersAsync();
+    }
 
-    public override Task WaitUntilReadyAsync() => Stack.PrepareAsync(Site.Primary);
+    /// <summary>
+    /// The stack restarts pgpool. After a split, the primary may not be the member that was promoted last.
+    /// </summary>
+    public override async Task WaitUntilReadyAsync()
+    {
+        if (Site.FindRouter(RouterKind.VirtualAddress) is { } address)
+            await address.ResetAsync();
+        await Stack.PrepareAsync(Site.Primary);
+    }
+
+    /// <summary>pgpool does not attach a server again by itself.</summary>
+    public override Task ReopenRoutersAsync() => Stack.ResetRouterAsync(Site.Primary);
 
     public override Task PauseAsync() => RunAsync(Site.Primary, "service pause");
 

@@ -29,7 +29,7 @@ internal sealed class Shop(Site site) : IDisposable
         UNION SELECT 'an invoice is doubled' FROM invoices GROUP BY mark HAVING count(*) > 1
         """;
 
-    const int CustomerCount = 3;
+    const int CustomerCount = 4;
 
     /// <summary>The marks have no unique key, which would reject a doubled row before the judge finds it.</summary>
     const string Schema = $"""
@@ -76,17 +76,20 @@ internal sealed class Shop(Site site) : IDisposable
     /// <summary>The times at which the application had stopped.</summary>
     public List<double> ClosedAt { get; } = [];
 
-    /// <summary>The server at which the customers' address is stuck; null if it leads to the primary.</summary>
-    public string? StuckAt { get; set; }
+    /// <summary>The attempts that ended with an error, or on a server that is read-only.</summary>
+    public ConcurrentQueue<Failure> Failures { get; } = new();
 
-    /// <summary>The addresses that the customers try.</summary>
-    public IReadOnlyList<(string Host, int Port)> Entrances =>
-        StuckAt is { } node ? [(site.Hosts.Address(node), ManagedStack.Port)] : site.Manager.Entrances;
+    /// <summary>The time between two orders of a customer.</summary>
+    public double PauseSeconds { get; set; } = 1;
 
     public async Task CreateAsync()
     {
         await site.QueryAsync(Schema);
-        _customers.AddRange(Enumerable.Range(0, CustomerCount).Select(number => new Customer(site, number)));
+        _customers.AddRange(
+            Enumerable
+                .Range(0, CustomerCount)
+                .Select(number => new Customer(site, number, site.Routers[number % site.Routers.Count]))
+        );
         _customers.ForEach(one => one.Start());
     }
 
@@ -150,7 +153,10 @@ internal sealed class Shop(Site site) : IDisposable
 
 /// <summary>An acknowledged order or payment.</summary>
 /// <param name="Mark">The mark of its row, which for an order is that of the invoice.</param>
-internal sealed record Receipt(double At, int Customer, string Server, string Invoice, string Mark)
+internal sealed record Receipt(double At, int Customer, RouterKind Router, string Server, string Invoice, string Mark)
 {
     public bool IsPayment => Mark != Invoice;
 }
+
+/// <param name="SentAt">The start of the login or statement that has failed.</param>
+internal sealed record Failure(double SentAt, RouterKind Router);

@@ -10,6 +10,7 @@ internal sealed class Site : IAsyncDisposable
 
     /// <summary>The host of the subscriber, the dumps and the restored backup.</summary>
     public const string Warehouse = "warehouse";
+    public const string Pooler = "pooler";
     public const string Spare = "db4";
     public const string Database = "orders";
 
@@ -29,7 +30,7 @@ internal sealed class Site : IAsyncDisposable
     public Site(YearOptions options, int seed)
     {
         (Options, Random) = (options, new(seed));
-        Hosts = new(CancellationToken.None) { FurtherHosts = [Spare, Warehouse], DeadlineSeconds = 240 };
+        Hosts = new(CancellationToken.None) { FurtherHosts = [Spare, Warehouse, Pooler], DeadlineSeconds = 240 };
         Systems = new(Hosts, Timeline);
         var watcher = $"{Hosts.Address(Watcher)}/32";
         var stack = new StackOptions(options.Manager)
@@ -47,6 +48,7 @@ internal sealed class Site : IAsyncDisposable
         (Receiver, Installation, Shop, Reports) = (new(Timeline), new(this), new(this), new(this));
         (Backups, Subscriber, OnCall, Judge, Alerts) = (new(this), new(this), new(this), new(this), new(this));
         Outages = new(this);
+        Routers = [.. options.Routers.Select(kind => kind.Create(this))];
     }
 
     public YearOptions Options { get; }
@@ -60,6 +62,10 @@ internal sealed class Site : IAsyncDisposable
     public HostSystems Systems { get; }
 
     public ClusterManager Manager { get; }
+
+    public IReadOnlyList<Router> Routers { get; }
+
+    public bool HasEnded { get; private set; }
 
     public AlertReceiver Receiver { get; }
 
@@ -88,6 +94,9 @@ internal sealed class Site : IAsyncDisposable
 
     public string[] Standbys => [.. Stack.Nodes.Where(node => node != Primary)];
 
+    /// <summary>The name of the current step.</summary>
+    public string Step { get; private set; } = "";
+
     public int Version { get; set; } = PeerPrograms.PostgresMajor;
 
     /// <summary>The name of the data directory in each member's home.</summary>
@@ -97,9 +106,13 @@ internal sealed class Site : IAsyncDisposable
 
     public static string ProgramsOf(int version) => $"/usr/lib/postgresql/{version}/bin";
 
+    public Router? FindRouter(RouterKind kind) => Routers.FirstOrDefault(one => one.Kind == kind);
+
     public string DrawStandby() => Standbys[Random.Next(Standbys.Length)];
 
     public void Note(string text) => Timeline.Add("LAB", text);
+
+    public void Begin(string step) => Note($"STEP {Step = step} at {Timeline.Now:0.0}, with the primary {Primary}");
 
     public Task DelayAsync(double seconds) => Hosts.DelayUntilAsync(Timeline.Now + seconds);
 
@@ -116,6 +129,8 @@ internal sealed class Site : IAsyncDisposable
             await PrepareHostAsync(node);
         await UseVersionAsync(Warehouse, MajorUpgrade.NewVersion);
         await Manager.CreateAsync();
+        foreach (var router in Routers)
+            await router.CreateAsync();
         await Backups.CreateAsync();
         await Shop.CreateAsync();
         await Subscriber.CreateAsync();
@@ -167,8 +182,13 @@ internal sealed class Site : IAsyncDisposable
         await Subscriber.SubscribeAsync();
     }
 
+    /// <summary>Saves the timeline and the logs of all hosts.</summary>
+    public void Save(string directory, double origin) =>
+        new RunResult { Timeline = Timeline.Format(origin, []), Logs = Hosts.Logs() }.Save(directory);
+
     public async ValueTask DisposeAsync()
     {
+        HasEnded = true;
         Shop.Dispose();
         Reports.Dispose();
         await Systems.DisposeAsync();

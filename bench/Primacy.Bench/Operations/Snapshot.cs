@@ -21,6 +21,7 @@ internal static class Snapshot
                 await site.Manager.PauseAsync();
                 await site.Systems.PostgresAsync(site.Primary, $"{Stop}\ncp -a {site.Data} snapshot\nsh ctl start");
                 await site.Hosts.UntilAsync(site.IsWholeAsync, "the standbys stream again");
+                await site.Manager.ReopenRoutersAsync();
                 await site.Shop.WaitForCustomersAsync();
                 await site.DelayAsync(5);
                 await site.Shop.CloseAsync();

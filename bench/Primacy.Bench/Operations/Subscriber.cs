@@ -66,13 +66,13 @@ internal sealed class Subscriber(Site site)
     public async Task SubscribeAsync()
     {
         await UnsubscribeAsync();
-        var (entrances, keepsSlot) = (site.Manager.Entrances, site.Manager.KeepsLogicalSlots);
+        var keepsSlot = site.Manager.KeepsLogicalSlots;
         if (keepsSlot)
             await site.Hosts.UntilAsync(() => HasSlotAsync(site.Primary), "the manager creates the slot");
         foreach (var node in keepsSlot ? [] : site.Stack.Nodes.Where(site.Hosts.IsOn))
             await site.Hosts.UntilAsync(() => DropSlotAsync(node), $"{node} has dropped the slot");
         var login = $"user={Role} password={ManagedStack.PasswordOf(Role)} dbname={Site.Database}";
-        var source = keepsSlot ? $"host={entrances[0].Host} port={entrances[0].Port}" : $"host={site.Primary}";
+        var source = keepsSlot ? $"host={StackHosts.Router} port={ManagedStack.RouterPort}" : $"host={site.Primary}";
         await site.Shop.WaitForCustomersAsync();
         await site.Systems.PostgresAsync(
             Site.Warehouse,

@@ -18,11 +18,6 @@ internal static class Year
     static readonly YearStep Switchover = new("switchover", PlannedWork.SwitchOverAsync);
     static readonly YearStep UnseenCrash = Fault("unseen-crash", Faults.CrashUnseenAsync);
     static readonly YearStep LaggingCrash = Fault("lagging-crash", Faults.CrashWithLagAsync);
-    static readonly YearStep[] FaultsOfPatroni =
-    [
-        Fault("hung-patroni", Faults.FreezePatroniAsync),
-        Fault("etcd-outage", Faults.StopEtcdAsync),
-    ];
 
     static readonly YearStep[] Work =
     [
@@ -47,21 +42,28 @@ internal static class Year
     [
         UnseenCrash,
         LaggingCrash,
-        .. FaultsOfPatroni,
+        Fault("hung-patroni", Faults.FreezePatroniAsync, PeerKind.Patroni),
+        Fault("hung-patroni-api", Faults.SilencePatroniApiAsync, PeerKind.Patroni),
+        Fault("etcd-outage", Faults.StopEtcdAsync, PeerKind.Patroni),
         Fault("pulled-cable", Faults.PullCableAsync),
         Fault("power-cut", Faults.CutPowerAsync),
         Fault("partition", Faults.PartitionAsync),
         Fault("crash", Faults.CrashAsync),
         Fault("standby-crash", Faults.CrashStandbyAsync),
         Fault("hung-postmaster", Faults.FreezePostmasterAsync),
-        Fault("stuck-address", Faults.KeepAddressAsync),
+        Fault("failing-logins", Faults.LimitProcessesAsync),
         Fault("stray-standby", Faults.StrandStandbyAsync),
+        .. RouterKind.All.Select(kind => RouterFault("stopped", kind, Faults.StopRouterAsync)),
+        .. RouterKind.All.Select(kind => RouterFault("stuck", kind, Faults.StickRouterAsync)),
+        .. from kind in RouterKind.All
+        where kind.Host is not null
+        select RouterFault("frozen", kind, Faults.FreezeRouterAsync),
     ];
 
-    /// <summary>Returns the steps in a list such as "restore,crash"; null if one of them is unknown.</summary>
-    public static YearStep[]? Parse(string names)
+    /// <summary>Returns the steps in a list such as "restore,crash"; null if the manager lacks one of them.</summary>
+    public static YearStep[]? Parse(string names, PeerKind manager)
     {
-        YearStep[] known = [.. Work, RetiredMember, MemberUpgrade, Removal, .. AllFaults];
+        YearStep[] known = [.. Work, RetiredMember, MemberUpgrade, Removal, .. FaultsOf(manager)];
         var steps = names.Split(',').Select(name => Array.Find(known, one => one.Name == name)).ToArray();
         return steps.Contains(null) ? null : [.. steps.OfType<YearStep>()];
     }
@@ -73,12 +75,7 @@ internal static class Year
     public static YearStep[] Draw(YearOptions options, int seed)
     {
         var random = new Random(seed);
-        YearStep[] steps =
-        [
-            .. Work,
-            Switchover,
-            .. AllFaults.Where(one => !FaultsOfPatroni.Contains(one) || options.Manager is PeerKind.Patroni),
-        ];
+        YearStep[] steps = [.. Work, Switchover, .. FaultsOf(options.Manager)];
         random.Shuffle(steps);
         YearStep[] proofs = [LaggingCrash, UnseenCrash];
         List<YearStep> year = [];
@@ -98,7 +95,13 @@ internal static class Year
         return [.. year, .. proofs.Except(year[year.FindLastIndex(one => one.AffectsHooks)..]), Removal];
     }
 
-    static YearStep Fault(string name, Func<Site, Task> cause) =>
+    static IEnumerable<YearStep> FaultsOf(PeerKind manager) =>
+        AllFaults.Where(one => (one.Manager ?? manager) == manager);
+
+    static YearStep RouterFault(string name, RouterKind kind, Func<Site, Router, Task> cause) =>
+        Fault($"{name}-{kind}", site => cause(site, site.FindRouter(kind)!), kind.Manager);
+
+    static YearStep Fault(string name, Func<Site, Task> cause, PeerKind? manager = null) =>
         new(
             name,
             async site =>
@@ -109,12 +112,16 @@ internal static class Year
         )
         {
             IsFault = true,
+            Manager = manager,
         };
 }
 
 internal sealed record YearStep(string Name, Func<Site, Task> RunAsync)
 {
     public bool IsFault { get; init; }
+
+    /// <summary>The only manager under which it can occur; null for any.</summary>
+    public PeerKind? Manager { get; init; }
 
     /// <summary>True if the step replaces files or data that a hook depends on.</summary>
     public bool AffectsHooks { get; init; }

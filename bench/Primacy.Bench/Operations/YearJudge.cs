@@ -51,13 +51,11 @@ internal sealed class YearJudge(Site site)
         if (step.IsFault && !await HasLostACommitAsync(start))
             site.Alerts.CheckNoLossIsPaged(start);
         _inDoubt = [];
+        if (site.Installation.IsCurrent)
+            site.Alerts.CheckPagesAreFew(start);
         // The first alert is the test of init, and the only one that planned work may cause.
-        if (!step.IsFault)
-            Violations.AddRange(
-                from alert in site.Receiver.Alerts.Where(one => one.IsFiring).Skip(1)
-                where alert.At > start
-                select $"quiet: planned work has caused {alert.Name}"
-            );
+        foreach (var alert in site.Receiver.Alerts.Where(one => one.IsFiring).Skip(1))
+            site.Alerts.Require(step.IsFault || alert.At <= start, $"quiet: planned work has caused {alert.Name}");
         if (site.Installation is { IsInstalled: true, IsCurrent: true })
             _footprints.Add(await Footprint.MeasureAsync(site));
     }
@@ -243,7 +241,7 @@ internal sealed class YearJudge(Site site)
         Violations.AddRange(imbalances.Select(line => $"books: on {server}, {line}"));
     }
 
-    public void Require(bool holds, string violation)
+    void Require(bool holds, string violation)
     {
         if (!holds)
             Violations.Add(violation);

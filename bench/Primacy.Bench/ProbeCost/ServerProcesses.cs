@@ -34,7 +34,7 @@ internal sealed class ServerProcesses(ScrapedServers servers)
     public async Task<int[]> PostmastersAsync() =>
         [.. (await servers.AskAllAsync(@"SELECT split_part(pg_read_file('postmaster.pid'), E'\n', 1)")).Select(Number)];
 
-    /// <summary>Returns the processor time of short connections: the postmasters' and their ended children's.</summary>
+    /// <summary>Returns the processor time of processes and their ended children, such as short connections.</summary>
     public static TimeSpan ConnectionCpuOf(int[] postmasters) =>
         CpuOf(postmasters) + TimeSpan.FromSeconds(postmasters.Sum(ChildTicks) / TicksPerSecond);
 

@@ -52,6 +52,10 @@ internal abstract partial class ManagedStack(StackHosts hosts, StackOptions opti
     /// <summary>False if the clients use HAProxy with Primacy's checks instead of the usual router.</summary>
     protected bool HasRouter { get; private set; }
 
+    /// <summary>The passwords that a pooler gets when it is configured, by role.</summary>
+    public Dictionary<string, string> RouterLogins { get; } =
+        ((string[])[ApplicationRole, "primacy"]).ToDictionary(role => role, PasswordOf);
+
     public IEnumerable<string> Clusters => Nodes.Select(ClusterOf).Distinct();
 
     public virtual string ClusterOf(string node) => "orders";

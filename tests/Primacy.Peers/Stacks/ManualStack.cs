@@ -68,25 +68,8 @@ internal sealed class ManualStack(StackHosts hosts, StackOptions options) : Mana
 
     protected override Task LaunchRouterAsync(string primary)
     {
-        Hosts.Write(StackHosts.Router, "users", $"\"{ApplicationRole}\" \"{PasswordOf(ApplicationRole)}\"\n");
-        Hosts.Write(
-            StackHosts.Router,
-            "pgbouncer.ini",
-            $"""
-            [databases]
-            * = host={Hosts.Address(primary)}
-            [pgbouncer]
-            listen_addr = *
-            listen_port = {RouterPort}
-            unix_socket_dir =
-            auth_type = scram-sha-256
-            auth_file = users
-            pool_mode = transaction
-            server_login_retry = 1
-
-            """
-        );
-        return Hosts.StartAsync(StackHosts.Router, "pgbouncer", "pgbouncer pgbouncer.ini");
+        PgBouncerProcess.Configure(this, StackHosts.Router, primary);
+        return PgBouncerProcess.StartAsync(Hosts, StackHosts.Router);
     }
 
     string Source(string primary) => $"host={Hosts.Address(primary)} user=postgres";

@@ -8,7 +8,7 @@ namespace Primacy.Peers.Stacks;
 /// <summary>Patroni with a short ttl, one etcd, and HAProxy with Patroni's checks.</summary>
 internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedStack(hosts, options)
 {
-    const int ApiPort = 8008;
+    public const int ApiPort = 8008;
 
     static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
@@ -124,14 +124,18 @@ internal class PatroniStack(StackHosts hosts, StackOptions options) : ManagedSta
     }
 
     /// <summary>Asks etcd, because a Patroni that has just woken may answer from its memory.</summary>
-    public async Task<bool> HoldsKeyAsync(string node)
+    public async Task<bool> HoldsKeyAsync(string node) => await ReadLeaderKeyAsync(ClusterOf(node)) == node;
+
+    /// <summary>Returns the member that etcd names as the leader; null if there is none.</summary>
+    public async Task<string?> ReadLeaderKeyAsync(string cluster)
     {
         var url = $"http://{Hosts.Address(StackHosts.Etcd)}:2379/v3/kv/range";
-        var key = Encoding.ASCII.GetBytes($"/service/{ClusterOf(node)}/leader");
+        var key = Encoding.ASCII.GetBytes($"/service/{cluster}/leader");
         using var answer = await Http.PostAsJsonAsync(url, new { key }, Hosts.Cancellation);
         var range = await answer.Content.ReadFromJsonAsync<JsonElement>(Hosts.Cancellation);
         return range.TryGetProperty("kvs", out var entries)
-            && Encoding.ASCII.GetString(entries[0].GetProperty("value").GetBytesFromBase64()) == node;
+            ? Encoding.ASCII.GetString(entries[0].GetProperty("value").GetBytesFromBase64())
+            : null;
     }
 
     /// <summary>Waits until all other members stream, and Patroni reports them as replicas.</summary>

@@ -77,10 +77,15 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
         Hosts.Write(
             StackHosts.Router,
             "pool_passwd",
-            string.Concat(((string[])[ApplicationRole, "primacy"]).Select(role => $"{role}:TEXT{PasswordOf(role)}\n"))
+            string.Concat(RouterLogins.Select(one => $"{one.Key}:TEXT{one.Value}\n"))
         );
         await Hosts.RunAsync(StackHosts.Router, $"echo pcp:$(pg_md5 {PasswordOf("pcp")}) >pcp.conf");
         await Hosts.RunAsync(StackHosts.Router, "rm -f pgpool.pid .s.PGSQL.*");
+        // A pgpool that was killed has left 130 MB of shared memory behind. No segment of a server is that large.
+        await Hosts.RunAsync(
+            StackHosts.Router,
+            "ipcs -m | awk '$5 > 1e8 && $6 == 0 { print $2 }' | xargs -r -n 1 ipcrm -m"
+        );
         await Hosts.StartAsync(
             StackHosts.Router,
             "pgpool",

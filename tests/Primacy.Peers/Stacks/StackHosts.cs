@@ -43,6 +43,9 @@ internal sealed class StackHosts : IAsyncDisposable
     readonly Process _cleanup;
     readonly string _subnet;
 
+    /// <summary>The host that has the virtual address, or had it last.</summary>
+    string? _holder;
+
     public StackHosts(CancellationToken cancellation)
     {
         Cancellation = cancellation;
@@ -88,6 +91,9 @@ internal sealed class StackHosts : IAsyncDisposable
     /// <summary>The address of this machine, from which the clients connect.</summary>
     public string Outside => Subnet.Outside(_subnet);
 
+    /// <summary>An address that moves between the hosts.</summary>
+    public string VirtualAddress => Subnet.Instance(_subnet, All.Length + 1);
+
     /// <summary>A replacement for ssh: its arguments are a host and a shell command.</summary>
     public string RemoteShell => Path.Combine(Root, "remote-shell");
 
@@ -95,7 +101,8 @@ internal sealed class StackHosts : IAsyncDisposable
 
     public string Address(string host) => Subnet.Instance(_subnet, Array.IndexOf(All, host) + 1);
 
-    public string HostAt(string address) => All.Single(host => Address(host) == address);
+    public string HostAt(string address) =>
+        address == VirtualAddress ? _holder! : All.Single(host => Address(host) == address);
 
     public string Home(string host) => Path.Combine(Root, host);
 
@@ -239,6 +246,28 @@ internal sealed class StackHosts : IAsyncDisposable
 
     public Task PlugAsync(string host) => IpAsync("switch", [$"link set {host} master switch"]);
 
+    /// <summary>Moves the virtual address. Its clients forget the former host, as after a gratuitous ARP.</summary>
+    public async Task MoveVirtualAddressAsync(string host)
+    {
+        if (_holder != host)
+            await DropVirtualAddressAsync();
+        await IpAsync(_holder = host, [$"address replace {VirtualAddress}/32 dev eth0"]);
+        await IpAsync(null, [$"neigh flush to {VirtualAddress} dev {Link}"]);
+        await IpAsync(Monitor, [$"neigh flush to {VirtualAddress} dev eth0"]);
+    }
+
+    public Task DropVirtualAddressAsync() =>
+        _holder is null ? Task.CompletedTask : IpAsync(_holder, [$"address flush dev eth0 to {VirtualAddress}/32"]);
+
+    /// <summary>Drops all packets to a port of a host, until <see cref="OpenPortsAsync"/>.</summary>
+    public Task SilencePortAsync(string host, int port) =>
+        FilterAsync(
+            host,
+            $"table ip ports {{ chain input {{ type filter hook input priority 0; tcp dport {port} drop; }}; }}"
+        );
+
+    public Task OpenPortsAsync(string host) => FilterAsync(host, "delete table ip ports");
+
     /// <summary>Waits for a condition, and throws after a deadline.</summary>
     public async Task UntilAsync(Func<Task<bool>> condition, string what)
     {
@@ -308,7 +337,7 @@ internal sealed class StackHosts : IAsyncDisposable
         }
     }
 
-    async Task<int[]> ProcessesAsync(string host, string? program)
+    public async Task<int[]> ProcessesAsync(string host, string? program = null)
     {
         var listed = await Cli.Wrap("ip")
             .WithArguments(["netns", "pids", Namespace(host)])
@@ -330,6 +359,9 @@ internal sealed class StackHosts : IAsyncDisposable
             await IpAsync(other, [command(Address(host))]);
         }
     }
+
+    Task FilterAsync(string host, string rules) =>
+        NetworkCommand.RunAsync("nsenter", [Entrance(host), "nft", "-f", "-"], $"{rules}\n", Cancellation);
 
     string Namespace(string host) => $"{Path.GetFileName(Root)}-{host}";
 
