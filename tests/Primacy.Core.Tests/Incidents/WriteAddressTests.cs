@@ -107,6 +107,30 @@ public sealed class WriteAddressTests
     }
 
     [Fact]
+    public void Address_IsRenamedDuringItsOutage_StaysOpenUntilTheNewNameWorks()
+    {
+        Pass(10, "a");
+        Pass(15, Refused);
+
+        _reports = [new("other-name:5000", AddressOrigin.Configured)];
+        Pass(50, Refused);
+        Assert.Equal("Fired WritesBlocked", Sent);
+
+        Pass(50, "a");
+        Assert.Contains("Resolved WritesBlocked", Sent, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Outage_BesideAnAddressThatHasNeverWorked_IsResolved()
+    {
+        Pass(10, Refused);
+        Pass(15, Refused, Crash);
+        Pass(10, Refused, Promotion);
+
+        Assert.Contains("Resolved NoPrimary", Sent, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Pooler_IsFullBecauseTheDiskIs_NamesTheDisk()
     {
         Pass(10, "a");

@@ -37,19 +37,24 @@ internal static class AddressFaults
     public static bool AreUnknown(ClusterView view) =>
         Array.Exists(AddressStatus.OfAll(view), one => one is { Report.HasWorked: true, State: AddressState.Unknown });
 
-    /// <summary>
-    /// Checks that no address has to work again before an outage is over. One that has begun to reject Primacy's login
-    /// in that outage may reject every login, as when the new primary's pg_hba.conf lacks the proxy.
-    /// </summary>
-    public static bool HaveRecovered(ClusterView view, DateTimeOffset outageSince) =>
-        FindBroken(view) is []
-        && !AreUnknown(view)
-        && !Array.Exists(
-            AddressStatus.OfAll(view),
-            one =>
-                one is { Report.HasWorked: true, State: AddressState.LoginRejected }
-                && outageSince - one.Report.FailingSince < TimeSpan.FromMinutes(1)
-        );
+    /// <summary>Checks that no address has to work again before an outage is over.</summary>
+    public static bool HaveRecovered(ClusterView view, DateTimeOffset outageSince)
+    {
+        return FindBroken(view) is [] && !AreUnknown(view) && !Array.Exists(AddressStatus.OfAll(view), IsInDoubt);
+
+        bool IsInDoubt(AddressStatus address) =>
+            address switch
+            {
+                // If that began in the outage, it may reject every login, as when pg_hba.conf lacks the proxy.
+                { Report.HasWorked: true, State: AddressState.LoginRejected } => outageSince
+                    - address.Report.FailingSince
+                    < TimeSpan.FromMinutes(1),
+                // One that was configured during the outage may be another name of the broken one.
+                { Report: { HasWorked: false, Origin: AddressOrigin.Configured } report } => report.At is null
+                    || report.FailingSince > outageSince,
+                _ => false,
+            };
+    }
 
     /// <summary>Checks for an address that has failed within its last few logins.</summary>
     public static bool HaveFailedLately(ClusterView view) =>
