@@ -197,6 +197,8 @@ internal sealed class RepmgrStack(StackHosts hosts, StackOptions options) : Mana
             pool_passwd = '{home}/pool_passwd'
             enable_pool_hba = on
             num_init_children = 12
+            # The first sessions of pgpool 4.6.1 can wait forever for the lock of this cache.
+            enable_shared_relcache = off
             load_balance_mode = off
             failover_on_backend_error = off
             search_primary_node_timeout = 0
