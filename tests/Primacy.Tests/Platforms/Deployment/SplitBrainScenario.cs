@@ -79,6 +79,7 @@ public sealed class SplitBrainScenario : IAsyncLifetime
         await WaitForAsync("count(pg_up == 1) == 6");
         await WaitForAsync("count(primacy_repair_ready) == 6");
         await WaitForAsync("count(primacy_cluster_missing_commits) == 2");
+        await WaitForAsync("count(primacy_address_writable == 1) == 2");
         Healthy = Now;
         HealthyPage = await _watcher!.AnswerAsync("/metrics");
 
@@ -140,6 +141,7 @@ public sealed class SplitBrainScenario : IAsyncLifetime
               - name: orders
                 instances: [{string.Join(", ", instances)}]
                 user: {LabCluster.MonitorRole}
+                writeAddresses: ["{lab.Instances[0].Host}:{lab.Instances[0].Port}"]
                 repair: {"{ mode: fence, shadow: true }"}
             exporter:
             {CustomMetrics}
