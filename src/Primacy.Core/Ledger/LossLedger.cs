@@ -70,7 +70,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var loss = change(before);
         if (loss == before)
             return this;
-        if (loss is { Outcome: null, State: LossState.UnknownEnd } && !incident.Verdict.IsUnconfirmed)
+        var wasKnownLoss = !incident.Verdict.IsUnconfirmed || (before.IsCertain && before.IsUnacknowledged);
+        if (loss is { Outcome: null, State: LossState.UnknownEnd } && wasKnownLoss)
             return ContinueAsWarning(incident, loss);
         if (before.Outcome is not { } outcome)
             return Store(incident, loss with { Outcome = loss.Outcome ?? loss.FindOutcome() });
@@ -266,13 +267,13 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     }
 
     /// <summary>
-    /// Resolves the critical alert after a merge, and opens a warning about the unknown rest. That is stored first, so
-    /// that a crash of the service in between leaves the entry open.
+    /// Resolves the alert about a loss after its merge, and opens a warning about the unknown rest. That is stored
+    /// first, so that a crash of the service in between leaves the entry open.
     /// </summary>
-    LossLedger ContinueAsWarning(Incident critical, Loss loss)
+    LossLedger ContinueAsWarning(Incident alert, Loss loss)
     {
-        var resolved = Store(critical, loss with { Outcome = loss.ToMergeOutcome() });
-        if (Find(loss)?.Key != critical.Key)
+        var resolved = Store(alert, loss with { Outcome = loss.ToMergeOutcome() });
+        if (Find(loss)?.Key != alert.Key)
             return resolved;
         var opened = resolved.Open(loss);
         return opened with { Changes = [.. Changes, opened.Changes[^1], resolved.Changes[^1]] };
