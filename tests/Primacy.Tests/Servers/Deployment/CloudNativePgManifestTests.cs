@@ -53,15 +53,24 @@ public sealed class CloudNativePgManifestTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Rewind_NothingCanBeKept_StillRewinds()
+    public async Task Rewind_NothingCanBeKept_WaitsUntilTheWalIsSaved()
     {
         await _server.ShellAsync($"touch {Data}.rescue");
         Assert.Contains("PostgreSQL", await RunAsync("postgres --version"), StringComparison.Ordinal);
         await LoseOrderAsync();
+        var log = $"{_lab.Directory}/rewind.log";
 
-        await RewindAsync();
+        var rewind = RewindAsync($">{log} 2>&1");
 
+        await Eventually.Holds(HasRefused, "the hook holds the rewind back");
+        Assert.False(File.Exists($"{Data}/backup_label"));
+        await _server.ShellAsync($"rm {Data}.rescue");
+        await rewind.WaitAsync(TimeSpan.FromMinutes(2), Cancellation);
         Assert.True(File.Exists($"{Data}/backup_label"));
+        Assert.True(RejoinedServer.Keeps($"{Data}.rescue", "the last order"));
+
+        bool HasRefused() =>
+            File.Exists(log) && File.ReadAllText(log).Contains("the data is not replaced", StringComparison.Ordinal);
     }
 
     [Fact]
