@@ -67,10 +67,12 @@ internal sealed class Subscriber(Site site)
     {
         await UnsubscribeAsync();
         var keepsSlot = site.Manager.KeepsLogicalSlots;
+        // A subscriber with lost commits has moved the primary's slot beyond the end of its WAL. A new subscription
+        // on that slot would wait for that position, so a slot that the manager keeps is replaced, too.
+        foreach (var node in keepsSlot ? [site.Primary] : site.Stack.Nodes.Where(site.Hosts.IsOn))
+            await site.Hosts.UntilAsync(() => DropSlotAsync(node), $"{node} has dropped the slot");
         if (keepsSlot)
             await site.Hosts.UntilAsync(() => HasSlotAsync(site.Primary), "the manager creates the slot");
-        foreach (var node in keepsSlot ? [] : site.Stack.Nodes.Where(site.Hosts.IsOn))
-            await site.Hosts.UntilAsync(() => DropSlotAsync(node), $"{node} has dropped the slot");
         var login = $"user={Role} password={ManagedStack.PasswordOf(Role)} dbname={Site.Database}";
         var source = keepsSlot ? $"host={StackHosts.Router} port={ManagedStack.RouterPort}" : $"host={site.Primary}";
         await site.Shop.WaitForCustomersAsync();
