@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 using Primacy.Pairing;
 using Primacy.Postgres;
@@ -26,7 +25,7 @@ internal sealed class EvidenceReader(MergeSession session)
         await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
         try
         {
-            if (result is { Restore: not null, Held: 0 } && await ListAsync(UntouchedSql) is [_])
+            if (result is { Restore: not null, Held: 0 } && await session.ListTextsAsync(UntouchedSql) is [_])
                 known ??= RowEvidence.Of([], [], isWholeLoss: true, default);
             return await AddAsync(result, known ?? await SearchAsync(result.Held > 0));
         }
@@ -43,15 +42,17 @@ internal sealed class EvidenceReader(MergeSession session)
         await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
         var tables = await ReadTablesAsync();
         var primary = await ReadPrimaryAsync(tables);
-        var others = await ListAsync(
+        var others = await session.ListTextsAsync(
             "SELECT id FROM merge_sizes WHERE id > 0 EXCEPT SELECT id FROM merge_carried "
                 + "EXCEPT TABLE merge_compared LIMIT 1"
         );
         var lost = holdsAny || primary is not [] ? await ReadLostAsync(tables) : [];
-        var now = DateTimeOffset.Parse((await ListAsync("SELECT clock_timestamp()"))[0], CultureInfo.InvariantCulture);
+        var now = (await session.ListAsync("SELECT clock_timestamp() AS now"))[0].Time("now");
         return RowEvidence.Of(lost, primary, isWholeLoss: others is [], now) with
         {
-            PartlyCompared = await ListAsync("SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"),
+            PartlyCompared = await session.ListTextsAsync(
+                "SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"
+            ),
         };
     }
 
@@ -93,14 +94,14 @@ internal sealed class EvidenceReader(MergeSession session)
         return session.ListAsync(
             $"SELECT * FROM list_waits({ids})",
             row => new QuestionItem(
-                [.. row[0].Split(' ').Select(Number)],
-                DateTimeOffset.Parse(row[1], CultureInfo.InvariantCulture),
-                row[2],
-                row[3],
-                row[4]
+                row.Numbers("ids"),
+                row.Time("committed"),
+                row.Text("content"),
+                row.Text("same"),
+                row.Text("other")
             )
             {
-                Twins = row[5],
+                Twins = row.Text("twins"),
             }
         );
     }
@@ -110,13 +111,13 @@ internal sealed class EvidenceReader(MergeSession session)
         var answers = await session.ListAsync(
             "SELECT verb, id FROM merge_pair_answers UNION ALL SELECT 'skip', id FROM merge_skipped "
                 + "UNION ALL SELECT 'wait', unnest(ids) FROM merge_waits",
-            row => (Verb: row[0], Id: Number(row[1]))
+            row => (Verb: row.Text("verb"), Id: row.Number("id"))
         );
         var twins = await session.ListAsync(
             "SELECT name, key, value FROM merge_named_twins, jsonb_each_text(lost)",
-            row => (row[0], row[1], row[2])
+            row => (row.Text("name"), row.Text("key"), row.Text("value"))
         );
-        return new((await ListAsync("SELECT current_timeline()"))[0], [.. answers], [.. twins]);
+        return new((await session.ListTextsAsync("SELECT current_timeline()"))[0], [.. answers], [.. twins]);
     }
 
     async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
@@ -124,14 +125,14 @@ internal sealed class EvidenceReader(MergeSession session)
         var columns = await session.ListAsync(
             "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, is_secret, "
                 + "is_timestamp, is_generated FROM merge_compared_columns ORDER BY number",
-            row => (Table: row[0], Column: ToColumn(row))
+            row => (Table: row.Text("root"), Column: ToColumn(row))
         );
         var byTable = columns.ToLookup(one => one.Table, one => one.Column);
         var tables = await session.ListAsync(
             "SELECT root, inserters FROM merge_compared_tables",
-            row => (Name: row[0], Inserters: Number(row[1]))
+            row => (Name: row.Text("root"), Inserters: row.Number("inserters"))
         );
-        var keys = (await session.ListAsync("TABLE merge_compared_keys", row => row)).ToLookup(row => row[0], ToKey);
+        var keys = (await session.ListAsync("TABLE merge_compared_keys")).ToLookup(row => row.Text("root"), ToKey);
         return tables.ToDictionary(
             one => one.Name,
             one => new ComparedTable(one.Name, [.. byTable[one.Name]], [.. keys[one.Name]])
@@ -140,36 +141,39 @@ internal sealed class EvidenceReader(MergeSession session)
             }
         );
 
-        UniqueKey ToKey(string[] row) =>
+        UniqueKey ToKey(NamedRow row) =>
             new(
-                [.. byTable[row[0]].IntersectBy(ToTexts(JsonElement.Parse(row[1])), one => one.Name)],
-                row[2] is "t",
-                row[3] is "t"
+                [
+                    .. byTable[row.Text("root")]
+                        .IntersectBy(ToTexts(JsonElement.Parse(row.Text("columns"))), one => one.Name),
+                ],
+                row.Flag("confirms_pairs"),
+                row.Flag("is_partial")
             );
 
-        static ComparedColumn ToColumn(string[] row) =>
+        static ComparedColumn ToColumn(NamedRow row) =>
             new()
             {
-                Name = row[1],
-                FullName = row[2],
-                Role = Enum.Parse<ColumnRole>(row[3]),
-                Parent = row[4] is "" ? null : row[4],
-                IsUnique = row[5] is "t",
-                IsNaming = row[6] is "t",
-                IsSum = row[7] is "add",
-                HasRule = row[7] is not "",
-                IsNumber = row[8] is "t",
-                IsSecret = row[9] is "t",
-                IsTimestamp = row[10] is "t",
-                IsGenerated = row[11] is "t",
+                Name = row.Text("name"),
+                FullName = row.Text("full_name"),
+                Role = Enum.Parse<ColumnRole>(row.Text("role")),
+                Parent = row.TextOrNull("parent"),
+                IsUnique = row.Flag("is_unique"),
+                IsNaming = row.Flag("is_naming"),
+                IsSum = row.Text("rule") is "add",
+                HasRule = row.Text("rule") is not "",
+                IsNumber = row.Flag("is_number"),
+                IsSecret = row.Flag("is_secret"),
+                IsTimestamp = row.Flag("is_timestamp"),
+                IsGenerated = row.Flag("is_generated"),
             };
     }
 
     async Task<ComparedRow[]> ReadPrimaryAsync(Dictionary<string, ComparedTable> tables)
     {
         var rows = await session.ListAsync(
-            $"SELECT root, list_newer_rows(t) FROM {Tables} WHERE has_inserts",
-            row => ToRow(tables[row[0]], JsonElement.Parse(row[1]))
+            $"SELECT root, list_newer_rows(t) AS fields FROM {Tables} WHERE has_inserts",
+            row => ToRow(tables[row.Text("root")], JsonElement.Parse(row.Text("fields")))
         );
         return [.. rows.DistinctBy(one => one.Place).Select(one => one.Row)];
 
@@ -184,38 +188,44 @@ internal sealed class EvidenceReader(MergeSession session)
     {
         var changes = await session.ListAsync(
             "SELECT id, root, before, after, changed, kept, is_untouched "
-                + "FROM merge_tables AS t JOIN merge_compared_tables USING (root), list_compared_changes(t) ORDER BY r",
-            row => row
+                + "FROM merge_tables AS t JOIN merge_compared_tables USING (root), list_compared_changes(t) ORDER BY r"
         );
-        var inserts = changes.Where(row => row[2] is "").ToLookup(row => row[0], row => ToRow(row, row[3]));
-        var modifications = changes.Where(row => row[2] is not "").ToLookup(row => row[0], ToModification);
+        var inserts = changes
+            .Where(row => row.Text("before") is "")
+            .ToLookup(row => row.Text("id"), row => ToRow(row, "after"));
+        var modifications = changes
+            .Where(row => row.Text("before") is not "")
+            .ToLookup(row => row.Text("id"), ToModification);
         return await session.ListAsync(
             "SELECT id, committed FROM merge_compared JOIN merge_transactions USING (id) ORDER BY 2, 1",
             row => new LostWork(
-                Number(row[0]),
-                DateTimeOffset.Parse(row[1], CultureInfo.InvariantCulture),
-                [.. inserts[row[0]]],
-                [.. modifications[row[0]]]
+                row.Number("id"),
+                row.Time("committed"),
+                [.. inserts[row.Text("id")]],
+                [.. modifications[row.Text("id")]]
             )
         );
 
-        ComparedRow ToRow(string[] row, string values, bool isOld = false) =>
-            new(tables[row[1]], Number(row[0]), ToTexts(JsonElement.Parse(values))) { IsOld = isOld };
+        ComparedRow ToRow(NamedRow row, string column, bool isOld = false) =>
+            new(tables[row.Text("root")], row.Number("id"), ToTexts(JsonElement.Parse(row.Text(column))))
+            {
+                IsOld = isOld,
+            };
 
         // An export has only the changed values of an update.
-        LostModification ToModification(string[] row)
+        LostModification ToModification(NamedRow row)
         {
-            var (before, after) = (ToRow(row, row[2]), row[3] is "" ? null : ToRow(row, row[3]));
-            var changed = ToTexts(JsonElement.Parse(row[4]));
+            var (before, after) = (ToRow(row, "before"), row.Text("after") is "" ? null : ToRow(row, "after"));
+            var changed = ToTexts(JsonElement.Parse(row.Text("changed")));
             foreach (var (place, _) in before.Table.Columns.Index().Where(one => !changed.Contains(one.Item.Name)))
                 after?.Values[place] = before.Values[place];
-            return new(before, after, row[5] is "" ? null : ToRow(row, row[5], isOld: row[6] is "t"));
+            return new(
+                before,
+                after,
+                row.Text("kept") is "" ? null : ToRow(row, "kept", isOld: row.Flag("is_untouched"))
+            );
         }
     }
 
-    Task<IReadOnlyList<string>> ListAsync(string sql) => session.ListAsync(sql, row => row[0]);
-
     static string?[] ToTexts(JsonElement array) => [.. array.EnumerateArray().Select(one => one.GetString())];
-
-    static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 }

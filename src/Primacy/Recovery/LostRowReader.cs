@@ -1,5 +1,5 @@
-using System.Globalization;
 using System.Text.Json;
+using Primacy.Postgres;
 
 namespace Primacy.Recovery;
 
@@ -16,7 +16,7 @@ internal sealed class LostRowReader(MergeSession session)
         """;
 
     const string KeysSql = """
-        SELECT t.name, c.name, k.old, k.new
+        SELECT t.name, c.name AS col, k.old AS key, k.new
           FROM merge_tables AS t, columns_of(t) AS c, origin_of(c.root, c.name) AS o
           JOIN merge_listed_keys AS k USING (root, col)
          WHERE EXISTS (TABLE merge_keys)
@@ -30,28 +30,35 @@ internal sealed class LostRowReader(MergeSession session)
 
     public async Task<IReadOnlyList<LostRow>> ReadAsync(bool withParents)
     {
-        var secrets = (await session.ListAsync(SecretsSql, row => row)).ToLookup(row => row[0], row => row[1]);
-        var keys = (await session.ListAsync(KeysSql, row => row)).ToLookup(
+        var secrets = (await session.ListAsync(SecretsSql)).ToLookup(row => row.Text("name"), row => row.Text("col"));
+        var keys = (await session.ListAsync(KeysSql)).ToLookup(
             CellOf,
-            row => new NewKey(row[0], row[1], Number(row[2]), Number(row[3]))
+            row => new NewKey(row.Text("name"), row.Text("col"), row.Number("key"), row.Number("new"))
         );
-        var parents = (withParents ? await session.ListAsync(ParentsSql, row => row) : []).ToLookup(
+        var parents = (withParents ? await session.ListAsync(ParentsSql) : []).ToLookup(
             CellOf,
             row =>
                 (
-                    Row: new ParentRow(row[3], row[4], row[1], row[2], row[5] is "t"),
-                    Kind: new Cell(row[0], row[6], row[7])
+                    Row: new ParentRow(
+                        row.Text("parent"),
+                        row.Text("texts"),
+                        row.Text("col"),
+                        row.Text("key"),
+                        row.Flag("is_guess")
+                    ),
+                    Kind: new Cell(row.Text("name"), row.Text("kind"), row.Text("kind_value"))
                 )
         );
         return await session.ListAsync(RowsSql, ToRow);
 
-        LostRow ToRow(string[] row)
+        LostRow ToRow(NamedRow row)
         {
-            var cells = row[3..].SelectMany(values => ListCells(row[1], values)).Distinct().ToArray();
-            return new(Number(row[0]), row[1], row[2], row[3], row[4])
+            string[] versions = [row.Text("before"), row.Text("after"), row.Text("context")];
+            var cells = versions.SelectMany(values => ListCells(row.Text("name"), values)).Distinct().ToArray();
+            return new(row.Number("id"), row.Text("name"), row.Text("change"), row.Text("before"), row.Text("after"))
             {
-                Context = row[5],
-                Secrets = [.. secrets[row[1]]],
+                Context = row.Text("context"),
+                Secrets = [.. secrets[row.Text("name")]],
                 Keys = [.. cells.SelectMany(cell => keys[cell]).Distinct()],
                 Parents =
                 [
@@ -65,7 +72,7 @@ internal sealed class LostRowReader(MergeSession session)
         }
     }
 
-    static Cell CellOf(string[] row) => new(row[0], row[1], row[2]);
+    static Cell CellOf(NamedRow row) => new(row.Text("name"), row.Text("col"), row.Text("key"));
 
     static Cell[] ListCells(string table, string values)
     {
@@ -74,8 +81,6 @@ internal sealed class LostRowReader(MergeSession session)
         using var json = JsonDocument.Parse(values);
         return [.. json.RootElement.EnumerateObject().Select(one => new Cell(table, one.Name, one.Value.GetString()))];
     }
-
-    static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 
     sealed record Cell(string Table, string Column, string? Value);
 }

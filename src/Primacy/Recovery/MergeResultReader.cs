@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Proposals;
 using Primacy.Recovery.Review;
 using Primacy.Rows.Merging;
@@ -18,32 +17,31 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             "SELECT carried, held, earlier, first_commit, last_commit, omitted, skipped, fork FROM merge_summary",
             row => new MergeResult(database)
             {
-                Applied = Number(row[0]),
-                Held = Number(row[1]),
-                Earlier = Number(row[2]),
-                FirstCommit = Time(row[3]),
-                LastCommit = Time(row[4]),
-                Omitted = row[5] is "" ? null : row[5],
-                Skipped = Number(row[6]),
-                Fork = row[7],
+                Applied = row.Number("carried"),
+                Held = row.Number("held"),
+                Earlier = row.Number("earlier"),
+                FirstCommit = row.TimeOrNull("first_commit"),
+                LastCommit = row.TimeOrNull("last_commit"),
+                Omitted = row.TextOrNull("omitted"),
+                Skipped = row.Number("skipped"),
+                Fork = row.Text("fork"),
             }
         );
         var held = await session.ListAsync(
-            "SELECT reason, transaction, transaction IN (TABLE merge_open_pairs) FROM merge_held_report "
-                + "ORDER BY committed",
-            row => (Reason: row[0], Id: Number(row[1]), IsPair: row[2] is "t")
+            "SELECT reason, transaction, transaction IN (TABLE merge_open_pairs) AS is_pair "
+                + "FROM merge_held_report ORDER BY committed",
+            row => (Reason: row.Text("reason"), Id: row.Number("transaction"), IsPair: row.Flag("is_pair"))
         );
         var wait = await session.ListAsync(
-            "SELECT round(date_part('epoch', expected)::numeric, 1) FROM merge_wait",
-            row => double.Parse(row[0], CultureInfo.InvariantCulture)
+            "SELECT round(date_part('epoch', expected)::numeric, 1) AS seconds FROM merge_wait",
+            row => row.Fraction("seconds")
         );
         return summaries[0] with
         {
             ExpectedWaitSeconds = wait[0],
-            LoggedLines = await session.ListAsync(
+            LoggedLines = await session.ListTextsAsync(
                 "SELECT line FROM merge_further_lines WHERE origin = 'accepted' "
-                    + "UNION SELECT name FROM merge_journal WHERE entry = 'proposal' ORDER BY 1",
-                row => row[0]
+                    + "UNION SELECT name FROM merge_journal WHERE entry = 'proposal' ORDER BY 1"
             ),
             HeldBack =
             [
@@ -60,12 +58,12 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 "SELECT name, inserted, updated, deleted, renumbered, new_keys FROM merge_tables "
                     + "WHERE inserted + updated + deleted > 0 ORDER BY 1",
                 row => new MergedTable(
-                    row[0],
-                    Number(row[1]),
-                    Number(row[2]),
-                    Number(row[3]),
-                    Number(row[4]),
-                    Number(row[5])
+                    row.Text("name"),
+                    row.Number("inserted"),
+                    row.Number("updated"),
+                    row.Number("deleted"),
+                    row.Number("renumbered"),
+                    row.Number("new_keys")
                 )
             ),
         };
@@ -76,32 +74,37 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         {
             Keys = await session.ListAsync(
                 """SELECT "table", "column", old, new FROM merge_key_report ORDER BY 1, 2, 3""",
-                row => new NewKey(row[0], row[1], Number(row[2]), Number(row[3]))
+                row => new NewKey(row.Text("table"), row.Text("column"), row.Number("old"), row.Number("new"))
             ),
             Overlaps = await session.ListAsync(
                 """SELECT "table", key, loser, kept, result FROM merge_overlap_report ORDER BY 1, 2""",
-                row => new OverlappingRow(row[0], row[1], row[2], row[3], row[4])
+                row => new OverlappingRow(
+                    row.Text("table"),
+                    row.Text("key"),
+                    row.Text("loser"),
+                    row.Text("kept"),
+                    row.Text("result")
+                )
             ),
             Caveats = await session.ListAsync(
-                """SELECT code, "table", caveat, array_to_string(transactions, ',') FROM merge_caveat_report""",
-                row => new MergeCaveat(row[0], row[1], row[2], [.. row[3].Split(',').Select(Number)])
+                """SELECT code, "table", caveat, array_to_string(transactions, ' ') AS ids FROM merge_caveat_report""",
+                row => new MergeCaveat(row.Text("code"), row.Text("table"), row.Text("caveat"), row.Numbers("ids"))
             ),
             DecidedColumns = await session.ListAsync(
                 "TABLE merge_column_report ORDER BY 1",
-                row => new DecidedColumn(row[0], Number(row[1]), Number(row[2]))
+                row => new DecidedColumn(row.Text("name"), row.Number("proposed"), row.Number("overwritten"))
             ),
             Questions = await ReadQuestionsAsync(),
             Inferences = await session.ListAsync(
                 "SELECT line, reason FROM merge_inferences ORDER BY 1",
-                row => new MergeInference(row[0], row[1])
+                row => new MergeInference(row.Text("line"), row.Text("reason"))
             ),
-            UnusedReviews = await session.ListAsync(
-                "SELECT line FROM merge_reviews WHERE problem IS NOT NULL OR is_settled",
-                row => row[0]
+            UnusedReviews = await session.ListTextsAsync(
+                "SELECT line FROM merge_reviews WHERE problem IS NOT NULL OR is_settled"
             ),
-            ReviewLines = await session.ListAsync("SELECT line FROM merge_new_reviews", row => row[0]),
-            NotApplied = await session.ListAsync("TABLE merge_unapplied_report", row => row[0]),
-            NotToRepeat = await session.ListAsync("TABLE merge_unwanted_changes", row => row[0]),
+            ReviewLines = await session.ListTextsAsync("SELECT line FROM merge_new_reviews"),
+            NotApplied = await session.ListTextsAsync("TABLE merge_unapplied_report"),
+            NotToRepeat = await session.ListTextsAsync("TABLE merge_unwanted_changes"),
             Rows = rowsPerTable == 0 ? [] : await ReadRowsAsync(rowsPerTable),
         };
 
@@ -109,19 +112,19 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing, RowEvidence? evidence = null)
     {
         var result = await ReadMergeAsync(rowsPerTable);
-        var choice = await session.ListAsync(
-            "SELECT stopped, needs_choice, changes, (TABLE merge_skip_line) FROM changes_choice() AS changes "
-                + "LEFT JOIN merge_restore ON true",
-            row => row
+        var choices = await session.ListAsync(
+            "SELECT stopped, needs_choice, changes, (TABLE merge_skip_line) AS skip_line "
+                + "FROM changes_choice() AS changes LEFT JOIN merge_restore ON true"
         );
+        var choice = choices[0];
         result = result with
         {
-            Restore = choice[0][0] is "" ? null : choice[0][0],
-            NeedsChoice = choice[0][1] is "t" && result.Held > 0,
-            ChangesChoice = choice[0][2] is "t",
-            SkipLine = choice[0][3],
-            SkipAnchors = await session.ListAsync("SELECT DISTINCT anchor FROM merge_kept_skips", row => row[0]),
-            AppliedSkips = await session.ListAsync("TABLE merge_applied_skips", row => row[0]),
+            Restore = choice.TextOrNull("stopped"),
+            NeedsChoice = choice.Flag("needs_choice") && result.Held > 0,
+            ChangesChoice = choice.Flag("changes"),
+            SkipLine = choice.Text("skip_line"),
+            SkipAnchors = await session.ListTextsAsync("SELECT DISTINCT anchor FROM merge_kept_skips"),
+            AppliedSkips = await session.ListTextsAsync("TABLE merge_applied_skips"),
         };
         // No answer gets a transaction back that stays out, or awaits the choice.
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })
@@ -147,24 +150,33 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     {
         var tables = await session.ListAsync(
             "SELECT c.*, t.name FROM merge_tables AS t, count_by_transaction(t) AS c ORDER BY t.name",
-            row => (Id: row[0], Table: new ChangedTable(row[4], Number(row[1]), Number(row[2]), Number(row[3])))
+            row =>
+                (
+                    Id: row.Text("id"),
+                    Table: new ChangedTable(
+                        row.Text("name"),
+                        row.Number("inserted"),
+                        row.Number("updated"),
+                        row.Number("deleted")
+                    )
+                )
         );
         var byId = tables.ToLookup(one => one.Id, one => one.Table);
         return await session.ListAsync(
             "SELECT id, committed, state, reason, changes_definitions, lacks_rows, fate, decided_by "
                 + "FROM merge_transaction_list ORDER BY 2, 1",
             row => new LostTransaction(
-                Number(row[0]),
-                Time(row[1]),
-                row[2],
-                row[3] is "" ? null : row[3],
-                row[4] is "t",
-                [.. byId[row[0]]]
+                row.Number("id"),
+                row.TimeOrNull("committed"),
+                row.Text("state"),
+                row.TextOrNull("reason"),
+                row.Flag("changes_definitions"),
+                [.. byId[row.Text("id")]]
             )
             {
-                LacksRows = row[5] is "t",
-                Fate = row[6],
-                DecidedBy = row[7] is "" ? null : row[7],
+                LacksRows = row.Flag("lacks_rows"),
+                Fate = row.Text("fate"),
+                DecidedBy = row.TextOrNull("decided_by"),
             }
         );
     }
@@ -172,48 +184,71 @@ internal sealed class MergeResultReader(MergeSession session, string database)
     Task<IReadOnlyList<ChangedRow>> ReadRowsAsync(int perTable) =>
         session.ListAsync(
             $"""
-            SELECT "table", change, is_held, "values", transaction, transaction IN (TABLE merge_skipped)
+            SELECT "table", change, is_held, "values", transaction, transaction IN (TABLE merge_skipped) AS is_skipped
               FROM show_rows({perTable})
             """,
-            row => new ChangedRow(row[0], row[1], row[2] is "t", row[3], Number(row[4]), row[5] is "t")
+            row => new ChangedRow(
+                row.Text("table"),
+                row.Text("change"),
+                row.Flag("is_held"),
+                row.Text("values"),
+                row.Number("transaction"),
+                row.Flag("is_skipped")
+            )
         );
 
     async Task<IReadOnlyList<MergeQuestion>> ReadQuestionsAsync()
     {
         var choices = await session.ListAsync(
             "SELECT question, number, label, line FROM merge_choices ORDER BY number",
-            row => (Question: row[0], Choice: new MergeChoice((int)Number(row[1]), row[2], row[3]))
+            row =>
+                (
+                    Question: row.Text("question"),
+                    Choice: new MergeChoice((int)row.Number("number"), row.Text("label"), row.Text("line"))
+                )
         );
         var byQuestion = choices.ToLookup(one => one.Question, one => one.Choice);
         var items = await session.ListAsync(
-            "SELECT subject, id, committed, content, same, other, array_to_string(steps, chr(10)) "
+            "SELECT subject, id, committed, content, same, other, array_to_string(steps, chr(10)) AS steps "
                 + "FROM merge_items ORDER BY committed",
             row =>
                 (
-                    Subject: row[0],
-                    Item: new QuestionItem([Number(row[1])], Time(row[2]), row[3], row[4], row[5])
+                    Subject: row.Text("subject"),
+                    Item: new QuestionItem(
+                        [row.Number("id")],
+                        row.TimeOrNull("committed"),
+                        row.Text("content"),
+                        row.Text("same"),
+                        row.Text("other")
+                    )
                     {
-                        Steps = row[6].Split('\n'),
+                        Steps = row.Text("steps").Split('\n'),
                     }
                 )
         );
         return await session.ListAsync(
-            "SELECT number, subject, question, example, transactions, is_cause, array_to_string(work, chr(10)), "
-                + "array_to_string(overview, chr(10)), guess, evidence, holds FROM merge_questions ORDER BY number",
-            row => new MergeQuestion(row[1], row[2], row[3], Number(row[4]), [.. byQuestion[row[0]]])
+            """
+            SELECT number, subject, question, example, transactions, is_cause, guess, evidence, holds,
+                   array_to_string(work, chr(10)) AS work, array_to_string(overview, chr(10)) AS overview
+              FROM merge_questions ORDER BY number
+            """,
+            row => new MergeQuestion(
+                row.Text("subject"),
+                row.Text("question"),
+                row.Text("example"),
+                row.Number("transactions"),
+                [.. byQuestion[row.Text("number")]]
+            )
             {
-                Dependent = row[5] is not "t",
-                IsCause = row[5] is "t",
-                Work = row[6].Split('\n', StringSplitOptions.RemoveEmptyEntries),
-                Overview = row[7].Split('\n', StringSplitOptions.RemoveEmptyEntries),
-                Schema = row[8] is "" ? null : new(row[1].Split(' ', 2)[1], row[8], row[9], Number(row[10])),
-                Items = [.. items.Where(one => one.Subject == row[1]).Select(one => one.Item)],
+                Dependent = !row.Flag("is_cause"),
+                IsCause = row.Flag("is_cause"),
+                Work = row.Lines("work"),
+                Overview = row.Lines("overview"),
+                Schema = row.TextOrNull("guess") is { } guess
+                    ? new(row.Text("subject").Split(' ', 2)[1], guess, row.Text("evidence"), row.Number("holds"))
+                    : null,
+                Items = [.. items.Where(one => one.Subject == row.Text("subject")).Select(one => one.Item)],
             }
         );
     }
-
-    static long Number(string text) => text is "" ? 0 : long.Parse(text, CultureInfo.InvariantCulture);
-
-    static DateTimeOffset? Time(string text) =>
-        text is "" ? null : DateTimeOffset.Parse(text, CultureInfo.InvariantCulture);
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Proposals;
@@ -122,7 +121,7 @@ internal sealed class MergeRunner(
     public async Task<IReadOnlyList<string>> ListDatabasesAsync()
     {
         await using var server = await MergeSession.OpenAsync(primary, time, cancellation);
-        return await server.ListAsync(DatabasesSql, row => row[0]);
+        return await server.ListTextsAsync(DatabasesSql);
     }
 
     /// <summary>Returns what each undo would take back in its databases, the last merge first.</summary>
@@ -135,8 +134,8 @@ internal sealed class MergeRunner(
             try
             {
                 await using var session = await OpenAsync(database);
-                var rows = await session.ListAsync(MergeStatements.ListMerges, row => row);
-                if (only is null && rows is [.., [.., not "t"]])
+                var rows = await session.ListAsync(MergeStatements.ListMerges);
+                if (only is null && rows is [.., var last] && !last.Flag("is_own"))
                 {
                     warn($"the database {database} is a copy of a merged one; to undo its merge, add --database");
                     continue;
@@ -161,7 +160,7 @@ internal sealed class MergeRunner(
     )
     {
         await using var session = await OpenAsync(database);
-        if (await session.ListAsync(MergeStatements.ListMerges, row => row) is [])
+        if (await session.ListAsync(MergeStatements.ListMerges) is [])
             return [];
         if (!isDryRun)
             await checkPrimary();
@@ -169,8 +168,8 @@ internal sealed class MergeRunner(
         await session.RunAsync(MergeStatements.ForPrune(options));
         var forks = openForks is null ? "NULL" : SqlText.ArrayOf(openForks, "text");
         var pruned = await session.ListAsync(
-            FormattableString.Invariant($"SELECT prune_journals('{(long)age.TotalSeconds} s', {forks})"),
-            row => DateTimeOffset.Parse(row[0], CultureInfo.InvariantCulture)
+            FormattableString.Invariant($"SELECT prune_journals('{(long)age.TotalSeconds} s', {forks}) AS merged"),
+            row => row.Time("merged")
         );
         await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
         return pruned;
@@ -189,17 +188,17 @@ internal sealed class MergeRunner(
         }
     }
 
-    static SavedMerge ToMerge(string database, string[] row, int later) =>
+    static SavedMerge ToMerge(string database, NamedRow row, int later) =>
         new(
             database,
-            (row[0], row[1]),
-            DateTimeOffset.UnixEpoch.AddSeconds(double.Parse(row[2], CultureInfo.InvariantCulture)),
+            (row.Text("fork"), row.Text("timeline")),
+            DateTimeOffset.UnixEpoch.AddSeconds(row.Fraction("seconds")),
             later
         );
 
     async Task CommitAsync(MergeSession session, MergeOptions options)
     {
-        var standbys = await session.ListAsync("SHOW synchronous_standby_names", row => row[0]);
+        var standbys = await session.ListTextsAsync("SHOW synchronous_standby_names");
         var commit = session.RunAsync(new MergeStatement(MergeStatements.End(options)));
         await commit.WaitAsync(SlowCommit, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!commit.IsCompleted && standbys is [[_, ..] names])
@@ -247,7 +246,7 @@ internal sealed class MergeRunner(
             return null;
         try
         {
-            if (await open.Session.ListAsync(Resume, row => row) is [])
+            if (await open.Session.ListAsync(Resume) is [])
                 return null;
         }
         // The server has ended a session that waited too long for the confirmation.

@@ -68,14 +68,23 @@ internal sealed class MergeSession(PostgresConnection connection) : IAsyncDispos
             Progress?.Reach(share);
     }
 
-    /// <summary>Converts all rows of a query. NULL is read as an empty text.</summary>
-    public async Task<IReadOnlyList<T>> ListAsync<T>(string sql, Func<string[], T> convert)
+    /// <summary>Converts all rows of a query, whose columns must have distinct names.</summary>
+    public async Task<IReadOnlyList<T>> ListAsync<T>(string sql, Func<NamedRow, T> convert)
     {
         List<T> rows = [];
+        Dictionary<string, int>? positions = null;
         await foreach (var row in new RowReader(connection).ReadAllAsync(sql))
-            rows.Add(convert(Array.ConvertAll(row.ToArray(), value => value ?? "")));
+        {
+            positions ??= NamedRow.IndexNames(Enumerable.Range(0, row.Count).Select(row.Name));
+            rows.Add(convert(new(positions, row.ToArray())));
+        }
         return rows;
     }
+
+    public Task<IReadOnlyList<NamedRow>> ListAsync(string sql) => ListAsync(sql, row => row);
+
+    /// <summary>Returns the values of a query with one column.</summary>
+    public Task<IReadOnlyList<string>> ListTextsAsync(string sql) => ListAsync(sql, row => row.Only());
 
     /// <summary>Returns the message of the server, followed by its hint.</summary>
     public static string Describe(ServerErrorException error) =>

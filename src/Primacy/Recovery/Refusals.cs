@@ -22,7 +22,7 @@ internal static class Refusals
     /// <summary>Removes what would lead to a declined proposal. Such pairs then wait like all others.</summary>
     public static async Task<RowEvidence> RemoveDeclinedAsync(MergeSession session, RowEvidence evidence)
     {
-        HashSet<string> declined = [.. await session.ListAsync("SELECT name FROM merge_refusals", row => row[0])];
+        HashSet<string> declined = [.. await session.ListTextsAsync("SELECT name FROM merge_refusals")];
         if (declined.Count == 0)
             return evidence;
         var rest = evidence.Pairs.Where(pair =>

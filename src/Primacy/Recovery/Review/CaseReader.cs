@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 using Primacy.Postgres;
 using Primacy.Rows.Merging;
@@ -17,17 +16,28 @@ internal sealed class CaseReader(MergeSession session)
         var drafts = new CaseFinder(work, result).Find();
         var columns = await GroupAsync(
             "TABLE merge_case_columns",
-            row => new CaseColumn(row[1], row[2] is "t", row[3] is "t", row[4] is "t", row[5] is "t")
+            "root",
+            row => new CaseColumn(
+                row.Text("name"),
+                row.Flag("is_secret"),
+                row.Flag("is_incidental"),
+                row.Flag("is_busy"),
+                row.Flag("is_reference")
+            )
         );
         var rows = new CaseRows(columns, await ReadPresentAsync(drafts.SelectMany(one => one.Rows)));
-        var systems = await session.ListAsync("SELECT system FROM merge_source", row => row[0]);
+        var systems = await session.ListTextsAsync("SELECT system FROM merge_source");
         var lines = new CaseLines(columns, systems[0]);
         var seen =
             from draft in drafts
             from choice in draft.Choices.Append(draft.Default).OfType<ChoiceDraft>()
             select lines.ListSeen(draft, choice);
         var texts = SqlText.ArrayOf(seen.Select(one => one.ToJsonString()).Distinct(), "text");
-        var fingerprints = await GroupAsync($"SELECT s, fingerprint(s::jsonb) FROM unnest({texts}) s", row => row[1]);
+        var fingerprints = await GroupAsync(
+            $"SELECT s, fingerprint(s::jsonb) AS hash FROM unnest({texts}) s",
+            "s",
+            row => row.Text("hash")
+        );
         return drafts.ConvertAll(draft =>
             draft.Case with
             {
@@ -52,17 +62,25 @@ internal sealed class CaseReader(MergeSession session)
     {
         var transactions = await session.ListAsync(
             "TABLE merge_case_work ORDER BY anchor, id",
-            row => new WaitingTransaction(Number(row[0]), row[1], row[2], row[3], row[4], row[5], row[6] is "t")
+            row => new WaitingTransaction(
+                row.Number("id"),
+                row.Text("g"),
+                row.Text("anchor"),
+                row.Text("reason"),
+                row.Text("code"),
+                row.Text("root"),
+                row.Flag("is_follower")
+            )
         );
         var rows = await session.ListAsync(
             "SELECT (t).root, w.* FROM merge_writable, list_waiting_rows(t) AS w ORDER BY r",
-            row => new WaitingRow(row[0], Number(row[1]), row[2], row[3], row[4])
+            row => new WaitingRow(row.Text("root"), row.Number("id"), row.Text("r"), row.Text("net"), row.Text("step"))
             {
-                IsCause = row[5] is "t",
-                Before = Parse(row[6])?.AsObject(),
-                Lost = Parse(row[7])?.AsObject(),
-                Key = Parse(row[8])?.AsObject(),
-                Clashes = row[9] is "t",
+                IsCause = row.Flag("is_cause"),
+                Before = Parse(row.Text("before"))?.AsObject(),
+                Lost = Parse(row.Text("lost"))?.AsObject(),
+                Key = Parse(row.Text("key"))?.AsObject(),
+                Clashes = row.Flag("clashes"),
             }
         );
         return new(
@@ -70,10 +88,21 @@ internal sealed class CaseReader(MergeSession session)
             rows.ToLookup(one => one.Transaction),
             await GroupAsync(
                 "TABLE merge_case_conflicts ORDER BY col",
-                row => new DisputedValue(row[1], (string?)Parse(row[2]), (string?)Parse(row[3]), row[4] is "t", row[5])
+                "r",
+                row => new DisputedValue(
+                    row.Text("col"),
+                    (string?)Parse(row.Text("before")),
+                    (string?)Parse(row.Text("lost")),
+                    row.Flag("may_take"),
+                    row.Text("total")
+                )
             ),
-            await GroupAsync("TABLE merge_case_links", row => (row[1], row[2] is "t")),
-            await GroupAsync("SELECT DISTINCT * FROM merge_case_questions ORDER BY id", row => Number(row[1]))
+            await GroupAsync("TABLE merge_case_links", "parent", row => (row.Text("g"), row.Flag("is_certain"))),
+            await GroupAsync(
+                "SELECT DISTINCT * FROM merge_case_questions ORDER BY id",
+                "subject",
+                row => row.Number("id")
+            )
         );
     }
 
@@ -84,18 +113,18 @@ internal sealed class CaseReader(MergeSession session)
         var wanted = SqlLiteral.Of(keys.ToJsonString());
         await session.RunAsync(new MergeStatement($"SELECT read_present({wanted})"));
         var present = await session.ListAsync(
-            $"SELECT DISTINCT ON (i) i - 1, content FROM jsonb_array_elements({wanted}) WITH ORDINALITY AS w (one, i) "
-                + "JOIN merge_present ON (name, key) = (one ->> 0, one -> 1)",
-            row => (rows[Number(row[0])], Parse(row[1])!.AsObject())
+            $"""
+            SELECT DISTINCT ON (i) i - 1 AS place, content
+              FROM jsonb_array_elements({wanted}) WITH ORDINALITY AS w (one, i)
+              JOIN merge_present ON (name, key) = (one ->> 0, one -> 1)
+            """,
+            row => (rows[row.Number("place")], Parse(row.Text("content"))!.AsObject())
         );
         return present.ToDictionary();
     }
 
-    /// <summary>Groups the rows of a query by its first column.</summary>
-    async Task<ILookup<string, T>> GroupAsync<T>(string sql, Func<string[], T> convert) =>
-        (await session.ListAsync(sql, row => row)).ToLookup(row => row[0], convert);
+    async Task<ILookup<string, T>> GroupAsync<T>(string sql, string key, Func<NamedRow, T> convert) =>
+        (await session.ListAsync(sql)).ToLookup(row => row.Text(key), convert);
 
     static JsonNode? Parse(string json) => json is "" ? null : JsonNode.Parse(json);
-
-    static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Primacy.Losses;
 using Primacy.Postgres;
 using Primacy.Topology;
@@ -19,7 +18,7 @@ internal static class MergeHistory
     public static async Task<IEnumerable<string>> ListDatabasesAsync(
         ConnectionSettings primary,
         CancellationToken cancellation
-    ) => (await QueryAsync(primary, DatabasesSql, cancellation)).Select(row => row[0]).OfType<string>();
+    ) => (await QueryAsync(primary, DatabasesSql, cancellation)).Select(row => row.Only());
 
     /// <summary>Returns the merges and undos for a fork; null if the database is gone, or refuses the role.</summary>
     /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
@@ -43,25 +42,31 @@ internal static class MergeHistory
         }
     }
 
-    static async Task<IReadOnlyList<string?[]>> QueryAsync(
-        ConnectionSettings login,
-        string sql,
-        CancellationToken cancellation
-    )
+    static async Task<NamedRow[]> QueryAsync(ConnectionSettings login, string sql, CancellationToken cancellation)
     {
         await using var session = await PostgresConnection.OpenAsync(login, Timeout, cancellation);
-        return (await session.QueryAsync(sql)).Rows;
+        var result = await session.QueryAsync(sql);
+        var positions = NamedRow.IndexNames(result.Columns);
+        return [.. result.Rows.Select(values => new NamedRow(positions, values))];
     }
 
-    static MergeLogLine ToLine(string database, string?[] row)
+    static MergeLogLine ToLine(string database, NamedRow row)
     {
-        var at = DateTimeOffset.FromUnixTimeSeconds(Parse(row[0]));
-        var result = new LossMerge(database, at, Parse(row[1]), Parse(row[2]), Parse(row[3]), row[4], Parse(row[6]))
+        var at = DateTimeOffset.FromUnixTimeSeconds(row.Number("seconds"));
+        var result = new LossMerge(
+            database,
+            at,
+            row.Number("carried"),
+            row.Number("held"),
+            row.Number("exported"),
+            row.TextOrNull("branch_end"),
+            row.Number("skipped")
+        )
         {
-            CommittedBefore = Lsn.Parse(row[5] ?? ""),
-            Listed = Parse(row[7]),
+            CommittedBefore = Lsn.Parse(row.Text("position")),
+            Listed = row.Number("listed"),
         };
-        return new(result, Parse(row[8]), row[9]);
+        return new(result, row.Number("undone"), row.TextOrNull("undone_end"));
     }
 
     /// <summary>The owner of a database can create the schema, too. That must not close a loss.</summary>
@@ -74,8 +79,9 @@ internal static class MergeHistory
             $"time={Number} carried=([0-9]+) held=([0-9]+) exported=([0-9]+)(?: end={Position})?"
             + $"(?: listed={Number})?(?: undone={Number})?(?: of={Position})?";
         return $"""
-            SELECT field[1], field[2]::int8, field[3]::int8, field[4]::int8, field[5], pg_current_wal_insert_lsn(),
-                   skipped, coalesce(field[6], '0'), coalesce(field[7], '0'), field[8]
+            SELECT field[1] AS seconds, field[2]::int8 AS carried, field[3]::int8 AS held, field[4]::int8 AS exported,
+                   field[5] AS branch_end, field[6] AS listed, field[7] AS undone, field[8] AS undone_end, skipped,
+                   pg_current_wal_insert_lsn() AS position
               FROM pg_namespace AS n, pg_database AS d, obj_description(n.oid, 'pg_namespace') AS notes,
                    LATERAL (SELECT count(*)
                               FROM regexp_matches(notes, 'database=' || d.oid || ' {branch} skipped=', 'g'))
@@ -87,6 +93,4 @@ internal static class MergeHistory
              ORDER BY number
             """;
     }
-
-    static long Parse(string? number) => long.Parse(number ?? "", CultureInfo.InvariantCulture);
 }

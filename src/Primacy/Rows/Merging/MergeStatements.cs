@@ -16,8 +16,10 @@ internal static class MergeStatements
     /// this database. A copy has another OID than the schema's comment, which a script of 0.2 does not write.
     /// </summary>
     public const string ListMerges = """
-        SELECT field[1], field[2], field[3], 0 IS DISTINCT FROM pg_catalog.strpos(
-                   pg_catalog.obj_description(n.oid, 'pg_namespace'), pg_catalog.format('database=%s ', d.oid))
+        SELECT field[1] AS fork, field[2] AS timeline, field[3] AS seconds,
+               0 IS DISTINCT FROM pg_catalog.strpos(
+                   pg_catalog.obj_description(n.oid, 'pg_namespace'),
+                   pg_catalog.format('database=%s ', d.oid)) AS is_own
           FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = relnamespace
           JOIN pg_catalog.pg_database AS d ON datname = pg_catalog.current_database(),
                pg_catalog.regexp_match(pg_catalog.obj_description(c.oid, 'pg_class'),

@@ -69,11 +69,11 @@ internal sealed partial class MergeRecorder(MergeLab lab)
             AssertCasesCoverAll(LastDryRun);
         }
         var codes = await session.ListAsync(
-            "SELECT id, coalesce(code, 'applied') FROM merge_transactions LEFT JOIN merge_held USING (g)",
-            row => (row[0], row[1])
+            "SELECT id, coalesce(code, 'applied') AS code FROM merge_transactions LEFT JOIN merge_held USING (g)",
+            row => (row.Text("id"), row.Text("code"))
         );
-        Codes.UnionWith(await session.ListAsync("SELECT code FROM merge_held", row => row[0]));
-        _called.UnionWith(await session.ListAsync(Called, row => row[0]));
+        Codes.UnionWith(await session.ListTextsAsync("SELECT code FROM merge_held"));
+        _called.UnionWith(await session.ListTextsAsync(Called));
         await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
         return codes.ToDictionary();
     }
