@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Primacy.Analysis;
+using Primacy.Configuration;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;
@@ -54,7 +55,7 @@ internal static class PruneCommand
     static async Task<int> RunAsync(CommandCall call)
     {
         var text = call.GetValue(OlderThan) ?? (call.GetValue(Data) is null ? "0" : $"{MemberPruning.FetchDays}d");
-        if (AgeSyntax.Parse(text) is not { } age)
+        if (DurationSyntax.Parse(text) is not { } age)
             return call.Fail(ConsoleOutput.Sanitize($"--older-than requires an age such as 30d, got '{text}'"));
         var body = new PruneBody(
             call.GetValue(Cluster),

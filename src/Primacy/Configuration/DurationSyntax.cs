@@ -3,9 +3,12 @@ using System.Text.RegularExpressions;
 
 namespace Primacy.Configuration;
 
-/// <summary>Durations in the syntax of Prometheus: 500ms, 2s, 1m30s.</summary>
+/// <summary>The durations of all settings and options: 500ms, 2s, 1m30s, 30d.</summary>
 internal static partial class DurationSyntax
 {
+    /// <summary>About 180 years, which can be added to the current time or subtracted from it.</summary>
+    static readonly TimeSpan Longest = TimeSpan.FromDays(ushort.MaxValue);
+
     public static TimeSpan? Parse(string text)
     {
         if (text == "0")
@@ -13,21 +16,21 @@ internal static partial class DurationSyntax
         if (Pattern().Match(text) is not { Success: true, Length: > 0 } match)
             return null;
         var milliseconds =
-            (Part(match, "h") * 3_600_000d)
+            (Part(match, "d") * 86_400_000d)
+            + (Part(match, "h") * 3_600_000d)
             + (Part(match, "m") * 60_000d)
             + (Part(match, "s") * 1000d)
             + Part(match, "ms");
-        return milliseconds <= TimeSpan.FromDays(365).TotalMilliseconds
-            ? TimeSpan.FromMilliseconds(milliseconds)
-            : null;
+        return milliseconds <= Longest.TotalMilliseconds ? TimeSpan.FromMilliseconds(milliseconds) : null;
     }
 
-    /// <summary>Formats a duration in the largest unit without a fraction: 500ms, 2s, 1m, 1h.</summary>
+    /// <summary>Formats a duration in the largest unit without a fraction: 500ms, 2s, 1m, 1h, 7d.</summary>
     public static string Format(TimeSpan time) =>
         time.Ticks switch
         {
             var ticks when ticks % TimeSpan.TicksPerSecond != 0 => In(time.TotalMilliseconds, "ms"),
             0 => "0s",
+            var ticks when ticks % TimeSpan.TicksPerDay == 0 => In(time.TotalDays, "d"),
             var ticks when ticks % TimeSpan.TicksPerHour == 0 => In(time.TotalHours, "h"),
             var ticks when ticks % TimeSpan.TicksPerMinute == 0 => In(time.TotalMinutes, "m"),
             _ => In(time.TotalSeconds, "s"),
@@ -52,6 +55,8 @@ internal static partial class DurationSyntax
 
     static string In(double amount, string unit) => $"{amount:0.###}{unit}";
 
-    [GeneratedRegex(@"^(?:(?<h>\d+)h)?(?:(?<m>\d+)m)?(?:(?<s>\d+(?:\.\d+)?)s)?(?:(?<ms>\d+)ms)?$")]
+    [GeneratedRegex(
+        @"^(?:(?<d>[0-9]+)d)?(?:(?<h>[0-9]+)h)?(?:(?<m>[0-9]+)m)?(?:(?<s>[0-9]+(?:\.[0-9]+)?)s)?(?:(?<ms>[0-9]+)ms)?$"
+    )]
     private static partial Regex Pattern();
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
+using Primacy.Configuration;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
 
@@ -293,7 +294,8 @@ internal static class RecoverOptions
 
     public static TimeSpan? ReadPruneAge(CommandCall call) =>
         call.GetValue(Prune) is { } text
-            ? AgeSyntax.Parse(text) ?? throw new RecoveryException($"--prune requires an age such as 30d, got '{text}'")
+            ? DurationSyntax.Parse(text)
+                ?? throw new RecoveryException($"--prune requires an age such as 30d, got '{text}'")
             : null;
 
     public static int ReadKeptMerges(CommandCall call) =>

@@ -126,6 +126,15 @@ public sealed class ConfigurationFileTests : IDisposable
     }
 
     [Fact]
+    public void Load_DurationInDays_IsAccepted() =>
+        Assert.Equal(
+            TimeSpan.FromDays(2),
+            Valid("clusters: [{ name: a, host: db1, repair: { rejoinTimeout: 2d } }]")
+                .Clusters[0]
+                .RepairOptions.RejoinTimeout
+        );
+
+    [Fact]
     public void Load_For_AcceptsOneDurationOrDurationsByVerdict()
     {
         var options = Valid(

@@ -8,22 +8,26 @@ namespace Primacy.Tests.Configuration;
 public sealed class ValueSyntaxTests
 {
     [Theory]
-    [InlineData("500ms", 500)]
-    [InlineData("2s", 2000)]
-    [InlineData("1.5s", 1500)]
-    [InlineData("1m", 60_000)]
-    [InlineData("1m30s", 90_000)]
-    [InlineData("1h", 3_600_000)]
-    [InlineData("0", 0)]
-    [InlineData("0s", 0)]
+    [InlineData("500ms", 500d)]
+    [InlineData("2s", 2000d)]
+    [InlineData("1.5s", 1500d)]
+    [InlineData("1m", 60_000d)]
+    [InlineData("1m30s", 90_000d)]
+    [InlineData("1h", 3_600_000d)]
+    [InlineData("0", 0d)]
+    [InlineData("0s", 0d)]
     [InlineData("", null)]
     [InlineData("5", null)]
     [InlineData("5 s", null)]
     [InlineData("-1s", null)]
     [InlineData("1s1m", null)]
-    [InlineData("1d", null)]
+    [InlineData("1d", 86_400_000d)]
+    [InlineData("1d12h", 129_600_000d)]
+    [InlineData("65535d", 65_535 * 86_400_000d)]
+    [InlineData("1h1d", null)]
+    [InlineData("\u0663s", null)]
     [InlineData("99999999999999999999h", null)]
-    public void Duration_Parse_MatchesPrometheus(string text, int? milliseconds) =>
+    public void Duration_Parse_AcceptsUnitsInOrder(string text, double? milliseconds) =>
         Assert.Equal(milliseconds, DurationSyntax.Parse(text)?.TotalMilliseconds);
 
     [Fact]
