@@ -1,7 +1,5 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
-using System.Text.RegularExpressions;
 
 namespace Primacy.Files;
 
@@ -9,7 +7,7 @@ namespace Primacy.Files;
 /// Reads certificates and private keys in the formats that OpenSSL writes. An unusable file is a
 /// <see cref="CryptographicException"/> that names it.
 /// </summary>
-internal static partial class CertificateFiles
+internal static class CertificateFiles
 {
     const string Encrypted = "ENCRYPTED PRIVATE KEY";
     const string Ed25519 = "1.3.101.112";
@@ -81,6 +79,12 @@ internal static partial class CertificateFiles
         if (certificate.GetKeyAlgorithm() is Ed25519 or Ed448)
             throw new CryptographicException($"{path} is an EdDSA key, which .NET does not support: use ECDSA or RSA");
         var text = InputFile.ReadAllText(path);
+        // .NET cannot read https://docs.openssl.org/3.0/man3/PEM_read_bio_PrivateKey/#pem-encryption-format.
+        if (text.Contains("Proc-Type: 4,ENCRYPTED", StringComparison.Ordinal))
+            throw new CryptographicException(
+                $"{path} is encrypted in OpenSSL's traditional format, which is not supported: convert it with "
+                    + $"'openssl pkcs8 -topk8 -in {path} -out NEW_FILE'"
+            );
         string[] candidates = text.Contains("-----BEGIN", StringComparison.Ordinal)
             ? [text]
             : Array.ConvertAll(KeyLabels, label => PemEncoding.WriteString(label, InputFile.ReadAllBytes(path)));
@@ -98,8 +102,6 @@ internal static partial class CertificateFiles
     {
         try
         {
-            if (TraditionalKey().Match(key) is { Success: true } traditional)
-                key = Decrypt(traditional.Groups, Encoding.UTF8.GetBytes(password));
             return key.Contains(Encrypted, StringComparison.Ordinal)
                 ? X509Certificate2.CreateFromEncryptedPem(certificate, key, password)
                 : X509Certificate2.CreateFromPem(certificate, key);
@@ -109,27 +111,4 @@ internal static partial class CertificateFiles
             return null;
         }
     }
-
-    /// <summary>See https://docs.openssl.org/3.0/man3/PEM_read_bio_PrivateKey/#pem-encryption-format.</summary>
-    static string Decrypt(GroupCollection parts, byte[] password)
-    {
-        var iv = Convert.FromHexString(parts["iv"].Value);
-        var first = MD5.HashData([.. password, .. iv[..8]]);
-        byte[] key = [.. first, .. MD5.HashData([.. first, .. password, .. iv[..8]])];
-        using SymmetricAlgorithm cipher = parts["bits"].Success ? Aes.Create() : TripleDES.Create();
-        cipher.Key = parts["bits"].Value switch
-        {
-            "128" => key[..16],
-            "256" => key,
-            _ => key[..24],
-        };
-        var plain = cipher.DecryptCbc(Convert.FromBase64String(parts["data"].Value), iv);
-        return PemEncoding.WriteString(parts["label"].Value, plain);
-    }
-
-    [GeneratedRegex(
-        @"BEGIN (?<label>\w+ PRIVATE KEY)-+\s+Proc-Type: 4,ENCRYPTED\s+"
-            + @"DEK-Info: (AES-(?<bits>\d+)|DES-EDE3)-CBC,(?<iv>\w{16,})\s(?<data>[^-]+)"
-    )]
-    private static partial Regex TraditionalKey();
 }

@@ -95,11 +95,8 @@ public sealed class PsqlParityTests(LoginServer server) : IClassFixture<LoginSer
     [Theory]
     [InlineData("rsa", "pkcs8 -topk8 -nocrypt -outform der")]
     [InlineData("rsa", "rsa -traditional -outform der")]
-    [InlineData("rsa", "rsa -traditional -aes256")]
-    [InlineData("rsa", "rsa -traditional -des3")]
     [InlineData("rsa", "pkcs8 -topk8")]
     [InlineData("ec", "pkcs8 -topk8 -nocrypt")]
-    [InlineData("ec", "ec -aes128")]
     [InlineData("ec", "ec -outform der")]
     public async Task ClientKey_InFormatOfOpenSsl_IsAccepted(string kind, string conversion)
     {
@@ -109,6 +106,23 @@ public sealed class PsqlParityTests(LoginServer server) : IClassFixture<LoginSer
             true,
             $"{Address} {Tls} sslcert={server[$"{kind}.crt"]} sslkey={_home["key"]} sslpassword=phrase"
         );
+    }
+
+    [Theory]
+    [InlineData("rsa", "rsa -traditional -aes256")]
+    [InlineData("rsa", "rsa -traditional -des3")]
+    [InlineData("ec", "ec -aes128")]
+    public async Task ClientKey_WithTraditionalEncryption_WorksAfterTheAdvisedCommand(string kind, string conversion)
+    {
+        await server.OpenSslAsync($"{conversion} -in {kind}.key -passout pass:phrase -out {Write("old", "")}");
+        var login = $"{Address} {Tls} sslcert={server[$"{kind}.crt"]} sslpassword=phrase";
+        var command = $"pkcs8 -topk8 -in {_home["old"]} -out";
+
+        var refused = Assert.IsType<LoadedConfiguration.Invalid>(Load($"{login} sslkey={_home["old"]}"));
+
+        Assert.Contains($"openssl {command} NEW_FILE", string.Join('\n', refused.Errors), StringComparison.Ordinal);
+        await server.OpenSslAsync($"{command} {Write("new", "")} -passin pass:phrase -passout pass:phrase");
+        await AssertBothAsync(true, $"{login} sslkey={_home["new"]}");
     }
 
     [Theory]
