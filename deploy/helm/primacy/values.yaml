@@ -35,7 +35,6 @@ repair:
   maxLostTransactions: 100
   sequenceGap: 0
   enabled: false
-  cloudNativePg: false
 
 serviceAccount:
   create: true

@@ -12,7 +12,7 @@ internal static class AckCommand
         Description = "The name of a cluster, for all its open incidents, or the key of one incident.",
     };
 
-    static readonly Option<string?> Comment = new("--comment", "--reason", "-m")
+    static readonly Option<string?> Comment = new("--comment", "-m")
     {
         Description = "Describe what is being done about the incident.",
         HelpName = "TEXT",

@@ -121,6 +121,11 @@ internal static class CommandLine
             error.WriteLine($"  primacy {name} 'host=db1,db2,db3 port=5432 user=USER'");
             return FailureCodeFor(parsed);
         }
+        if (RemovedOptions.FindError(parsed) is { } removed)
+        {
+            error.WriteLine($"primacy: {removed}");
+            return FailureCodeFor(parsed);
+        }
         if (parsed.Action is ParseErrorAction || IsHelpForUnknownCommand(parsed))
             return ReportParseError(parsed, error);
         var invocation = new InvocationConfiguration

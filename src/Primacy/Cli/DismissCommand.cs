@@ -13,7 +13,7 @@ internal static class DismissCommand
         Description = "The name of a cluster with one such loss, or the key of a loss.",
     };
 
-    static readonly Option<string?> Comment = new("--comment", "--reason", "-m")
+    static readonly Option<string?> Comment = new("--comment", "-m")
     {
         Description = "Describe why the commits are not merged. Required without --undo.",
         HelpName = "TEXT",

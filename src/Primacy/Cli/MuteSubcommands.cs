@@ -13,7 +13,7 @@ internal sealed class MuteSubcommands<T>(string path, string examples)
 {
     static readonly Option<bool> All = new("--all") { Description = "Include expired ones." };
 
-    static readonly Option<string?> Reason = new("--comment", "--reason", "-m")
+    static readonly Option<string?> Reason = new("--comment", "-m")
     {
         Description = "The reason, for the audit log.",
         HelpName = "TEXT",

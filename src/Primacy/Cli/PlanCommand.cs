@@ -43,7 +43,7 @@ internal static class PlanCommand
     /// <summary>It ends an outage, so the command of an alert works as it is, without a reason.</summary>
     static readonly Option Reopen = Controls.Single(option => option.Name == $"--{RepairControl.Reopen.Name}");
 
-    static readonly Option<string?> Reason = new("--reason", "--comment", "-m")
+    static readonly Option<string?> Reason = new("--reason", "-m")
     {
         Description = "The reason, for the audit log. Required for every change but --reopen.",
         HelpName = "TEXT",

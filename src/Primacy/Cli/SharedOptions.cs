@@ -58,7 +58,7 @@ internal static class SharedOptions
 
     /// <summary>The comment of a new silence or maintenance window.</summary>
     public static Option<string> MuteComment { get; } =
-        new("--comment", "--reason", "-m")
+        new("--comment", "-m")
         {
             Description = "The reason, shown to the on-call engineer.",
             HelpName = "TEXT",
@@ -70,7 +70,7 @@ internal static class SharedOptions
     public static Option<string> OutputWithCsv { get; } = OutputOption("text", "json", "csv", "html", "draft");
 
     public static Option<Uri> Url { get; } =
-        new("--url", "--server")
+        new("--url")
         {
             Description = "Connect to the Primacy service at this URL.",
             HelpName = "URL",

@@ -109,7 +109,10 @@ internal sealed class MappingReader
             return null;
         var value = parse(setting.Value);
         if (value is null)
-            Problems.Add(setting.At, $"'{key}' must be {expected}, got '{setting.Value}'");
+            Problems.Add(
+                setting.At,
+                RemovedSettings.FindError(key, setting.Value) ?? $"'{key}' must be {expected}, got '{setting.Value}'"
+            );
         return value;
     }
 
@@ -233,6 +236,8 @@ internal sealed class MappingReader
                 hint = " It has no value: put a space after each colon, and quote a value that contains a comma.";
             if (_isLenient)
                 Problems.Warn(key.At, $"ignored unknown key '{key.Value}'.{hint}");
+            else if (RemovedSettings.FindError(key.Value) is { } removed)
+                Problems.Add(key.At, removed);
             else if (hint.Length > 0)
                 Problems.Add(key.At, $"unknown key '{key.Value}'.{hint}");
             else

@@ -35,14 +35,12 @@ internal static class WebReader
         {
             var name = reader.TakeText("name");
             var (file, variable) = (reader.TakePath("file"), reader.TakeText("variable"));
-            // "act" is the older name of "approve".
             var may = reader.TakeChoice(
                 "may",
                 ("read", Permission.Read),
                 ("report", Permission.Report),
                 ("mute", Permission.Mute),
-                ("approve", Permission.Approve),
-                ("act", Permission.Approve)
+                ("approve", Permission.Approve)
             );
             var cluster = reader.TakeText("cluster");
             if (cluster is not null && may is not Permission.Report)

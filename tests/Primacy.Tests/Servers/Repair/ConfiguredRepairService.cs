@@ -147,7 +147,7 @@ sealed class ConfiguredRepairService(IEnumerable<int> ports, string password, Re
         RunAsync([command, Cluster], arguments);
 
     public Task<CliRun> RunAsync(string[] command, params string[] options) =>
-        CliRun.Of([.. command, "--server", $"{_host!.Address}", "--token-file", _directory["token"], .. options]);
+        CliRun.Of([.. command, "--url", $"{_host!.Address}", "--token-file", _directory["token"], .. options]);
 
     /// <summary>Repeats <c>primacy plan</c> until its output contains a text.</summary>
     public Task PlanShowsAsync(string text, params string[] arguments) =>

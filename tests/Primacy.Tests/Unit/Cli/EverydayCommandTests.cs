@@ -91,17 +91,23 @@ public sealed class EverydayCommandTests
         Assert.Equal("/etc/primacy/primacy.yaml", ConfigCommand.FindInstalledFile(TestEnvironment.Nothing));
     }
 
-    [Fact]
-    public void ReasonAndComment_InEveryCommand_AreOneOption()
+    [Theory]
+    [InlineData("status --server http://watcher:9432", "--server", "--url")]
+    [InlineData("incidents show KEY --server=http://watcher:9432", "--server", "--url")]
+    [InlineData("silence add orders --for 1h --reason switch", "--reason", "--comment")]
+    [InlineData("silence list --server=http://watcher:9432", "--server", "--url")]
+    [InlineData("ack --reason restart orders", "--reason", "--comment")]
+    [InlineData("plan orders --veto --comment drill", "--comment", "--reason")]
+    public async Task RemovedOption_IsAnErrorThatNamesItsReplacement(string command, string removed, string replacement)
     {
-        var options = Root
-            .Subcommands.SelectMany(command => command.Subcommands.Append(command))
-            .SelectMany(command => command.Options)
-            .Where(option => option.Name is "--reason" or "--comment")
-            .ToArray();
+        var run = await CliRun.Of(command);
 
-        Assert.NotEmpty(options);
-        Assert.All(options, one => Assert.Contains(one.Name is "--reason" ? "--comment" : "--reason", one.Aliases));
+        Assert.Equal(1, run.Exit);
+        Assert.Contains(
+            $"{removed} was removed from this command: use {replacement}",
+            run.Error,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -146,9 +146,9 @@ public sealed partial class MuteCommandTests : IAsyncLifetime
     public async Task Change_WithoutPermission_PrintsReason()
     {
         await File.WriteAllTextAsync(_directory["other"], "nonsense", TestContext.Current.CancellationToken);
-        var wrong = await CliRun.Of([.. Silence, "--server", _server.Url, "--token-file", _directory["other"]]);
-        var none = await CliRun.Of([.. Silence, "--server", _server.Url]);
-        var missing = await CliRun.Of([.. Silence, "--server", _server.Url, "--token-file", _directory["none"]]);
+        var wrong = await CliRun.Of([.. Silence, "--url", _server.Url, "--token-file", _directory["other"]]);
+        var none = await CliRun.Of([.. Silence, "--url", _server.Url]);
+        var missing = await CliRun.Of([.. Silence, "--url", _server.Url, "--token-file", _directory["none"]]);
 
         Assert.Equal(
             $"""
@@ -186,7 +186,7 @@ public sealed partial class MuteCommandTests : IAsyncLifetime
     [InlineData("maintenance", "end")]
     public async Task End_ByClusterWithoutAService_ReportsOneError(string command, string verb)
     {
-        var run = await CliRun.Of([command, verb, "orders", "--server", "http://127.0.0.1:1"]);
+        var run = await CliRun.Of([command, verb, "orders", "--url", "http://127.0.0.1:1"]);
 
         Assert.Equal(1, run.Exit);
         Assert.Single(run.Error.Split('\n'), line => line.StartsWith("primacy:", StringComparison.Ordinal));
@@ -195,7 +195,7 @@ public sealed partial class MuteCommandTests : IAsyncLifetime
     static string[] Silence => ["silence", "add", "cluster=orders", "--for", "1h", "-m", "x"];
 
     Task<CliRun> Call(params string[] arguments) =>
-        CliRun.Of([.. arguments, "--server", _server.Url, "--token-file", _directory["token"]]);
+        CliRun.Of([.. arguments, "--url", _server.Url, "--token-file", _directory["token"]]);
 
     /// <summary>Replaces IDs and times by placeholders of the same width, since columns are aligned.</summary>
     static string Plain(string output)

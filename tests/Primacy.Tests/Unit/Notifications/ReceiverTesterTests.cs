@@ -70,12 +70,12 @@ public sealed class ReceiverTesterTests : IAsyncLifetime
         var token = _directory["token"];
         await File.WriteAllTextAsync(token, WebServer.Token, TestContext.Current.CancellationToken);
 
-        var run = await CliRun.Of(["notify", "test", "--server", server.Url, "--token-file", token]);
+        var run = await CliRun.Of(["notify", "test", "--url", server.Url, "--token-file", token]);
         Assert.Equal((0, ""), (run.Exit, run.Error));
         Assert.Equal(["firing", "resolved"], _pager.Received.Select(line => line.Split(' ')[1]));
         Assert.Equal("receiver.test", server.Acts.ReadAudit(null, 1)[0].Action);
-        var unknown = await CliRun.Of(["notify", "test", "x", "--server", server.Url, "--token-file", token]);
+        var unknown = await CliRun.Of(["notify", "test", "x", "--url", server.Url, "--token-file", token]);
         Assert.Contains("There is no receiver 'x'. Receivers: on-call.", unknown.Error, StringComparison.Ordinal);
-        Assert.Equal(1, (await CliRun.Of(["notify", "test", "--server", server.Url])).Exit);
+        Assert.Equal(1, (await CliRun.Of(["notify", "test", "--url", server.Url])).Exit);
     }
 }

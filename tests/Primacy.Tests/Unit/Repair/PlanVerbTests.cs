@@ -156,7 +156,7 @@ public sealed partial class PlanVerbTests : IAsyncLifetime
     }
 
     Task<CliRun> Call(params string[] arguments) =>
-        CliRun.Of(["plan", .. arguments, "--server", _server.Url, "--token-file", _directory["token"]]);
+        CliRun.Of(["plan", .. arguments, "--url", _server.Url, "--token-file", _directory["token"]]);
 
     /// <summary>Replaces everything that differs between runs.</summary>
     static string Plain(string output)
