@@ -28,7 +28,7 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
 
     /// <summary>The roles are made by hand, so this also shows that those of the manual can fetch saved WAL.</summary>
     [Fact]
-    public async Task Examples_InTheHelpOfReleases_KeepTheirEffectsAndExitCodes()
+    public async Task Examples_InTheHelpOfLastRelease_KeepTheirEffectsAndExitCodes()
     {
         await _server.SqlAsync(1, "CREATE ROLE primacy_repair", "CREATE TABLE orders (id serial PRIMARY KEY)");
         await PsqlAsync("postgres", $"{Repository.Root}/deploy/integrations/privileges.sql");
@@ -71,7 +71,7 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
 
         async Task<string> RunAsync(string example, params string[] texts)
         {
-            var help = Directory.GetFiles($"{Repository.Root}/tests/released", "help-*", SearchOption.AllDirectories);
+            var help = Directory.GetFiles(ReleaseSample.Baseline["help"]);
             Assert.Contains($"  primacy {example}", help.SelectMany(File.ReadLines));
             var run = await service.RunAsync([.. Word().Matches(example).Select(one => one.Value.Trim('\''))]);
             Expect(run, 0, texts);

@@ -21,7 +21,11 @@ sealed class ReleaseSample(string release)
         "d6a9583",
         "ca17c49",
         "c93709e",
+        "c61baa3",
     ];
+
+    /// <summary>The help, routes, metrics and examples of the last release, which its users' programs follow.</summary>
+    public static ReleaseSample Baseline { get; } = new("baseline");
 
     public static TheoryData<string> All => [.. Releases];
 

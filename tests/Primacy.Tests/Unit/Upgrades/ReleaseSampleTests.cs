@@ -11,7 +11,7 @@ public sealed class ReleaseSampleTests
                 .GetDirectories()
                 .Select(one => one.Name)
                 .Order(StringComparer.Ordinal),
-            ReleaseSample.Releases.Order(StringComparer.Ordinal)
+            ReleaseSample.Releases.Append("baseline").Order(StringComparer.Ordinal)
         );
 
     [Theory]

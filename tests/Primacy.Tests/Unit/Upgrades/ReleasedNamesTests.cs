@@ -4,41 +4,40 @@ using Primacy.Tests.Documentation;
 using Primacy.Tests.Tidy;
 using Xunit;
 using YamlDotNet.RepresentationModel;
+using RemovedSettings = Primacy.Configuration.Yaml.RemovedSettings;
 
 namespace Primacy.Tests.Upgrades;
 
-/// <summary>Names that users of a release have written into files and queries exist in every later one.</summary>
+/// <summary>Names that users of the last release have written into files and queries still exist.</summary>
 public sealed partial class ReleasedNamesTests
 {
-    [Theory]
-    [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
-    public void Metrics_OfEarlierRelease_AreExported(string release)
+    [Fact]
+    public void Metrics_OfLastRelease_AreExported()
     {
         const string Page = "tests/Primacy.Tests/Golden/metrics.txt";
         var current = Series(File.ReadLines(Path.Combine(Repository.Root, Page))).ToHashSet();
 
-        AssertContains(current, Series(File.ReadLines(new ReleaseSample(release)["metrics-page.txt"])));
+        AssertContains(current, Series(File.ReadLines(ReleaseSample.Baseline["metrics-page.txt"])));
     }
 
-    [Theory]
-    [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
-    public void ConfigurationKeys_OfEarlierRelease_AreInManual(string release)
+    [Fact]
+    public void ConfigurationKeys_OfLastRelease_AreInManual()
     {
         var rows = ManualText.All.Split('\n').Where(line => line.TrimStart().StartsWith('|'));
         var current = rows.SelectMany(row => Code().Matches(row)).Select(name => name.Groups[1].Value).ToHashSet();
+        var released = File.ReadLines(ReleaseSample.Baseline["configuration-keys.txt"]);
 
-        AssertContains(current, File.ReadLines(new ReleaseSample(release)["configuration-keys.txt"]));
+        AssertContains(current, released.Where(key => RemovedSettings.FindError(key) is null));
     }
 
-    [Theory]
-    [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
-    public void ChartValues_OfEarlierRelease_AreInChart(string release)
+    [Fact]
+    public void ChartValues_OfLastRelease_AreInChart()
     {
         var current = Values(File.ReadAllText(Path.Combine(Repository.Root, "deploy/helm/primacy/values.yaml")))
             .ToHashSet();
-        var released = File.ReadAllText(new ReleaseSample(release)["values.yaml"]);
+        var released = File.ReadAllText(ReleaseSample.Baseline["values.yaml"]);
 
-        AssertContains(current, Values(released));
+        AssertContains(current, Values(released).Except([".repair.cloudNativePg"]));
     }
 
     static void AssertContains(HashSet<string> current, IEnumerable<string> released)

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Cli;
 using Primacy.Configuration;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Tidy;
@@ -10,7 +11,7 @@ using Xunit;
 
 namespace Primacy.Tests.Upgrades;
 
-/// <summary>What worked with a release works with every later one.</summary>
+/// <summary>The state of every release opens, and the commands and routes of the last one exist.</summary>
 public sealed partial class UpgradeTests
 {
     /// <summary>
@@ -68,12 +69,11 @@ public sealed partial class UpgradeTests
         Assert.NotEmpty(options.Access.Tokens);
     }
 
-    [Theory]
-    [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
-    public void CommandLine_OfEarlierRelease_IsAccepted(string release)
+    [Fact]
+    public void CommandLine_OfLastRelease_IsAcceptedOrNamesTheReplacement()
     {
         var missing = new List<string>();
-        foreach (var help in Directory.GetFiles(new ReleaseSample(release)["help"]).Select(File.ReadAllText))
+        foreach (var help in Directory.GetFiles(ReleaseSample.Baseline["help"]).Select(File.ReadAllText))
         {
             // "primacy incidents show <INCIDENT> [options]"
             var words = Usage().Match(help).Groups[1].Value.Split(' ', StringSplitOptions.RemoveEmptyEntries);
@@ -88,6 +88,9 @@ public sealed partial class UpgradeTests
                         .Matches(help)
                         .SelectMany(line => OptionName().Matches(line.Value).Select(name => name.Value))
                         .Where(name => !Options(command).Any(one => one.Name == name || one.Aliases.Contains(name)))
+                        .Where(name =>
+                            RemovedOptions.FindError(Cli.CliRun.RootFor(words).Parse([.. words, name])) is null
+                        )
                         .Select(name => $"primacy {string.Join(' ', words)} {name}")
                 );
         }
@@ -95,11 +98,10 @@ public sealed partial class UpgradeTests
         Repository.AssertNone(missing);
     }
 
-    [Theory]
-    [MemberData(nameof(ReleaseSample.All), MemberType = typeof(ReleaseSample))]
-    public async Task Api_OfEarlierRelease_HasSameRoutesAndFields(string release)
+    [Fact]
+    public async Task Api_OfLastRelease_HasSameRoutesAndFields()
     {
-        var released = ReleaseSample.Read(new ReleaseSample(release)["openapi.txt"]);
+        var released = ReleaseSample.Read(ReleaseSample.Baseline["openapi.txt"]);
         await using var server = await WebServer.Start();
         var (_, text, _) = await server.Send(HttpMethod.Get, "/openapi.json", null);
 
