@@ -89,48 +89,26 @@ internal static class ClusterStateMachine
         var sites = observations.Sites is { } others
             ? SiteAnalysis.Of(view, others, state.Incidents, policy.Analysis)
             : null;
-        var found = Analyzer.Analyze(view, sites?.Policy ?? policy.Analysis);
-        found = next.LastPrimary?.Apply(found, view) ?? found;
-        var assessment = StandingRecommendation.Apply(sites?.Apply(found, view) ?? found, state.Incidents, view);
-        assessment = SplitLoss.NoteFormerSides(
-            ContainedSplit.Apply(assessment, state.Incidents, view),
-            state.Incidents
+        var found = Analyzer.Analyze(
+            view,
+            sites?.Policy ?? policy.Analysis,
+            OpenSplit.HistoryOf(state.Incidents, view)
         );
-        assessment = ObservedFence.Apply(assessment, next.Fences, view);
-        assessment = UnusedPrimary.Apply(assessment, state.Incidents, view);
-        var outage = FenceOutage.Update(state.FenceOutage, assessment, state.Incidents, view);
+        var poll = new PassInput(view, next, state.Incidents, sites, policy.Incidents, observations.IsStarting);
+        var assessment = Passes.Amend(found, poll);
+        var outage = Passes.FenceOutageAfter(assessment, poll);
         if (outage != next.FenceOutage)
             next = next with { FenceOutage = outage };
-        return new(next, view, outage?.Apply(assessment, view) ?? assessment, [], [], EvidenceRequests.Of(view))
-        {
-            Sites = sites,
-        };
+        return new(next, view, assessment, [], [], EvidenceRequests.Of(view)) { Sites = sites };
     }
-
-    /// <summary>Adds the finding about protection if it can open or continue an incident.</summary>
-    static Assessment WithProtection(Assessment assessment, ClusterState state) =>
-        state.ProtectionWarning is Detection.Present || state.Incidents.Count > 0
-            ? assessment with
-            {
-                Findings =
-                [
-                    .. assessment.Findings,
-                    new(VerdictCode.ProtectionReduced, state.ProtectionWarning ?? ProtectionTracker.NotChecked),
-                ],
-            }
-            : assessment;
 
     static ClusterStep Decide(ClusterStep step, ClusterObservations observations, ClusterPolicy policy)
     {
         var now = step.View.At;
-        var assessment = RoutineChanges.Apply(
-            WithProtection(step.Assessment, step.State),
-            step.State.Incidents,
-            step.View,
-            policy.Incidents,
-            observations.IsStarting
+        var assessment = Passes.ForIncidents(
+            step.Assessment,
+            new(step.View, step.State, step.State.Incidents, step.Sites, policy.Incidents, observations.IsStarting)
         );
-        assessment = UnsettledSplit.Apply(assessment, step.State.Incidents, step.View, policy.Incidents.RestartTime);
         // The members of a site need the same time to follow a promotion at another site.
         var database = step.Sites?.View ?? step.View;
         var settlingSince = Story.SettlingSince(step.State.SettlingSince, step.State.Incidents, assessment, database);

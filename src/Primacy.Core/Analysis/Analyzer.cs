@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Detectors;
 using Primacy.Topology;
 
@@ -6,7 +7,11 @@ namespace Primacy.Analysis;
 /// <summary>Runs every detector on a view.</summary>
 internal static class Analyzer
 {
-    public static Assessment Analyze(ClusterView view, AnalysisPolicy policy)
+    /// <summary>Analyzes a view on its own, without the earlier decisions about a split.</summary>
+    public static Assessment Analyze(ClusterView view, AnalysisPolicy policy) =>
+        Analyze(view, policy, SplitHistory.None);
+
+    public static Assessment Analyze(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         var findings = new Finding[VerdictCodes.ByImportance.Count];
         Verdict? headline = null;
@@ -16,7 +21,9 @@ internal static class Analyzer
             var code = VerdictCodes.ByImportance[i];
             // Healthy comes last, so that every fault excludes it.
             var detection =
-                code is VerdictCode.Healthy && hasFault ? Detection.None : code.Descriptor.Detect!(view, policy);
+                code is VerdictCode.Healthy && hasFault
+                    ? Detection.None
+                    : code.Descriptor.Detect!(view, policy, history);
             findings[i] = new Finding(code, detection);
             headline ??= (detection as Detection.Present)?.Verdict;
             hasFault |= detection is Detection.Present && code.Severity >= Severity.Warning;

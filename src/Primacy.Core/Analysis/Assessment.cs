@@ -21,9 +21,6 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
         return Detection.None;
     }
 
-    public Assessment With(PrimaryRecommendation recommendation) =>
-        Split is { } split ? WithSplit(MultiplePrimaries.With(split, recommendation)) : this;
-
     public Assessment WithSplit(Verdict split)
     {
         var assessment = With(VerdictCode.MultiplePrimaries, split);
@@ -45,15 +42,14 @@ internal sealed record Assessment(Verdict Headline, EquatableArray<Finding> Find
     /// Returns the assessment for a caller that does not wait for further evidence: what is still being determined
     /// stays undecided.
     /// </summary>
-    public Assessment Conclude() =>
-        Split is { Recommendation.IsPending: true }
-            ? With(
-                new PrimaryRecommendation.Undecidable(
-                    "their WAL could not be compared in time; try a longer timeout",
-                    Basis: RecommendationBasis.Open
-                )
-            )
-            : this;
+    public Assessment Conclude()
+    {
+        if (Split is not { Recommendation.IsPending: true } split)
+            return this;
+        const string Reason = "their WAL could not be compared in time; try a longer timeout";
+        var undecided = new PrimaryRecommendation.Undecidable(Reason, Basis: RecommendationBasis.Open);
+        return WithSplit(MultiplePrimaries.With(split, undecided));
+    }
 }
 
 /// <summary>

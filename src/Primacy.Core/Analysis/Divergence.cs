@@ -48,6 +48,15 @@ internal sealed record Divergence(
     public bool NothingLostWithNewer => IsExact && HasNoClientTransactions(NewerBytes, NewerWrote);
 
     /// <summary>
+    /// Checks that no counted client transaction is lost with one of the two. The newest WAL may not be counted yet.
+    /// </summary>
+    public bool IsNothingLostSoFar(InstanceId discarded)
+    {
+        var (bytes, wrote) = discarded == Older ? (OlderBytes, OlderWrote) : (NewerBytes, NewerWrote);
+        return IsExact && (wrote is null ? bytes == 0 : wrote.ClientCommits == 0);
+    }
+
+    /// <summary>
     /// Checks that a branch is empty, or was counted completely and contains no client transactions. The count may be
     /// more recent than the position of the last probe.
     /// </summary>

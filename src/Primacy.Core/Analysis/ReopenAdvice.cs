@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Detectors;
 using Primacy.Topology;
 
@@ -34,7 +35,8 @@ internal static class ReopenAdvice
     /// <summary>Returns the members of other branches that were not abandoned, the most advanced one first.</summary>
     public static Member[] FindBetterCopies(ClusterView view, Member fenced)
     {
-        var isKept = (MultiplePrimaries.Of(view)?.Recommendation as PrimaryRecommendation.Keep)?.Instance == fenced.Id;
+        var isKept =
+            MultiplePrimaries.Of(view) is { } split && PrimaryChoice.Of(split, SplitHistory.None).Kept == fenced.Id;
         return
         [
             .. from member in view.Members

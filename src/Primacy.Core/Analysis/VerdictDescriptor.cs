@@ -1,9 +1,11 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis;
 
 /// <summary>Detects one condition in a view. It is pure.</summary>
-internal delegate Detection Detector(ClusterView view, AnalysisPolicy policy);
+/// <param name="history">Needed only to know the primary to keep.</param>
+internal delegate Detection Detector(ClusterView view, AnalysisPolicy policy, SplitHistory history);
 
 /// <summary>Names the problem in a few words, so that a phone's lock screen shows all of them.</summary>
 /// <param name="name">Returns the name of an instance in the form that the receiver can show.</param>

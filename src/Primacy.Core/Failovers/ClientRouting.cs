@@ -64,7 +64,9 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
             return new(left, IsKnown: true);
         if (split is { } && chosen is null && FindUsedBesideBlocked(view, split) is { } used)
             return new(used, IsKnown: true);
-        var incumbent = split is null ? null : Incumbent.FindUninterrupted(view, Contenders.PairsOf(view, split));
+        var incumbent = split is null
+            ? null
+            : Incumbent.FindUninterrupted(view, Contenders.PairsOf(view, split.Divergences));
         if ((chosen ?? incumbent?.Id ?? succession.Primary?.Instance) is not { } id || view[id] is not { } member)
             return new(null, IsKnown: false);
         if (IsReplaced(view, member))

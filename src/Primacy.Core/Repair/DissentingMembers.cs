@@ -48,9 +48,7 @@ internal static class DissentingMembers
 
     /// <summary>Checks that no counted client transaction of a primary is missing on the one to keep.</summary>
     public static bool LosesNothing(Verdict split, InstanceId keep, InstanceId other) =>
-        split.Divergences.Any(pair =>
-            RepairCaseFinder.IsPairOf(pair, keep, other) && PrimarySelection.IsNothingLostSoFar(pair, other)
-        );
+        split.Divergences.Any(pair => RepairCaseFinder.IsPairOf(pair, keep, other) && pair.IsNothingLostSoFar(other));
 
     /// <summary>Returns the routers that answer and do not send writes to a member.</summary>
     public static IEnumerable<ManagerReport> RoutersElsewhere(ClusterView view, InstanceId primary) =>

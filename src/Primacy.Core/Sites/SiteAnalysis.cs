@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Detectors;
 using Primacy.Incidents;
 using Primacy.Topology;
@@ -87,7 +88,7 @@ internal sealed record SiteAnalysis(OtherSites Sites, ClusterView View)
             : null;
 
     static Verdict? Detect(VerdictCode code, ClusterView view, AnalysisPolicy policy) =>
-        (code.Descriptor.Detect!(view, policy) as Detection.Present)?.Verdict;
+        (code.Descriptor.Detect!(view, policy, SplitHistory.None) as Detection.Present)?.Verdict;
 
     /// <summary>
     /// A site without a primary is a standby cluster once another site has taken over, whatever the configuration says.

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 using Xunit;
@@ -98,7 +99,7 @@ public sealed class PrimaryRecommendationTests
             .. pairs.Select(pair => Primary(pair.Older.Name, 3, 0x5000)),
             Primary("z", 4, 0x6000, 0x5000, followed: "a"),
         ];
-        return new PrimarySelection(View(claimants), claimants, pairs.ToEquatableArray(), []).Choose();
+        return PrimaryChoice.Of(new(View(claimants), claimants, [.. pairs], []), SplitHistory.None).Recommendation;
     }
 
     /// <summary>The newer primary z forked from the older one, and the transactions of both were counted.</summary>
@@ -118,9 +119,7 @@ public sealed class PrimaryRecommendationTests
     {
         var view = View(claimants);
         var votes = VoteCounting.Of(view, claimants);
-        return (
-            new PrimarySelection(view, claimants, Between(claimants), votes).Choose() as PrimaryRecommendation.Keep
-        )?.Instance;
+        return PrimaryChoice.Of(new(view, claimants, Between(claimants), votes), SplitHistory.None).Kept;
     }
 
     static EquatableArray<Divergence> Between(params Member[] claimants) =>

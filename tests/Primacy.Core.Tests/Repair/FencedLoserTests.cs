@@ -127,8 +127,5 @@ public sealed class FencedLoserTests
         bool IsHeldBack(SplitCluster one) => new Story(one.View, one.Assessment, Noon, new()).Covers(found.Verdict, []);
     }
 
-    static Verdict Decided(SplitCluster cluster, EquatableArray<Incident> open) =>
-        ContainedSplit
-            .Apply(StandingRecommendation.Apply(cluster.Assessment, open, cluster.View), open, cluster.View)
-            .Split!;
+    static Verdict Decided(SplitCluster cluster, EquatableArray<Incident> open) => cluster.AssessmentAfter(open).Split!;
 }

@@ -306,7 +306,7 @@ public sealed class ProtectModeTests
         Assert.Equal("b", KeptOf(Hold(Returned)));
         Assert.Equal("b", KeptOf(Hold(fenced with { Claims = [Quorum] })));
 
-        Assessment Hold(SplitCluster now) => StandingRecommendation.Apply(now.Assessment, open, now.View);
+        Assessment Hold(SplitCluster now) => now.AssessmentAfter(open);
 
         static string KeptOf(Assessment assessment) =>
             ((PrimaryRecommendation.Keep)assessment.Split!.Recommendation!).Instance.Name;

@@ -50,6 +50,10 @@ sealed record SplitCluster
 
     public Assessment Assessment => Analyzer.Analyze(View, new AnalysisPolicy());
 
+    /// <summary>Returns the assessment with the history of these incidents.</summary>
+    public Assessment AssessmentAfter(EquatableArray<Incident> open) =>
+        Analyzer.Analyze(View, new AnalysisPolicy(), OpenSplit.HistoryOf(open, View));
+
     public EquatableArray<Incident> Incidents =>
         [
             new()

@@ -67,6 +67,9 @@ sealed record MemberLine
     /// <summary>True if Primacy has closed its databases; "fenced".</summary>
     public bool IsFenced { get; init; }
 
+    /// <summary>True if an operator has approved that fence; "fenced=chosen".</summary>
+    public bool IsFenceChosen { get; init; }
+
     public bool HasArchive { get; init; }
 
     /// <summary>
@@ -230,7 +233,7 @@ sealed record MemberLine
             "conninfo" => this with { HasConninfo = true },
             "major" => this with { Major = int.Parse(value, CultureInfo.InvariantCulture) },
             "rollbacks" => this with { Rollbacks = int.Parse(value, CultureInfo.InvariantCulture) },
-            "fenced" => this with { IsFenced = true },
+            "fenced" => this with { IsFenced = true, IsFenceChosen = value is "chosen" },
             "local" => this with { CommitsLocally = true },
             "receiver" => this with { Receiver = int.Parse(value, CultureInfo.InvariantCulture) },
             "clock" => this with { Clock = ScenarioDuration.Parse(value) },

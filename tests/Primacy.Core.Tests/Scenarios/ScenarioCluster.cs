@@ -103,6 +103,7 @@ static class ObservationBuilder
             Role = line.Kind == MemberLine.Primary ? ServerRole.Primary : ServerRole.Standby,
             IsReadOnly = line.IsReadOnly,
             ClosedDatabases = line.IsFenced ? "shop" : null,
+            IsFenceChosen = line.IsFenceChosen,
             System = new(line.System),
             Timeline = line.Timeline is { } timeline ? new(timeline) : null,
             Lsn = line.Lsn ?? default,

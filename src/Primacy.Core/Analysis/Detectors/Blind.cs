@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -14,7 +15,7 @@ internal static class Blind
             NextStep = _ => "Find out why the servers do not answer; until they do, a split brain cannot be detected.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Unreachable.Count == 0)
             return Detection.None;

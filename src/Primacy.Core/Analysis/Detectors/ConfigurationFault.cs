@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -20,7 +21,7 @@ internal static class ConfigurationFault
                 "Correct the configuration as described; until then, a split or an outage may go undetected.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         var faults = ConfigurationFaults.Find(view, policy);
         if (view.Evidence.Addresses.Count > 0 && view.Primaries.Count > 0)

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -15,7 +16,7 @@ internal static class ForeignPrimary
             IsConflict = true,
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         var foreignPrimaries = FindForeignPrimaries(view);
         if (foreignPrimaries.Length > 0)

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
@@ -19,7 +20,7 @@ internal static class IsolatedPrimarySuspected
             NextStep = _ => "Find out whether the unreachable primary still accepts writes.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Primaries is not [var primary])
             return view.UnreachablePrimaries.Count > 1

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -15,7 +16,7 @@ internal static class ManagerDisagrees
             NextStep = _ => "Find out why the HA manager and the servers disagree.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Evidence.ManagerReports.Count == 0)
             return Detection.None;

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
@@ -16,10 +17,10 @@ internal static class MultiplePrimaries
             IsConflict = true,
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (Of(view) is { } split)
-            return split;
+            return Describe(split, PrimaryChoice.Of(split, history).Recommendation);
 
         // An unreachable former primary, or one with open sessions, may still commit. A split that was detected is
         // therefore not over when one of its primaries becomes unreachable.
@@ -53,8 +54,8 @@ internal static class MultiplePrimaries
     static bool WasBrieflyStandby(ClusterView view, Member member, LastKnownState seen, AnalysisPolicy policy) =>
         seen.SeenAt - seen.RoleSince < policy.SwitchoverTolerance && view.Replication.SenderTo(member) is null;
 
-    /// <summary>Returns the verdict for a view with two or more conflicting primaries, otherwise null.</summary>
-    internal static Verdict? Of(ClusterView view) => Candidates(view).Count > 1 ? view.GetOrCompute(Describe) : null;
+    /// <summary>Returns the conflicting primaries of a view if there are two or more, otherwise null.</summary>
+    internal static Contenders? Of(ClusterView view) => Candidates(view).Count > 1 ? view.GetOrCompute(Compare) : null;
 
     /// <summary>
     /// Returns the conflicting primaries. Primaries of different database systems are reported as foreign instead.
@@ -69,18 +70,21 @@ internal static class MultiplePrimaries
             .Select(group => group.ToArray())
             .FirstOrDefault([]);
 
-    static Verdict Describe(ClusterView view)
+    static Contenders Compare(ClusterView view)
     {
         var candidates = Candidates(view);
+        return new(view, candidates, Divergences.Between(view, candidates), VoteCounting.Of(view, candidates));
+    }
+
+    static Verdict Describe(Contenders split, PrimaryRecommendation recommendation)
+    {
+        var (view, candidates, divergences, votes) = split;
         var names = candidates.Select(m => m.Id).ToEquatableArray();
-        var divergences = Divergences.Between(view, candidates);
         var kind = SplitClassifier.Of(view, candidates, divergences);
-        var votes = VoteCounting.Of(view, candidates);
         var silent = UnmanagedPrimary.FindSilentPatronis(view, candidates);
         var sides = candidates
             .Select(m => SplitImpact.Of(m, divergences) with { IsPatroniSilent = silent.Contains(m.Id) })
             .ToEquatableArray();
-        var recommendation = Contenders.Choose(view, candidates, divergences, votes);
         var closed = ReplayedFence.FindNames(view.Standbys);
         var situation = DescribeSituation(sides, divergences, closed);
         return new Verdict

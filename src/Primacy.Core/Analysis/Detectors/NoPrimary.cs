@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -34,7 +35,7 @@ internal static class NoPrimary
             ? "Check the cause that the summary names; the cluster accepts no writes."
         : "Find out why no standby was promoted; the cluster accepts no writes.";
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;

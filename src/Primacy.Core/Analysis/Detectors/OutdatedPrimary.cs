@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -22,7 +23,7 @@ internal static class OutdatedPrimary
                 + $"{HumanReadable.List(verdict.Subjects)}, and make the member with the better copy the primary.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Primaries.Count == 0)
             return DetectEmpty(view, policy);

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -20,7 +21,7 @@ internal static class PrimaryUnreachable
             NextStep = _ => "Check whether the primary or the network to it is down.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Primaries.Count > 0 || view.Unreachable.Count == 0 || StandbyClusters.IsDeclared(view, policy))
             return Detection.None;

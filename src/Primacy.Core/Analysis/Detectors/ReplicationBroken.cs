@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
@@ -18,7 +19,7 @@ internal static class ReplicationBroken
                     : "Find out why the standby no longer replicates.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Primaries.Count == 0 && StandbyClusters.IsDeclared(view, policy))
             return Judge(view, StandbyClusters.StatusOf(view), null);

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
@@ -19,7 +20,7 @@ internal static class StandbyOnLosingBranch
                 "Save the standby's rows with 'primacy divergence CLUSTER --export DIR', and only then rebuild it.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view is { Primaries.Count: < 2, DivergedMembers.Count: 0, Evidence.WalComparisons.Count: 0 })
             return Detection.None;
@@ -96,19 +97,23 @@ internal static class StandbyOnLosingBranch
             _ => null,
         };
 
-    /// <summary>During a split, adds the standbys that follow a primary other than the recommended one.</summary>
+    /// <summary>
+    /// During a split, adds the standbys that follow a primary other than the one that this view alone recommends.
+    /// </summary>
     static void AddFollowersOfOtherPrimaries(ClusterView view, List<LosingBranchStandby> found)
     {
-        var split = MultiplePrimaries.Of(view);
-        if (split?.Recommendation is not PrimaryRecommendation.Keep { Instance: var kept })
+        if (
+            MultiplePrimaries.Of(view) is not { } split
+            || PrimaryChoice.Of(split, SplitHistory.None).Kept is not { } kept
+        )
             return;
         foreach (var candidate in split.Primaries)
         {
-            if (candidate == kept)
+            if (candidate.Id == kept)
                 continue;
-            foreach (var follower in view.FollowersOf(view[candidate]!))
+            foreach (var follower in view.FollowersOf(candidate))
                 found.Add(
-                    new(follower, true, $"{follower.Id} follows {candidate}, but {kept} is the primary to keep.")
+                    new(follower, true, $"{follower.Id} follows {candidate.Id}, but {kept} is the primary to keep.")
                 );
         }
     }

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Analysis.Splits;
 using Primacy.Topology;
 
@@ -10,7 +11,7 @@ internal static class SwitchoverInProgress
     public static VerdictDescriptor Descriptor { get; } =
         VerdictDescriptor.OfState("switchover-in-progress", Severity.Info, Detect);
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (view.Primaries is not [{ LastKnown: { RoleChanged: true } since } primary])
             return Detection.None;

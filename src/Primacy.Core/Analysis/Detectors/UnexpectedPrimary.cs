@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -24,7 +25,7 @@ internal static class UnexpectedPrimary
     public static bool IsBetweenSites(Verdict verdict) =>
         verdict.Code is VerdictCode.UnexpectedPrimary && verdict.Subjects.Count > verdict.Primaries.Count;
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (!StandbyClusters.IsDeclared(view, policy))
             return Detection.None;

@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
@@ -24,7 +25,7 @@ internal static class WritesBlocked
                     : $"Follow the advice in the summary; {(SparesOpenSessions(verdict) ? "new " : "")}clients cannot write until then.",
         };
 
-    static Detection Detect(ClusterView view, AnalysisPolicy policy)
+    static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
         if (StandbyClusters.IsDeclared(view, policy))
             return Detection.None;

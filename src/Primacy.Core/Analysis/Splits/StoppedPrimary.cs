@@ -1,3 +1,4 @@
+using Primacy.Analysis.Choice;
 using Primacy.Topology;
 
 namespace Primacy.Analysis.Splits;
@@ -7,7 +8,7 @@ namespace Primacy.Analysis.Splits;
 internal sealed record StoppedPrimary(TimelineId Timeline, DateTimeOffset? ShutDownAt)
 {
     /// <summary>
-    /// Applies <see cref="PrimarySelection"/> to the view that a service would have if the server started now.
+    /// Applies <see cref="PrimaryChoice"/> to the view that a service would have if the server started now.
     /// </summary>
     /// <param name="pair">This server is the older one. The newer one has no count if its WAL is recycled.</param>
     /// <param name="history">The history of the successor.</param>
@@ -52,7 +53,7 @@ internal sealed record StoppedPrimary(TimelineId Timeline, DateTimeOffset? ShutD
         var evidence = new SupplementaryEvidence { TimelineHistories = [history], WalComparisons = [comparison] };
         var view = new ClusterView("", own.StartedAt, own.System, [.. candidates, .. voters], evidence);
         var votes = candidates.Select(one => new Vote(one.Id.Name, one.Id, "is a primary itself", VoteWeight.Member));
-        return new PrimarySelection(view, candidates, [pair], [.. votes, .. others]).Choose();
+        return PrimaryChoice.Of(new(view, candidates, [pair], [.. votes, .. others]), SplitHistory.None).Recommendation;
     }
 
     static Member Observe(InstanceId instance, ServerState state, DateTimeOffset at, DateTimeOffset? ranUntil) =>

@@ -1,0 +1,45 @@
+using Primacy.Analysis.Splits;
+using Primacy.Topology;
+
+namespace Primacy.Analysis.Choice;
+
+/// <summary>The cases of <see cref="PrimaryChoice"/> in which an HA manager decides.</summary>
+internal sealed class ManagerCases(Contenders split)
+{
+    /// <summary>Checks for a fresh report of a manager that can have a quorum.</summary>
+    public static bool CanAskQuorum(ClusterView view) =>
+        view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum && report.IsFresh(view.At));
+
+    public PrimaryRecommendation.Keep? Quorum() =>
+        ManagerVotes.QuorumChoice(split.Votes) is var (instance, manager)
+            ? new(instance, $"{manager} names it as the only primary, with a quorum", RecommendationBasis.Quorum)
+            : null;
+
+    /// <summary>The weaker cases wait, because the answer could overrule them a moment later.</summary>
+    public PrimaryRecommendation.Undecidable? AwaitQuorum() =>
+        ManagerVotes.PendingQuorum(split.View, split.Primaries) is { } manager
+            ? PrimaryRecommendation.Pending(
+                $"{manager} has not been asked since the last of them became a primary, and its answer may decide"
+            )
+            : null;
+
+    /// <summary>
+    /// A running Patroni demotes its server unless it holds the leader key. If a weaker case keeps the same primary,
+    /// its reason stays.
+    /// </summary>
+    public PrimaryRecommendation.Keep? OnlyManaged(PrimaryRecommendation weaker)
+    {
+        if (
+            CanAskQuorum(split.View)
+            || split.Primaries.Where(UnmanagedPrimary.HasPatroni).ToArray() is not [var managed]
+        )
+            return null;
+        if (
+            weaker is PrimaryRecommendation.Keep { Basis: not RecommendationBasis.IdleIncumbent } keep
+            && keep.Instance == managed.Id
+        )
+            return null;
+        var others = HumanReadable.List(split.Primaries.Where(one => one.Id != managed.Id).Select(one => one.Id));
+        return new(managed.Id, $"Patroni runs only there, and will rewind {others}", RecommendationBasis.OnlyManaged);
+    }
+}
