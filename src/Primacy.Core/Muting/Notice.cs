@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Topology;
 
 namespace Primacy.Muting;
 
@@ -25,8 +26,21 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
 
     /// <summary>Classifies the notifications of one incident to one receiver.</summary>
     /// <param name="sent">The incident in each of them, oldest first.</param>
-    public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent) =>
-        [.. sent.Select((one, index) => new Notice(one, ReasonOf(one, [.. sent.Take(index)])))];
+    public static EquatableArray<Notice> Classify(IReadOnlyList<Incident> sent)
+    {
+        List<Notice> notices = [];
+        Earlier? earlier = null;
+        foreach (var one in sent)
+        {
+            notices.Add(new(one, ReasonOf(one, earlier)));
+            earlier = new(
+                one,
+                [.. (earlier?.Subjects ?? []).Union(one.Verdict.Subjects)],
+                IsCompared(one.Verdict) ? one.Verdict : earlier?.LastCompared
+            );
+        }
+        return [.. notices];
+    }
 
     /// <summary>
     /// Returns the time since which its announcement no longer applies; null if it does, or if it is none. A fence or a
@@ -45,9 +59,9 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
             report is { Phase: RepairPhase.Announced or RepairPhase.Lifted } || report?.NeedsPerson() is true;
     }
 
-    static NoticeReason ReasonOf(Incident now, Incident[] earlier)
+    static NoticeReason ReasonOf(Incident now, Earlier? earlier)
     {
-        if (earlier is not [.., var told] || now.Verdict.Severity > told.Verdict.Severity)
+        if (earlier is not { Last: var told } || now.Verdict.Severity > told.Verdict.Severity)
             return NoticeReason.Alert;
         if (NeedsPerson(told, now))
             return NoticeReason.ActionNeeded;
@@ -62,15 +76,15 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         (now.Repair?.NeedsPerson() is true && now.Repair != told.Repair)
         || (now.Loss is { Copies.Failure: not null } && told.Loss is { Copies.Failure: null });
 
-    static bool IsWorse(Incident[] earlier, Incident now)
+    static bool IsWorse(Earlier earlier, Incident now)
     {
-        var told = earlier[^1];
+        var told = earlier.Last;
         if (now.Loss is { } loss)
             return loss.MissingBeyondMerges > 0 && told.Loss is { MissingBeyondMerges: 0 };
         // A member that leaves and returns is not a further one.
         var known = told.Verdict with
         {
-            Subjects = [.. earlier.SelectMany(one => one.Verdict.Subjects).Distinct()],
+            Subjects = earlier.Subjects,
         };
         // Writes already fail, whichever members come and go meanwhile.
         return !now.Verdict.IsOutage
@@ -78,16 +92,16 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
                 SplitNews.HasChangedSides(known, now.Verdict)
                 || CurrentAdvice.IsWithdrawn(told.Verdict, now.Verdict)
                 || IsOpenAgain(told, now)
-                || HasMoreToLose(earlier, now.Verdict)
+                || HasMoreToLose(earlier.LastCompared, now.Verdict)
             );
     }
 
     /// <summary>
     /// Compares with the last finished comparison. The first result for an unknown risk is not worse.
     /// </summary>
-    static bool HasMoreToLose(Incident[] earlier, Verdict now) =>
+    static bool HasMoreToLose(Verdict? known, Verdict now) =>
         IsCompared(now)
-        && earlier.Select(one => one.Verdict).LastOrDefault(IsCompared) is { } known
+        && known is not null
         && (
             known.Recommendation is { LosesNothing: true }
             || known.Divergences.All(pair => pair.State is not DivergenceState.Unknown)
@@ -109,6 +123,11 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
             told.Recommendation is null or { IsPending: true }
             || (advice is PrimaryRecommendation.Keep && told.Recommendation is not PrimaryRecommendation.Keep)
         );
+
+    /// <summary>The notifications that a receiver has had so far.</summary>
+    /// <param name="Subjects">The members that any of them was about.</param>
+    /// <param name="LastCompared">The last split among them whose comparison had finished; null if none.</param>
+    sealed record Earlier(Incident Last, EquatableArray<InstanceId> Subjects, Verdict? LastCompared);
 }
 
 /// <summary>The reasons for a notification. Those of urgent ones are part of the names of alerts.</summary>
