@@ -52,6 +52,9 @@ internal sealed record Verdict
     public bool IsOutage =>
         Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !Has(CauseCode.NoCommitSeen);
 
+    /// <summary>True if writes are blocked because the application's address fails.</summary>
+    public bool IsBlockedAtAddress => Code is VerdictCode.WritesBlocked && Has(CauseCode.AddressFails);
+
     public bool Has(CauseCode cause) => Find(cause) is not null;
 
     public Cause? Find(CauseCode cause) => Causes.FirstOrDefault(one => one.Code == cause);

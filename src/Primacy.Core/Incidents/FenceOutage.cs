@@ -52,8 +52,7 @@ internal sealed record FenceOutage(SplitSide Open, DateTimeOffset Since)
         if (
             !IsConfirmed
             || assessment.Split is not { Split: { } details } split
-            || assessment.Of(VerdictCode.WritesBlocked) is Detection.Present { Verdict: var blocked }
-                && !blocked.Has(CauseCode.AddressFails)
+            || assessment.Of(VerdictCode.WritesBlocked) is Detection.Present { Verdict.IsBlockedAtAddress: false }
         )
             return assessment;
         return assessment

@@ -87,7 +87,7 @@ internal sealed record IncidentPolicy
             return StandbyReconnectTime;
         if (UnexpectedPrimary.IsBetweenSites(incident.Verdict))
             return SiteConfirmationTime;
-        if (incident.Code is VerdictCode.WritesBlocked && incident.Verdict.Has(CauseCode.AddressFails))
+        if (incident.Verdict.IsBlockedAtAddress)
             return AddressTime;
         return incident.Since < RestartsUntil && IsEffectOfRestart(incident.Code)
             ? PlannedOutageMax

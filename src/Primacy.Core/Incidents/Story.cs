@@ -105,11 +105,7 @@ internal sealed class Story(
         if (incident.Phase is IncidentPhase.Firing)
             return ContinueFiring(incident, detection);
         // The failures add up if a load balancer sends only some logins to the wrong server.
-        return
-            verdict is { Code: VerdictCode.WritesBlocked }
-            && verdict.Has(CauseCode.AddressFails)
-            && view.Primaries.Count > 0
-            && AddressFaults.HaveFailedLately(view)
+        return verdict.IsBlockedAtAddress && view.Primaries.Count > 0 && AddressFaults.HaveFailedLately(view)
             ? new Detection.Undetermined("the application's address has only just worked again")
             : detection;
     }
@@ -188,7 +184,7 @@ internal sealed class Story(
         finding.Code switch
         {
             VerdictCode.PrimaryUnreachable => AwaitsFailover,
-            VerdictCode.WritesBlocked => finding.Has(CauseCode.AddressFails) && AwaitsRouter(),
+            VerdictCode.WritesBlocked => finding.IsBlockedAtAddress && AwaitsRouter(),
             VerdictCode.ManagerDisagrees or VerdictCode.RouterUnavailable or VerdictCode.ReplicationBroken => IsSettling
                 || LacksPrimary,
             // A standby that streams looks healthy, so no manager will rewind it.
