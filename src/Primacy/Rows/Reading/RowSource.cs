@@ -203,7 +203,12 @@ internal sealed class RowSource
             yield return (RowPosition.Parse(row.Bytes(0)), Values(row));
     }
 
-    static string Quote(RowColumn column) => $"t.{SqlText.QuoteIdentifier(column.Name)}";
+    /// <summary>
+    /// Returns the expression that reads a column. The output function of xml drops a declaration such as that of the
+    /// version 1.0. A cast keeps it, as the decoder does, and the merge compares rows by casts.
+    /// </summary>
+    static string Quote(RowColumn column) =>
+        $"t.{SqlText.QuoteIdentifier(column.Name)}{(column.IsXml ? "::pg_catalog.text" : "")}";
 
     string Where(RowPosition[] positions) => $"WHERE ctid = ANY ({SqlText.TidArray(positions)}) AND {_hasSameFile}";
 
@@ -266,6 +271,8 @@ internal sealed record RowColumn(
 
     /// <summary>int8, int2, int4, float4, float8 and numeric.</summary>
     public bool IsNumber => Type is 20 or 21 or 23 or 700 or 701 or 1700;
+
+    public bool IsXml => Type is 142;
 
     /// <summary>Also bool and oid.</summary>
     public bool IsNumberOrBoolean => IsNumber || Type is 16 or 26;
