@@ -38,13 +38,7 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
                HAVING count(*) <> (SELECT count(*) FROM commits WHERE mark LIKE '%-%')
         """;
 
-    /// <summary>The decisions that the application needs in a merge, as options of psql.</summary>
-    public string MergeOptions =>
-        load is RescueLoad.Pgbench
-            ? "-v add=pgbench_accounts.abalance,pgbench_tellers.tbalance,pgbench_branches.bbalance"
-            : "";
-
-    /// <summary>The same decisions, as a file for <c>primacy recover</c>.</summary>
+    /// <summary>The file of decisions that the application needs in a merge.</summary>
     public string Decisions =>
         load is RescueLoad.Pgbench
             ? "add pgbench_accounts.abalance\nadd pgbench_tellers.tbalance\nadd pgbench_branches.bbalance\n"

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Primacy.Bench.Repairs;
+using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
 
@@ -219,17 +220,20 @@ internal sealed partial class RescueRound : IAsyncDisposable
         if (_case.Arm is RescueArm.Service or RescueArm.Both)
         {
             await _hosts.WithinAsync(_stack.Options.ReactionSeconds, FetchAsync);
-            await ApplyAsync(FindScript("fetched", Old));
+            await ApplyAsync(FindExport("fetched", Old));
         }
         await _hosts.RunAsync(Old, "cat data.rescue/*/log >rescue.log || true");
-        await ApplyAsync(FindScript("data.rescue", "loser"));
+        await ApplyAsync(FindExport("data.rescue", "loser"));
     }
 
-    async Task ApplyAsync(string? script)
+    async Task ApplyAsync(string? export)
     {
-        var psql = $"psql -X -h ~ -U postgres -d {_stack.Options.Database} {_clients.MergeOptions}";
-        if (script is not null)
-            await _hosts.RunAsync(New, $"{psql} -f {script} >>merge.log 2>&1");
+        if (export is null)
+            return;
+        _hosts.Write(New, "decisions", _clients.Decisions);
+        var options = $"--primary 'host={_hosts.Home(New)} user=postgres' --yes --decisions decisions";
+        // The exit code 3 means that something is still missing, which the clients then count.
+        await _hosts.RunAsync(New, $"{Executable} recover --from {export} {options} >>merge.log 2>&1 || test $? = 3");
     }
 
     async Task<bool> FetchAsync()
@@ -238,15 +242,17 @@ internal sealed partial class RescueRound : IAsyncDisposable
             Old,
             $"rm -rf fetched; {Executable} divergence orders --export fetched >>fetch.log 2>&1 || true"
         );
-        return FindScript("fetched", Old) is not null;
+        return FindExport("fetched", Old) is not null;
     }
 
-    /// <summary>Returns the newest script of a side below a folder of the old primary.</summary>
-    string? FindScript(string folder, string side)
+    /// <summary>Returns the newest export of a side below a folder of the old primary.</summary>
+    string? FindExport(string folder, string side)
     {
         var exports = new DirectoryInfo(Path.Combine(_hosts.Home(Old), folder));
-        var scripts = exports.Exists ? exports.GetFiles($"merge.{side}.sql", SearchOption.AllDirectories) : [];
-        return scripts
+        var copies = exports.Exists ? CopyCatalog.FindExports(exports.FullName) : [];
+        return copies
+            .Where(one => one.Side == side)
+            .SelectMany(one => one.Files)
             .Where(one => one.Directory?.Name == _stack.Options.Database)
             .MaxBy(one => one.LastWriteTimeUtc)
             ?.FullName;

@@ -185,7 +185,10 @@ internal sealed class WalBench(LabCluster lab)
         );
         var result = timelines.Single().Export!;
         var script = MergeScript.FindAll(new(rows)).Single().FullName;
-        var updates = File.ReadLines(script).Count(line => line.Contains("\tu\t{", StringComparison.Ordinal));
+        var updates = MergeStatements
+            .ForMerge(script, new())
+            .SelectMany(one => one.Data ?? [])
+            .Count(line => line.Contains("\tu\t{", StringComparison.Ordinal));
         using var process = Process.GetCurrentProcess();
         Console.WriteLine(
             $"{result.Sides[0].Commits} transactions in "
@@ -196,7 +199,7 @@ internal sealed class WalBench(LabCluster lab)
         );
     }
 
-    /// <summary>The tables are empty at the fork, so that a dump has the same rows as the merge script.</summary>
+    /// <summary>The tables are empty at the fork, so that a dump has the same rows as the export.</summary>
     async Task MeasureMergeAsync()
     {
         await SplitAsync(ShopSchema, "CREATE DATABASE restored");
@@ -214,8 +217,14 @@ internal sealed class WalBench(LabCluster lab)
             );
             var peak = 0L;
             var written = await TimeAsync(async () => peak = await ExportAsync(directory.FullName, rows));
-            var restored = await TimeAsync(() => RunScriptAsync("restored", dump));
-            var applied = await TimeAsync(() => RunScriptAsync("postgres", $"{rows}/postgres/merge.{source.Name}.sql"));
+            var restored = await TimeAsync(() => RestoreAsync(dump));
+            var primary = LabPsql.ConnectionOf(lab.Instances[1], "postgres");
+            var applied = await TimeAsync(() =>
+                new Command(CampaignService.Executable)
+                    .WithArguments(["recover", "--from", rows, "--side", source.Name, "--primary", primary, "--yes"])
+                    .WithEnvironmentVariables(variables => variables.Set("XDG_STATE_HOME", directory.FullName))
+                    .ExecuteAsync()
+            );
             if (await lab.QueryScalarAsync<long>(2, MatchingItems) != 4 * 110_000)
                 throw new InvalidOperationException("The merge is wrong.");
             Console.WriteLine(
@@ -229,9 +238,9 @@ internal sealed class WalBench(LabCluster lab)
             directory.Delete(recursive: true);
         }
 
-        async Task RunScriptAsync(string database, string script)
+        async Task RestoreAsync(string dump)
         {
-            var result = await LabPsql.RunAsync(lab, 2, database, script, [], CancellationToken.None);
+            var result = await LabPsql.RunAsync(lab, 2, "restored", dump, [], CancellationToken.None);
             if (result.StandardError.Length > 0)
                 throw new InvalidOperationException(result.StandardError);
         }

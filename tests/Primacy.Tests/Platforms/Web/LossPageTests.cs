@@ -5,6 +5,7 @@ using Microsoft.Playwright;
 using Primacy.Lab;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Hosting;
+using Primacy.Tests.Rows;
 using Xunit;
 using static Microsoft.Playwright.Assertions;
 
@@ -90,10 +91,10 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
         var script = await DownloadAsync(page);
 
         await _servers.RunAsync(2, "UPDATE stock SET amount = amount - 10");
-        await MergeAsync(script);
+        await RecoverRun.MergeAsync(_servers.Lab, 2, script);
         await Expect(page.Locator(".loss.critical .merges td")).ToHaveTextAsync(["2", "1"]);
         await CheckLayoutAsync(page, "held");
-        await MergeAsync(script, "--set=add=stock.amount");
+        await RecoverRun.MergeAsync(_servers.Lab, 2, script, "add stock.amount");
         // The crash has cut off the recording, so the server may have acknowledged more.
         await Expect(page.Locator(".loss.info.line")).ToContainTextAsync("merged");
         await Expect(page.Locator(".loss table")).ToHaveCountAsync(0);
@@ -217,12 +218,6 @@ public sealed class LossPageTests(Browser browser) : IClassFixture<Browser>, IAs
             directory,
             Assert.Single(await File.ReadAllLinesAsync($"{directory}/scripts.txt", Cancellation))
         );
-    }
-
-    async Task MergeAsync(string script, params string[] options)
-    {
-        var merge = await LabPsql.RunAsync(_servers.Lab, 2, "postgres", script, options, Cancellation);
-        Assert.True(merge.IsSuccess, merge.StandardError);
     }
 
     static Task ClickAsync(IPage page, string name, AriaRole role = AriaRole.Link) =>

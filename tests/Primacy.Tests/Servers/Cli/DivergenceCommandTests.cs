@@ -104,8 +104,6 @@ public sealed class DivergenceCommandTests : IDisposable
     [Theory]
     [InlineData("name of a new directory", "orders", "-c", "x", "--export", "")]
     [InlineData("cannot be combined with a CONNINFO", "host=db1,db2", "-c", "x")]
-    [InlineData("--add requires --export", "host=db1,db2", "--add", "accounts.balance")]
-    [InlineData("got 'balance'", "host=db1,db2", "--export", "rows", "--add", "balance")]
     [InlineData("--timeout requires", "orders", "--timeout", "5s")]
     [InlineData("--at requires a service", "postgresql://db1,db2/", "--at", "x")]
     public async Task Divergence_InvalidArguments_AreRejected(string message, params string[] arguments) =>

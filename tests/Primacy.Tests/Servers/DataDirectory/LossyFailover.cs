@@ -1,6 +1,7 @@
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Rows;
 using Primacy.Tests.Tidy;
 using Xunit;
 
@@ -80,17 +81,16 @@ sealed class LossyFailover(LabCluster lab) : IAsyncDisposable
         );
     }
 
-    /// <summary>Runs the only merge script below a directory, and checks that every lost commit is back.</summary>
+    /// <summary>Merges the only export below a directory, and checks that every lost commit is back.</summary>
     public async Task AssertMergesAsync(string directory)
     {
-        var scripts = Directory.GetFiles(
+        var exports = Directory.GetFiles(
             Path.Combine(lab.Directory, directory),
-            "merge.loser.sql",
+            MergeLab.NameExport("loser"),
             SearchOption.AllDirectories
         );
-        var script = Assert.Single(scripts, path => path.EndsWith("/shop/merge.loser.sql", StringComparison.Ordinal));
-        var merge = await LabPsql.RunAsync(lab, 2, "shop", script, [], Cancellation);
-        Assert.True(merge.ExitCode == 0, merge.StandardError);
+        var export = Assert.Single(exports, path => Path.GetFileName(Path.GetDirectoryName(path)) is "shop");
+        await RecoverRun.MergeAsync(lab, 2, export);
         Assert.Equal("1|paid\n3|lost\n", await ShopAsync(2, "SELECT * FROM orders WHERE id < 9 ORDER BY id"));
     }
 

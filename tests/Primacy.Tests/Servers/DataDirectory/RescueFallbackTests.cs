@@ -1,6 +1,8 @@
 using Npgsql;
+using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.DataDirectory;
@@ -78,9 +80,10 @@ public sealed class RescueFallbackTests
 
         await failover.RescueAsync(1, 0, "rows");
 
-        var script = await File.ReadAllTextAsync($"{failover.Lab.Directory}/rows/shop/merge.loser.sql", Cancellation);
-        Assert.Contains("3\tlost\tpiece", script, StringComparison.Ordinal);
-        Assert.Contains("4\tlater\tbox", script, StringComparison.Ordinal);
+        var export = $"{failover.Lab.Directory}/rows/shop/{MergeLab.NameExport("loser")}";
+        var rows = string.Join('\n', MergeStatements.ForMerge(export, new()).SelectMany(one => one.Data ?? []));
+        Assert.Contains("3\tlost\tpiece", rows, StringComparison.Ordinal);
+        Assert.Contains("4\tlater\tbox", rows, StringComparison.Ordinal);
     }
 
     [Fact]

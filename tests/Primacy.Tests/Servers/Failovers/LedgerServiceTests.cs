@@ -1,10 +1,10 @@
-using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;
@@ -35,8 +35,10 @@ public sealed class LedgerServiceTests
         await service.RestartAsync();
 
         await service.PageShowsAsync("/metrics", "primacy_lost_transactions{cluster=\"orders\"} 1");
-        var script = Directory.GetFiles(StateOf(service), "merge.node-1.sql", SearchOption.AllDirectories)[0];
-        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        var script = Directory.GetFiles(StateOf(service), MergeLab.NameExport("node-1"), SearchOption.AllDirectories)[
+            0
+        ];
+        await RecoverRun.MergeAsync(servers.Lab, 2, script);
         await service.NotifiedAsync("The merge has brought back 1 transaction");
         Assert.Equal("1", await servers.QueryAsync(2, "SELECT count(*)::text FROM t WHERE x = 20"));
     }
@@ -70,17 +72,16 @@ public sealed class LedgerServiceTests
         await servers.Lab.PromoteAsync(3, Cancellation);
 
         await service.NotifiedAsync("1 transaction of node-1 is missing on node-3");
-        await service.PageShowsAsync(Losses, "merge.node-2.sql");
+        await service.PageShowsAsync(Losses, MergeLab.NameExport("node-2"));
         await MergeAsync(first, 3);
         await MergeAsync(second, 3);
         await Eventually.Holds(async () => await service.ReadMergedAsync() is [true, true], "both losses are merged");
         Assert.Equal("1", await servers.QueryAsync(3, "SELECT count(*)::text FROM t WHERE x = 20"));
 
         string[] ScriptsOf(string side) =>
-            Directory.GetFiles(StateOf(service), $"merge.{side}.sql", SearchOption.AllDirectories);
+            Directory.GetFiles(StateOf(service), MergeLab.NameExport(side), SearchOption.AllDirectories);
 
-        Task MergeAsync(string side, int primary) =>
-            LabPsql.RunAsync(servers.Lab, primary, "postgres", ScriptsOf(side)[0], [], Cancellation);
+        Task MergeAsync(string side, int primary) => RecoverRun.MergeAsync(servers.Lab, primary, ScriptsOf(side)[0]);
     }
 
     [Fact]
@@ -91,11 +92,13 @@ public sealed class LedgerServiceTests
         await LoseAsync(servers, service, "INSERT INTO t VALUES (20)");
         await servers.Lab.PromoteAsync(2, Cancellation);
         await service.NotifiedAsync("1 transaction of node-1 is missing on node-2");
-        var script = Directory.GetFiles(StateOf(service), "merge.node-1.sql", SearchOption.AllDirectories)[0];
+        var script = Directory.GetFiles(StateOf(service), MergeLab.NameExport("node-1"), SearchOption.AllDirectories)[
+            0
+        ];
         await servers.Lab.StartAsync(1, Cancellation);
         await service.NotifiedAsync("MultiplePrimaries");
 
-        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        await RecoverRun.MergeAsync(servers.Lab, 2, script);
 
         Assert.Equal(200, await service.PostAsync("/api/v1/clusters/orders/losses/refresh", "{}"));
         // The warning about the rest ends when the fenced side is counted.
@@ -158,7 +161,7 @@ public sealed class LedgerServiceTests
         await LoseAsync(servers, service, run);
         await servers.Lab.PromoteAsync(2, Cancellation);
 
-        await service.PageShowsAsync(Losses, commits == 0 ? "\"commits\":0" : "merge.node-1.sql");
+        await service.PageShowsAsync(Losses, commits == 0 ? "\"commits\":0" : MergeLab.NameExport("node-1"));
         if (commits > 0)
             await RecoverAsync(servers, service, "back on node-2");
         Assert.Equal($"{commits}", await servers.QueryAsync(2, "SELECT count(*)::text FROM t WHERE x = 20"));
@@ -246,7 +249,7 @@ public sealed class LedgerServiceTests
     /// <summary>Waits for a loss with a script, whose merge must end the alert.</summary>
     static async Task RecoverAsync(WalEvidenceLab servers, ConfiguredRepairService service, string output)
     {
-        await service.PageShowsAsync(Losses, "merge.node-1.sql");
+        await service.PageShowsAsync(Losses, MergeLab.NameExport("node-1"));
         await service.NotifiedAsync("primacy recover orders");
         string[] orders = ["orders", "--url", $"{service.Address}", "--token-file", $"{StateOf(service)}/../token"];
         var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });

@@ -1,9 +1,9 @@
 using Primacy.Evidence;
-using Primacy.Lab;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;
@@ -40,7 +40,7 @@ public sealed class LossServiceTests
         var export = await service.CommandAsync("divergence", "--export", files["export"]);
         Assert.Contains($"port={servers.Lab.Instances[1].Port}'", export.Error, StringComparison.Ordinal);
         var script = FailoverRecordingTests.FindAdvisedScript(export);
-        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        await RecoverRun.MergeAsync(servers.Lab, 2, script);
         await service.NotifiedAsync("The merge has brought back");
         await service.NotifiedAsync("Save the rows on the host of node-1");
         Assert.Equal(expected, await servers.QueryAsync(2, "SELECT sum(x)::text FROM t"));

@@ -2,6 +2,7 @@ using Primacy.Lab;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Repair;
+using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;
@@ -26,10 +27,10 @@ public sealed class StrandedStandbyTests
         await service.RestartAsync();
 
         await service.NotifiedAsync("of node-2 is missing on node-1");
-        await service.PageShowsAsync("/api/v1/losses", "merge.node-2.sql");
+        await service.PageShowsAsync("/api/v1/losses", MergeLab.NameExport("node-2"));
         var state = $"{Path.GetDirectoryName(service.ConfigFile)}/state";
-        var script = Directory.GetFiles(state, "merge.node-2.sql", SearchOption.AllDirectories)[0];
-        await LabPsql.RunAsync(servers.Lab, 1, "postgres", script, [], Cancellation);
+        var script = Directory.GetFiles(state, MergeLab.NameExport("node-2"), SearchOption.AllDirectories)[0];
+        await RecoverRun.MergeAsync(servers.Lab, 1, script);
         Assert.Equal("1", await servers.QueryAsync(1, "SELECT count(*)::text FROM t WHERE x = 20"));
     }
 

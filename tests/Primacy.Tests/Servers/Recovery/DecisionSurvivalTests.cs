@@ -310,7 +310,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         var login = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
         var runner = new MergeRunner(login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
         return runner.DryRunAsync(
-            new(Lab.FindFile(_database, "merge.node-1.sql"), _database),
+            new(Lab.FindExport(_database), _database),
             new() { Proposals = proposals },
             listing: MergeListing.Cases
         );
@@ -318,7 +318,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
 
     (string Id, string Time)[] ListCommits(string database) =>
         [
-            .. from commit in MergeScriptReader.ReadCommits(Lab.FindFile(database, "merge.node-1.sql"))
+            .. from commit in MergeScriptReader.ReadCommits(Lab.FindExport(database))
             let words = commit.Split(' ', 2)
             let time = DateTimeOffset.Parse(words[1], CultureInfo.InvariantCulture).UtcDateTime
             orderby time

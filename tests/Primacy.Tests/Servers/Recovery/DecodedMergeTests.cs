@@ -1,4 +1,5 @@
-using System.Text.Json;
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.RegularExpressions;
 using Primacy.Lab;
 using Primacy.Recovery;
@@ -29,9 +30,6 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         .. MergeCases.All,
     ]);
 
-    /// <summary>Without the repetitions, all cases are merged, and every fourth one is also undone.</summary>
-    static readonly HashSet<string> FullyRun = [.. All.Keys.Where((_, index) => index % 4 == 0)];
-
     public static TheoryData<string> Cases => [.. All.Keys];
 
     [Theory]
@@ -41,13 +39,10 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         var (given, lab) = (All[database], split.Lab);
         var before = await lab.DumpAsync(database);
         var decisions = split.Files[$"{database}.txt"];
-        await File.WriteAllTextAsync(
-            decisions,
-            given.Decisions ?? given.Variables.Replace('=', ' '),
-            TestContext.Current.CancellationToken
-        );
+        await File.WriteAllTextAsync(decisions, given.Decisions, TestContext.Current.CancellationToken);
 
-        var merge = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions);
+        var run = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions);
+        var merge = run.Json;
 
         Assert.Equal(
             given.Expected ?? await lab.ListAsync(Lost, database, given.Query),
@@ -60,33 +55,34 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             Assert.DoesNotContain(given.Secret, merge.GetRawText(), StringComparison.Ordinal);
         if (Constraint().IsMatch(given.Fork + given.Kept))
             await lab.AssertDumpRestoresAsync(database);
-        // Other texts than counts and reasons are printed by the script, so psql runs those cases.
-        if (!MergeScriptTests.Representative.Contains(database) && !Counts().IsMatch(given.Printed))
-            Assert.Contains(given.Printed, TextOf(merge), StringComparison.Ordinal);
+        if (!Counts().IsMatch(given.Printed))
+            Assert.Contains(given.Printed, run.Text, StringComparison.Ordinal);
         // The further runs take most of the time.
-        if (!Repetitions.AreWanted && !FullyRun.Contains(database))
+        if (!Repetitions.AreWanted && !IsAlwaysUndone(database))
             return;
         // What one run has applied must not hide the reason why it has held back the rest.
         if (MergeStepCases.All.ContainsKey(database) && merge.GetProperty("held").GetInt32() > 0)
         {
             var again = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
-            Assert.Equal(0, again.GetProperty("applied").GetInt32());
+            Assert.Equal(0, again.Json.GetProperty("applied").GetInt32());
         }
         var undo = await RecoverAsync(database, "--undo");
-        Assert.Equal(0, undo.GetProperty("held").GetInt32());
+        Assert.Equal(0, undo.Json.GetProperty("held").GetInt32());
         Assert.Equal(before, await lab.DumpAsync(database));
         if (MergeStepCases.All.ContainsKey(database) && merge.GetProperty("held").GetInt32() > 0)
         {
             var again = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
-            Assert.Equal(merge.GetProperty("held").GetInt32(), again.GetProperty("held").GetInt32());
+            Assert.Equal(merge.GetProperty("held").GetInt32(), again.Json.GetProperty("held").GetInt32());
         }
     }
 
-    static string TextOf(JsonElement merge) =>
-        $"{merge.GetProperty("applied")} carried, {merge.GetProperty("held")} held back\n"
-        + Regex.Unescape(merge.GetRawText());
+    /// <summary>
+    /// Without the repetitions, all cases are merged, and about a quarter is also undone. The name alone decides, so a
+    /// new case does not change which of the others are undone.
+    /// </summary>
+    static bool IsAlwaysUndone(string name) => SHA256.HashData(Encoding.UTF8.GetBytes(name))[0] % 4 == 0;
 
-    async Task<JsonElement> RecoverAsync(string database, params string[] options)
+    async Task<RecoverRun> RecoverAsync(string database, params string[] options)
     {
         var servers = split.Lab.Servers.Lab;
         var terminal = new Terminal(new() { ["XDG_STATE_HOME"] = split.Files.Path, ["PGPASSWORD"] = servers.Password });
@@ -102,7 +98,7 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             .. options,
         ]);
         Assert.True(run.Exit != 1, $"{run}");
-        return JsonElement.Parse(run.Out);
+        return new(run.Exit, run.Error, run.Out);
     }
 
     /// <summary>The constraints that no index enforces while a merge writes.</summary>

@@ -179,32 +179,34 @@ public sealed class LostMergeTests
         // No service saves the lost WAL, so it is read from pg_wal.
         await lab.Servers.Lab.KeepWalAsync();
         await lab.Servers.RunAsync(1, "CREATE DATABASE shop");
-        await RunScriptAsync(1, sample["new-primary.sql"]);
+        await RunScriptAsync(sample["new-primary.sql"]);
         await lab.Servers.RunAsync(1, "CHECKPOINT");
         await lab.Servers.SplitAsync(2);
-        await RunScriptAsync(1, script);
+        // Only the script itself leaves the history of its release.
+        await RunScriptAsync(script);
         await (isRecorded ? lab.ExportRecordingAsync() : (Task)lab.ExportAsync());
         string[] lost = [.. From(lab, 1)[..^1], sample["decisions.txt"], "--definitions-applied"];
+        string[] ofRelease = ["--decisions", sample["decisions.txt"], "--other-cluster"];
         var exit = isRecorded ? 3 : 0;
 
         Expect(await RecoverAsync(lab, 2, lost), exit, "back on");
-        await RunScriptAsync(2, script);
+        await RecoverRun.MergeAsync(lab.Servers.Lab, 2, script, "", ofRelease);
         Assert.Equal(await ListNotesAsync(1), await ListNotesAsync(2));
 
         Expect(await RecoverAsync(lab, 2, "--undo"), 0);
-        await RunScriptAsync(2, script);
+        await RecoverRun.MergeAsync(lab.Servers.Lab, 2, script, "", ofRelease);
         Expect(await RecoverAsync(lab, 2, lost), exit, "An earlier merge has applied 1");
         Assert.Equal(await ListNotesAsync(1), await ListNotesAsync(2));
 
         Task<string> ListNotesAsync(int on) =>
             lab.ListAsync(on, "shop", "SELECT mark FROM notes JOIN t ON t.id = t_id");
 
-        async Task RunScriptAsync(int on, string path)
+        async Task RunScriptAsync(string path)
         {
             string[] options = [$"--set=decisions={sample["decisions.txt"]}"];
             var result = await LabPsql.RunAsync(
                 lab.Servers.Lab,
-                on,
+                1,
                 "shop",
                 path,
                 options,

@@ -139,7 +139,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Restore_WithPsql_AppliesNothingWithoutAChoice()
+    public async Task Restore_ExportByQueries_AppliesNothingWithoutAChoice()
     {
         await FailoverRecordingTests.DetachAsync(Servers);
         await Servers.RunAsync(Lost, "SELECT pg_create_restore_point('safe')");
@@ -150,7 +150,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
 
         Assert.Contains("left out by a restore", await _lab.MergeAsync("postgres"), StringComparison.Ordinal);
         Assert.Equal("5 40", await Servers.QueryAsync(Kept, Content));
-        await _lab.MergeAsync("postgres", "skip=none");
+        await _lab.MergeAsync("postgres", options: "--skip none");
         Assert.Equal("0 40", await Servers.QueryAsync(Kept, Content));
     }
 
@@ -234,7 +234,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         foreach (var (database, before, between, content) in cases)
         {
             var runner = new MergeRunner(login, () => Task.CompletedTask, _ => { }, TimeProvider.System, Cancellation);
-            var script = new SavedScript(_lab.FindFile(database, "merge.node-1.sql"), database);
+            var script = new SavedScript(_lab.FindExport(database), database);
             await using var client = await MergeSession.OpenAsync(
                 login with
                 {

@@ -5,6 +5,7 @@ using CliWrap.Buffered;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;
+using Primacy.Tests.Upgrades;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 using static Primacy.Tests.Rows.MergeLab;
@@ -169,7 +170,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     {
         await _lab.RunAsync(Lost, "store", "TRUNCATE invoices");
         await _lab.ExportAsync();
-        File.Copy(_lab.FindFile("store", "merge.node-1.sql"), _home["lost.sql"]);
+        File.Copy(_lab.FindExport("store"), _home["lost.sql"]);
 
         var run = await _terminal.RecoverAsync(["--from", _home["lost.sql"], "--primary", Address(Kept), "--yes"]);
 
@@ -201,10 +202,10 @@ public sealed class RecoverCommandTests : IAsyncLifetime
             "line 2: products.stok"
         );
         Expect(await RunAsync("--yes", "--decisions", Decide("add products.stock", Encoding.Unicode)), 1, "UTF-16");
-        var script = _lab.FindFile("store", "merge.node-1.sql");
+        var script = _lab.FindExport("store");
         var text = await File.ReadAllTextAsync(script, TestContext.Current.CancellationToken);
         await File.WriteAllTextAsync(script, text.Split("\tann")[0], TestContext.Current.CancellationToken);
-        Expect(await ApplyAsync(Address(Kept)), 1, "merge.node-1.sql");
+        Expect(await ApplyAsync(Address(Kept)), 1, NameExport("node-1"));
 
         Assert.Equal(Before, await ReadShopAsync());
 
@@ -243,11 +244,14 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Script_Forged_RunsNoStatementAndWritesNoCatalog()
+    public async Task ReleasedScript_Forged_RunsNoStatementAndWritesNoCatalog()
     {
-        await _lab.ExportAsync();
-        var script = _lab.FindFile("store", "merge.node-1.sql");
+        using var state = new TemporaryDirectory();
+        new ReleaseSample("9a9e75f/merge").ExtractState(state);
+        var script = Directory.GetFiles(state.Path, "merge.db0.sql", SearchOption.AllDirectories).Single();
         var text = await File.ReadAllTextAsync(script, TestContext.Current.CancellationToken);
+        await _lab.RunAsync(Kept, "postgres", "CREATE DATABASE shop");
+        await _lab.RunAsync(Kept, "shop", "CREATE TABLE orders AS SELECT 1");
         const string Comment = """
             CALL stage('merge_rows_9', 'pg_description', 0, '{objoid,classoid,objsubid,description}', '{objoid}');
             COPY merge_rows_9 ("#row", "#group", "#change", objoid, classoid, objsubid, description) FROM STDIN;
@@ -256,13 +260,15 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         Expect(await ForgeAsync("DELETE FROM public.orders;"), 1, "does not load rows: DELETE");
         Expect(await ForgeAsync($"{Comment}\n9\t0\ti\t1\t1\t0\tforged\n\\."), 3, "pg_description does not exist");
 
-        Assert.Equal(Before, await ReadShopAsync());
+        Assert.Equal("orders(1)", await _lab.DumpAsync("shop"));
+        Assert.Empty(await _lab.ListAsync(Kept, "shop", "SELECT FROM pg_description WHERE description = 'forged'"));
 
         Task<CliRun> ForgeAsync(string sql)
         {
             const string Place = "\nCALL check_target();";
             File.WriteAllText(script, text.Replace(Place, $"{Place}\n{sql}", StringComparison.Ordinal));
-            return RunAsync("--yes", "--side", "node-1", "--trust-functions", "--decisions", Decide("add *.stock"));
+            string[] options = ["--yes", "--other-cluster", "--trust-functions"];
+            return _terminal.RecoverAsync(["--from", script, "--primary", Address(Kept), .. options]);
         }
     }
 

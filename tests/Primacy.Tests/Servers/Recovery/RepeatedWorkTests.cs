@@ -267,8 +267,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
         const string Commits = "SELECT id || ' at ' || exact_time(committed) FROM merge_transactions ORDER BY id";
         var before = await Lab.DumpAsync(database);
         var dryRun = new MergeOptions { IsDryRun = true };
-        var merge = MergeStatements.ForMerge(Lab.FindFile(database, "merge.node-1.sql"), dryRun);
-        var commits = await Lab.SendAsync(database, merge.Append(new(Commits)), dryRun);
+        var merge = MergeStatements.ForMerge(Lab.FindExport(database), dryRun);
+        var commits = await Lab.SendAsync(database, merge, dryRun, Commits);
 
         var run = await DecideAsync(database, $"redone {commits.Split('\n')[1]}");
 

@@ -405,7 +405,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
 
         Task<MergeResult> DryRunAsync(string[] proposals) =>
             runner.DryRunAsync(
-                new(Lab.FindFile(database, "merge.node-1.sql"), database),
+                new(Lab.FindExport(database), database),
                 new() { Decisions = decisions, Proposals = proposals },
                 listing: MergeListing.Cases
             );

@@ -96,8 +96,6 @@ public sealed class SkipLineTests : IAsyncLifetime
         Expect(await RunAsync([.. Decide("skip ID at 20200101000000.000000"), "--yes"]), 1, $"at {_time}");
         Expect(await RunAsync([.. Decide("skip ID0 at 20200101000000.000000"), "--yes"]), 1, "another loss");
         Expect(await RunAsync([.. Decide("skip ID at TIME", "[postgers]"), "--yes"]), 1, "under [postgres]");
-        var script = await _lab.TryMergeAsync(Database, _lab.Decide(Database, $"skip {_deletion}0 at {_time}"));
-        Assert.Contains("this script has no transaction", script.StandardError, StringComparison.Ordinal);
         Expect(await RunAsync(["--answers", .. Decide("skip ID0 at TIME")]), 0);
         Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: the copy has no");
         foreach (var mistyped in (string[])[$"{_time[..^6]}000000", $"1{_time[1..]}"])

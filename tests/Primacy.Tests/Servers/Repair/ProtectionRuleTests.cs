@@ -6,6 +6,7 @@ using Primacy.Lab;
 using Primacy.Storage;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Repair;
@@ -72,8 +73,12 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await service.ReportShowsAsync("| Rows | node-1: The rows are in ");
         using var laptop = new TemporaryDirectory();
         await service.CommandAsync("divergence", "--export", laptop["export"]);
-        var scripts = Directory.GetFiles(laptop["export/rows"], "merge.node-1.sql", SearchOption.AllDirectories);
-        await LabPsql.RunAsync(_lab, 2, LabCluster.ShopDatabase, scripts[0], [], Cancellation);
+        var scripts = Directory.GetFiles(
+            laptop["export/rows"],
+            MergeLab.NameExport("node-1"),
+            SearchOption.AllDirectories
+        );
+        await RecoverRun.MergeAsync(_lab, 2, scripts[0]);
         await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'kept')");
     }
 

@@ -3,6 +3,7 @@ using Primacy.Lab;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Repair;
@@ -115,9 +116,9 @@ public sealed class ProtectionTests : IAsyncLifetime
         await service.CommandAsync("divergence", "--export", laptop["export"]);
 
         var script = Assert.Single(
-            Directory.GetFiles(laptop["export/current"], "merge.node-1.sql", SearchOption.AllDirectories)
+            Directory.GetFiles(laptop["export/current"], MergeLab.NameExport("node-1"), SearchOption.AllDirectories)
         );
-        await LabPsql.RunAsync(Lab, 2, LabCluster.ShopDatabase, script, [], Cancellation);
+        await RecoverRun.MergeAsync(Lab, 2, script);
         await RunAsync(2, "SELECT 1 / (count(*) = 2)::int FROM sold WHERE mark IN ('stranded', 'later')");
     }
 

@@ -1,4 +1,3 @@
-using Primacy.Lab;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
@@ -160,8 +159,6 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
 
     public static TheoryData<string> Names => [.. Cases.Keys];
 
-    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
     MergeLab Lab => split.Lab;
 
     [Theory]
@@ -169,7 +166,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
     public async Task Merge_KeepsWhatTheClientHasWritten(string database)
     {
         var one = Cases[database];
-        var script = Lab.FindFile(database, "merge.node-1.sql");
+        var script = Lab.FindExport(database);
 
         var held = await RunAsync(database, MergeStatements.ForMerge(script, new() { Decisions = one.Decisions }));
 
@@ -219,7 +216,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
     async Task<string> MergeWhileRepeatingAsync(string database, string decisions, string clientSql)
     {
         await using var client = await Lab.Servers.ConnectAsync(Kept, database);
-        var merge = Lab.MergeAsync(database, Lab.Decide(database, decisions));
+        var merge = Lab.MergeAsync(database, decisions);
         while (!merge.IsCompleted)
             await WalEvidenceLab.RunAsync(client, clientSql);
         return await merge;
@@ -233,12 +230,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
     /// <summary>Returns the number of transactions that are held back.</summary>
     async Task<long> RunAsync(string database, IEnumerable<MergeStatement> statements)
     {
-        var login = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with
-        {
-            User = LabCluster.SuperuserRole,
-            Database = database,
-        };
-        await using var session = await MergeSession.OpenAsync(login, TimeProvider.System, Cancellation);
+        await using var session = await Lab.OpenSessionAsync(database);
         session.Warn = Assert.Fail;
         await session.RunAsync(statements.Select(one => one with { Sql = one.Sql.Split(Lock)[0] }));
         await Lab.RunAsync(Kept, database, Cases[database].Late);

@@ -47,7 +47,7 @@ public sealed class DecodingLimitTests
             new() { ["XDG_STATE_HOME"] = home.Path, ["PGPASSWORD"] = lab.Servers.Lab.Password }
         );
         var dryRun = await terminal.RecoverAsync([.. lab.ListRecoverOptions(Database), "--dry-run"]);
-        await lab.MergeAsync(Database, "plain=*.*");
+        await lab.MergeAsync(Database, "plain *.*");
 
         Terminal.Expect(dryRun, 3, "still missing, because there was no room to decode them");
         Assert.Contains("There was no room for the rows of 1 large transaction.", gaps);
@@ -80,7 +80,7 @@ public sealed class DecodingLimitTests
         await lab.Servers.RunAsync(Lost, "INSERT INTO orders VALUES (5000)", "INSERT INTO t VALUES (2)");
 
         await lab.ExportRecordingAsync(new(Memory, Space));
-        await lab.MergeAsync(Database, "plain=*.*");
+        await lab.MergeAsync(Database, "plain *.*");
 
         Assert.Empty(await lab.ListAsync(Kept, Database, "TABLE orders"));
         Assert.Equal("(1) (2)", await lab.ListAsync(Kept, Database, "TABLE t"));
@@ -141,7 +141,7 @@ public sealed class DecodingLimitTests
         );
 
         Assert.NotEmpty(await lab.ExportRecordingAsync());
-        await lab.MergeAsync(Database, "plain=*.*");
+        await lab.MergeAsync(Database, "plain *.*");
 
         Assert.Equal("(1) (2)", await lab.ListAsync(Kept, Database, "TABLE t"));
         Assert.Empty(await lab.ListAsync(Kept, Database, "TABLE document"));

@@ -1,4 +1,3 @@
-using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.RowComparison;
@@ -12,7 +11,7 @@ using Xunit;
 
 namespace Primacy.Tests.Rows;
 
-/// <summary>Exports server 1 alone, runs its script on server 2, and asks that for its rows.</summary>
+/// <summary>Exports server 1 alone, merges that into server 2, and asks that for its rows.</summary>
 public sealed class LoserExportTests : IDisposable
 {
     const string Accounts = """
@@ -20,6 +19,7 @@ public sealed class LoserExportTests : IDisposable
         INSERT INTO account SELECT generate_series(1, 3), 100
         """;
 
+    const string Add = "add account.balance";
     const string Switch = "SELECT pg_switch_wal()";
 
     readonly TemporaryDirectory _directory = new();
@@ -112,7 +112,7 @@ public sealed class LoserExportTests : IDisposable
         );
 
         var result = await ExportAsync(servers, loser, kept);
-        await MergeAsync(servers, loser, kept);
+        await MergeAsync(servers, Add, loser, kept);
 
         Assert.Equal([], result.NotCovered);
         Assert.Equal("(2,115) (3,110) (9,100)", await ListAsync(servers, "account", kept));
@@ -138,7 +138,7 @@ public sealed class LoserExportTests : IDisposable
 
         var result = await CreateReader()
             .ReadAsync([Server(servers, 1), Server(servers, 2)], CreateDirectory(), Cancellation);
-        await MergeAsync(servers);
+        await MergeAsync(servers, Add);
 
         Assert.Contains(result.NotCovered, gap => gap.Contains("node-2 changed more than", StringComparison.Ordinal));
         Assert.Equal("(1,110) (2,115) (3,110)", await ListAsync(servers, "account"));
@@ -167,7 +167,7 @@ public sealed class LoserExportTests : IDisposable
         await servers.RunAsync(2, "INSERT INTO account VALUES (4, 100)");
 
         var result = await ExportAsync(servers);
-        var output = await MergeAsync(servers);
+        var output = await MergeAsync(servers, Add);
 
         Assert.Contains("1 transaction of node-1 may have begun before its oldest WAL.", result.NotCovered);
         Assert.Equal("(1,100) (2,22) (3,100) (4,100) (5,55)", await ListAsync(servers, "account"));
@@ -190,7 +190,7 @@ public sealed class LoserExportTests : IDisposable
         await servers.RunAsync(2, Deposit);
 
         var result = await ExportAsync(servers);
-        await MergeAsync(servers);
+        await MergeAsync(servers, Add);
 
         Assert.Equal([], result.NotCovered);
         Assert.Equal("(1,503) (2,100) (3,100)", await ListAsync(servers, "account"));
@@ -215,7 +215,7 @@ public sealed class LoserExportTests : IDisposable
         );
 
         var result = await ExportAsync(servers);
-        await MergeAsync(servers);
+        await MergeAsync(servers, Add);
 
         Assert.Matches(@"lacks 1 row of public\.files .* ctid: \(0,1\)", Assert.Single(result.NotCovered));
         Assert.Equal("(20)", await ListAsync(servers, "(SELECT id FROM files)"));
@@ -253,8 +253,7 @@ public sealed class LoserExportTests : IDisposable
         await servers.Lab.StartAsync(number, Cancellation);
     }
 
-    static DivergenceReader CreateReader() =>
-        new(TimeProvider.System, ProbeExtensions.GenerousTimeout, sizeMax: 5000) { Added = ["account.balance"] };
+    static DivergenceReader CreateReader() => new(TimeProvider.System, ProbeExtensions.GenerousTimeout, sizeMax: 5000);
 
     static (InstanceId, ConnectionSettings) Server(WalEvidenceLab servers, int number) =>
         (WalEvidenceLab.Id(number), WalEvidenceLab.Settings(servers.Lab, number));
@@ -270,11 +269,11 @@ public sealed class LoserExportTests : IDisposable
     Task<DataDivergence> ExportAsync(WalEvidenceLab servers, int loser = 1, int kept = 2) =>
         CreateReader().ExportAsync(Server(servers, loser), Server(servers, kept), CreateDirectory(), Cancellation);
 
-    async Task<string> MergeAsync(WalEvidenceLab servers, int loser = 1, int kept = 2)
-    {
-        var script = _directory[$"rows/postgres/merge.node-{loser}.sql"];
-        var result = await LabPsql.RunAsync(servers.Lab, kept, "postgres", script, [], Cancellation);
-        Assert.True(result.IsSuccess, result.StandardError);
-        return result.StandardOutput;
-    }
+    Task<string> MergeAsync(WalEvidenceLab servers, string decisions = "", int loser = 1, int kept = 2) =>
+        RecoverRun.MergeAsync(
+            servers.Lab,
+            kept,
+            _directory[$"rows/postgres/{MergeLab.NameExport($"node-{loser}")}"],
+            decisions
+        );
 }

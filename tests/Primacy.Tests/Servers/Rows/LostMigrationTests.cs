@@ -10,8 +10,8 @@ namespace Primacy.Tests.Rows;
 /// <summary>A failover loses a deployment, with the work around it. The old primary has the expected rows.</summary>
 public sealed class LostMigrationTests
 {
-    const string Plain = "plain=*.*";
-    const string Applied = $"{Plain} definitions_applied=1";
+    const string Plain = "plain *.*";
+    const string Applied = "--definitions-applied";
     const string Decoded = "decoded";
     const string Queried = "queried";
 
@@ -49,12 +49,12 @@ public sealed class LostMigrationTests
             var export = database is Queried ? Queried : Decoded;
             if (database is not Early)
             {
-                var first = await lab.MergeAsync(database, Plain, export);
+                var first = await lab.MergeAsync(database, Plain, export: export);
                 var expected = LostMigrationCases.All.Select(one => $"{one.Key}: {one.Value.AtOnce}");
                 AssertSame(expected, await DumpAsync(lab, Kept, database), $"{database}, at once\n{first}");
                 await RunAllAsync(lab, Kept, database, one => one.Repeated);
             }
-            var output = await lab.MergeAsync(database, Applied, export);
+            var output = await lab.MergeAsync(database, Plain, Applied, export);
             AssertSame(
                 await DumpAsync(lab, Lost, database),
                 await DumpAsync(lab, Kept, database),
@@ -105,7 +105,7 @@ public sealed class LostMigrationTests
         await lab.ExportRecordingAsync();
         var before = await lab.DumpAsync(Database);
 
-        await lab.MergeAsync(Database, $"{Applied} skip={mistake} add=scaled.n");
+        await lab.MergeAsync(Database, $"{Plain}\nadd scaled.n", $"{Applied} --skip {mistake}");
 
         Assert.Equal(
             "mistaken(1,1) mistaken(2,2) unemptied(1,1) undropped(1,1) scaled(1,100) shifted(2,1) "
@@ -130,26 +130,19 @@ public sealed class LostMigrationTests
         {
             var id = await lab.RunAsync(Lost, database, $"SELECT txid_current(); {transaction.TrimStart('-')}");
             if (transaction[0] == '-')
-                options[database] += $" skip={id}";
+                options[database] += $" --skip {id}";
         }
         await lab.ExportAsync();
 
         List<string> faults = [];
         foreach (var (database, one) in UncertainMigrationCases.All)
         {
-            var result = await lab.TryMergeAsync(
-                database,
-                $"{options[database]} {lab.Decide(database, one.Decisions)}"
-            );
+            var result = await lab.TryMergeAsync(database, $"{Plain}\n{one.Decisions}", options[database]);
+            var output = result.Exit is 1 ? "" : result.Text;
             var rows = await lab.ListAsync(Kept, database, one.Query);
-            var hasUnwanted =
-                one.Unwanted is { } text && result.StandardOutput.Contains(text, StringComparison.Ordinal);
-            if (
-                rows != one.Rows
-                || hasUnwanted
-                || !result.StandardOutput.Contains(one.Output, StringComparison.Ordinal)
-            )
-                faults.Add($"{database}: {rows}\n{result.StandardError}{result.StandardOutput}");
+            var hasUnwanted = one.Unwanted is { } text && output.Contains(text, StringComparison.Ordinal);
+            if (rows != one.Rows || hasUnwanted || !output.Contains(one.Output, StringComparison.Ordinal))
+                faults.Add($"{database}: {rows}\n{result.Error}{output}");
         }
         Assert.True(faults is [], string.Join('\n', faults));
     }
@@ -173,7 +166,7 @@ public sealed class LostMigrationTests
 
         await lab.MergeAsync(Database, Plain);
         await lab.RunAsync(Kept, Database, migration);
-        var output = await lab.MergeAsync(Database, Applied);
+        var output = await lab.MergeAsync(Database, Plain, Applied);
 
         Assert.Equal("(other) (other) (recorded)", await lab.ListAsync(Kept, Database, "TABLE roles"));
         Assert.Contains("public.roles has got equal rows since", output, StringComparison.Ordinal);
@@ -217,11 +210,11 @@ public sealed class LostMigrationTests
         await lab.MergeAsync("other_tool", Plain);
         await lab.RunAsync(Kept, "other_tool", migrations["other_tool"].Split('|'));
         Assert.Equal("(1,500) (2,700)", await lab.ListAsync(Kept, "other_tool", "TABLE t"));
-        foreach (var (database, options) in new[] { ("in_steps", "kept=t.n"), ("at_once", "") })
+        foreach (var (database, decision) in new[] { ("in_steps", "kept t.n"), ("at_once", "") })
         {
             await lab.MergeAsync(database, Plain);
             await lab.RunAsync(Kept, database, migrations[database].Split('|'));
-            var output = await lab.MergeAsync(database, $"{Applied} {options}");
+            var output = await lab.MergeAsync(database, $"{Plain}\n{decision}", Applied);
             Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
             Assert.Equal(Migrated, await lab.ListAsync(Kept, database, "TABLE t"));
         }
@@ -229,11 +222,10 @@ public sealed class LostMigrationTests
         {
             await lab.RunAsync(Kept, answer, Seeding);
             await lab.MergeAsync(answer, Plain);
-            var commit = MergeScriptReader.ReadCommits(lab.FindFile(answer, "merge.node-1.sql")).ElementAt(1);
+            var commit = MergeScriptReader.ReadCommits(lab.FindExport(answer)).ElementAt(1);
             var (id, time) = (commit.Split(' ')[0], commit.Split(' ', 2)[1]);
             var at = await lab.RunAsync(Kept, answer, $"SELECT to_char('{time}'::timestamp, 'YYYYMMDDHH24MISS.US')");
-            var decisions = lab.Decide(answer, $"kept t.n\n{answer} {id} at {at}");
-            var output = await lab.MergeAsync(answer, $"{Plain} {decisions}");
+            var output = await lab.MergeAsync(answer, $"{Plain}\nkept t.n\n{answer} {id} at {at}");
             Assert.Equal(rows, await lab.ListAsync(Kept, answer, "TABLE t"));
             Assert.Equal(rows != Migrated, output.Contains("may have missed", StringComparison.Ordinal));
         }

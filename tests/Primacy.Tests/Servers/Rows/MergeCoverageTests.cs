@@ -124,12 +124,15 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
             "INSERT INTO seat VALUES ('same', -1); UPDATE stock SET n = n - 1",
             "INSERT INTO seat VALUES ('with an edit', -1); UPDATE orders SET mark = 'edited' WHERE id = -1",
             "INSERT INTO seat VALUES ('of another order', -2)",
-            $"{Order("free")}; INSERT INTO seat VALUES ('free', 1)"
+            $"{Order("free")}; INSERT INTO seat VALUES ('free', 1)",
+            // No pairs are searched among transactions that a row ties together.
+            $"INSERT INTO seat VALUES ('tied', -1); {Refine}",
+            Refine
         );
         await _lab.RunAsync(
             Kept,
             "retried",
-            "INSERT INTO seat SELECT unnest('{same,with an edit,of another order}'::text[]), -1",
+            "INSERT INTO seat SELECT unnest('{same,with an edit,of another order,tied}'::text[]), -1",
             "UPDATE stock SET n = n - 1"
         );
 
@@ -189,9 +192,14 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
 
     async Task LeaveOutRetryAsync()
     {
-        var decisions = _lab.Decide("retried", $"{Adding.Decisions}\nrepeated seat.place");
-        var output = await _recorder.RunScriptAsync("retried", decisions);
-        Assert.Contains("1 carried, 2 held back", output, StringComparison.Ordinal);
+        var options = Adding with { Decisions = $"{Adding.Decisions}\nrepeated seat.place" };
+        await _recorder.RunAsync(Kept, "retried", Script("retried"), options with { IsDryRun = true });
+        var output = await _lab.MergeAsync("retried", options.Decisions);
+        Assert.StartsWith(
+            "1 carried, 4 held back, 0 carried by an earlier run, 1 skipped",
+            output,
+            StringComparison.Ordinal
+        );
         Assert.Equal("() () (38) (free)", await ListOrdersAsync(Kept, "retried"));
     }
 
@@ -213,8 +221,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     async Task ContinueAsync()
     {
         const string Database = "continued";
-        var output = await _recorder.RunScriptAsync(Database, _lab.Decide(Database, Adding.Decisions));
-        Assert.Contains("1 carried, 0 held back", output, StringComparison.Ordinal);
+        await ExpectAsync("applied", Kept, Database, Script(Database));
         await _lab.RunAsync(
             Lost,
             Database,
@@ -354,7 +361,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     }
 
     Func<MergeOptions, IEnumerable<MergeStatement>> Script(string database, int side = Lost, string export = "rows") =>
-        options => MergeStatements.ForMerge(_lab.FindFile(database, $"merge.node-{side}.sql", export), options);
+        options => MergeStatements.ForMerge(_lab.FindExport(database, export, side), options);
 
     Task<string> ListOrdersAsync(int server, string database) =>
         _lab.ListAsync(server, database, "SELECT mark FROM orders UNION ALL SELECT n::text FROM stock");

@@ -1,4 +1,5 @@
 using System.Text;
+using Primacy.Recovery;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Tidy;
@@ -10,8 +11,7 @@ namespace Primacy.Tests.Rows;
 /// <summary>A merge does no harm after a mistake or a fault, and can be taken back. Each test has a database.</summary>
 public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<MergeHarmTests.Split>
 {
-    const string Script = "merge.node-1.sql";
-    const string AddStock = "add=products.stock";
+    const string AddStock = "add products.stock";
     const string Stock = "SELECT stock, (SELECT string_agg(who, '/' ORDER BY who) FROM orders) FROM products";
 
     const string Shop = """
@@ -25,7 +25,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
     static readonly Dictionary<string, (string Fork, string Lost, string Kept)> Databases = new()
     {
         ["mistakes"] = (Shop, Order("ann"), Order("bob")),
-        ["pod"] = (Shop, Order("ann"), Order("bob")),
+        ["pooled"] = (Shop, Order("ann"), Order("bob")),
         ["published"] = ($"{Shop}; CREATE PUBLICATION everything FOR ALL TABLES", Order("ann"), Order("bob")),
         ["sums"] = (Shop, $"{Order("ann")} | {Order("bob", 2)} | {Order("cy", 4)}", Order("bob", 8)),
         ["restocked"] = (Shop, $"{Order("bob", -50)} | {Order("ann", 120)}", Order("bob")),
@@ -71,18 +71,6 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
     MergeLab Lab => split.Lab;
 
     [Theory]
-    [InlineData("dry_run", "-v dry_run needs a value")]
-    [InlineData("dryrun=1", "-v dryrun: this script has no such option")]
-    [InlineData("DRY_RUN=1", "-v DRY_RUN: this script has no such option")]
-    public async Task Merge_MistypedOption_ChangesNothing(string option, string message)
-    {
-        var result = await Lab.TryMergeAsync("mistakes", $"{AddStock} {option}");
-
-        Assert.Contains(message, result.StandardError, StringComparison.Ordinal);
-        Assert.Equal("(99,bob)", await Lab.ListAsync(Kept, "mistakes", Stock));
-    }
-
-    [Theory]
     [InlineData("utf-8", "1 carried")]
     [InlineData("utf-16", "has the encoding UTF-16")]
     [InlineData("latin1", "has another encoding than UTF-8")]
@@ -96,57 +84,61 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
             Cancellation
         );
 
-        var result = await Lab.TryMergeAsync("mistakes", "dry_run=1 decisions=decided");
+        var result = await Lab.TryMergeAsync("mistakes", options: $"--dry-run --decisions {path}");
 
-        Assert.Contains(printed, result.StandardError + result.StandardOutput, StringComparison.Ordinal);
+        Assert.Contains(printed, result.Exit is 1 ? result.Error : result.Text, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Merge_OldScriptOfAnotherCluster_NeedsAnOptionAndCanBeUndone()
     {
         var path = Path.Combine(Repository.Root, "tests/Primacy.Tests/Servers/Rows/merge-57a2366.sql");
-        var (database, other) = (MergeStatements.DatabaseOf(path), new MergeOptions { IsOtherCluster = true });
+        var (database, servers) = (MergeStatements.DatabaseOf(path), Lab.Servers.Lab);
 
-        var refused = await Lab.SendAsync(database, MergeStatements.ForMerge(path, new()), new());
-        Assert.Contains("belongs to another cluster", refused, StringComparison.Ordinal);
-        Assert.Equal("2 done, 0 held", await Lab.SendAsync(database, MergeStatements.ForMerge(path, other), other));
+        (await RecoverRun.TryAsync(servers, Kept, path)).AssertFailed("belongs to another cluster");
+        var output = await RecoverRun.MergeAsync(servers, Kept, path, "", "--other-cluster");
+        Assert.StartsWith("2 carried, 0 held back", output, StringComparison.Ordinal);
         Assert.Equal("customer(1,bob) customer(2,ann) orders(1,2,ann)", await Lab.DumpAsync(database));
         Assert.Equal("2 done, 0 held", await Lab.UndoAsync(database));
         Assert.Equal("customer(1,bob)", await Lab.DumpAsync(database));
     }
 
     [Fact]
-    public async Task Statements_ScriptIsCutOffAfterATable_AreRefused()
+    public async Task Merge_ExportIsCutOffAfterATable_IsRefused()
     {
-        var path = Lab.FindFile("mistakes", "cut.sql");
-        var lines = await File.ReadAllLinesAsync(Lab.FindFile("mistakes", Script), Cancellation);
-        await File.WriteAllLinesAsync(path, lines[..(Array.IndexOf(lines, MergeScript.EndOfData) + 1)], Cancellation);
+        var path = Lab.FindFile("mistakes", "cut");
+        var lines = await File.ReadAllLinesAsync(Lab.FindExport("mistakes"), Cancellation);
+        var onlyOrder = Array.FindIndex(lines, line => line.Contains("\tann\t", StringComparison.Ordinal));
+        Assert.True(onlyOrder > 0);
+        await File.WriteAllLinesAsync(path, lines[..(onlyOrder + 2)], Cancellation);
 
-        await Assert.ThrowsAsync<InvalidDataException>(() =>
-            Lab.SendAsync("mistakes", MergeStatements.ForMerge(path, new()), new())
-        );
+        var result = await RecoverRun.TryAsync(Lab.Servers.Lab, Kept, path, AddStock);
+
+        result.AssertFailed("is cut off");
+        Assert.Equal("(99,bob)", await Lab.ListAsync(Kept, "mistakes", Stock));
     }
 
     /// <summary>A pooler can give the session to another client as soon as the transaction has ended.</summary>
     [Fact]
-    public async Task Merge_InADirectoryWithoutFiles_PrintsTheKeysAndLeavesNothingInTheSession()
+    public async Task Merge_AfterItsCommit_LeavesNothingInTheSession()
     {
-        const string Commit = """
-
-            COMMIT;
-            SELECT 'left: ' || name FROM pg_settings WHERE source = 'session' AND name <> 'client_encoding'
-            UNION ALL SELECT 'left: lock' FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()
-            UNION ALL SELECT 'left: ' || relname FROM pg_class WHERE relnamespace = pg_my_temp_schema();
+        const string Database = "pooled";
+        const string Left = """
+            SELECT name || '=' || setting FROM pg_settings WHERE source = 'session'
+            UNION ALL SELECT 'lock' FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()
+            UNION ALL SELECT relname FROM pg_class WHERE relnamespace = pg_my_temp_schema()
             """;
-        var path = Lab.FindFile("pod", Script);
-        var script = await File.ReadAllTextAsync(path, Cancellation);
-        script = script.Replace("\nCOMMIT;", Commit, StringComparison.Ordinal);
-        await File.WriteAllTextAsync(path, $"\\cd /proc\n{script}", Cancellation);
+        await using var session = await Lab.OpenSessionAsync(Database);
+        // The session's own check of its connection precedes the transaction.
+        await session.RunAsync([]);
+        var before = await session.ListTextsAsync(Left);
 
-        var output = await Lab.MergeAsync("pod", AddStock);
+        await session.RunAsync(MergeStatements.ForMerge(Lab.FindExport(Database), new() { Decisions = AddStock }));
+        var result = await new MergeResultReader(session, Database).ReadMergeAsync(rowsPerTable: 0);
+        await session.RunAsync(new MergeStatement(MergeStatements.End(new())));
 
-        Assert.Contains("public.orders,id,1001,1002", output, StringComparison.Ordinal);
-        Assert.DoesNotContain("left: ", output, StringComparison.Ordinal);
+        Assert.Equal([new NewKey("public.orders", "id", 1001, 1002)], result.Keys);
+        Assert.Equal(before, await session.ListTextsAsync(Left));
     }
 
     [Fact]
@@ -176,9 +168,9 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
     {
         const string Database = "troubles";
         await Lab.RunAsync(Kept, Database, "ALTER TABLE narrowed ALTER x TYPE varchar(2)");
-        var decided = Lab.Decide(Database, "verbatim narrowed.x");
+        const string Decided = "verbatim narrowed.x";
 
-        var output = (await Lab.TryMergeAsync(Database, decided)).StandardOutput;
+        var output = (await Lab.TryMergeAsync(Database, Decided)).Text;
 
         Assert.Equal("narrowed(ok) sound(alone)", await Lab.DumpAsync(Database));
         Assert.Contains("public.checked: function yes() does not exist", output, StringComparison.Ordinal);
@@ -190,17 +182,17 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
             "ROLLBACK PREPARED 'forgotten'",
             "ALTER FUNCTION accept SET search_path = public; ALTER TABLE narrowed ALTER x TYPE text"
         );
-        Assert.Contains("3 carried, 0 held back, 2", await Lab.MergeAsync(Database, decided), StringComparison.Ordinal);
+        Assert.Contains("3 carried, 0 held back, 2", await Lab.MergeAsync(Database, Decided), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Merge_BothSidesChangedOtherColumnsOfARow_ListsIt()
     {
-        await Lab.MergeAsync("contacts");
+        var output = await Lab.MergeAsync("contacts");
 
         Assert.Equal(
-            ["table,key,loser,kept,result", "public.contacts,id=1,is_deleted=true,name=anna,merged"],
-            await File.ReadAllLinesAsync(Lab.FindFile("contacts", "merge.contacts.node-1.both.csv"), Cancellation)
+            ["overlaps: public.contacts,id=1,is_deleted=true,name=anna,merged"],
+            output.Split('\n').Where(line => line.StartsWith("overlaps:", StringComparison.Ordinal))
         );
     }
 

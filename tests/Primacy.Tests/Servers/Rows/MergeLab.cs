@@ -4,6 +4,8 @@ using Primacy.Evidence;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Peers;
+using Primacy.Postgres;
+using Primacy.Recovery;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Rows;
@@ -34,6 +36,12 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
 
     public string FindFile(string database, string name, string export = "rows") =>
         _directory[$"{export}/{database}/{name}"];
+
+    /// <summary>Returns the name of the file with the transactions of a side, in the directory of a database.</summary>
+    public static string NameExport(string side) => $"merge.{side}.sql";
+
+    public string FindExport(string database, string export = "rows", int side = Lost) =>
+        FindFile(database, NameExport($"node-{side}"), export);
 
     /// <summary>Runs each statement in its own transaction, and returns the first value of the last one.</summary>
     public async Task<string> RunAsync(int number, string database, params IEnumerable<string> statements)
@@ -80,12 +88,11 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         }
     }
 
-    public Task<DataDivergence> ExportAsync(string export = "rows", params string[] added) =>
-        ExportAsync([Lost, Kept], export, added);
+    public Task<DataDivergence> ExportAsync(string export = "rows") => ExportAsync([Lost, Kept], export);
 
-    public Task<DataDivergence> ExportAsync(int[] numbers, string export, params string[] added)
+    public Task<DataDivergence> ExportAsync(int[] numbers, string export)
     {
-        var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout) { Added = added };
+        var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout);
         var sides = numbers.Select(number =>
             (WalEvidenceLab.Id(number), WalEvidenceLab.Settings(servers.Lab, number) with { User = ExportingRole })
         );
@@ -141,42 +148,45 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         return ["--from", FindFile("", ""), "--side", "node-1", "--primary", primary, "--database", database];
     }
 
-    /// <summary>Writes a file of decisions, and returns the variable that names it.</summary>
-    public string Decide(string database, string decisions)
-    {
-        File.WriteAllText(FindFile(database, "decisions.txt"), decisions);
-        return "decisions=decisions.txt";
-    }
-
-    /// <summary>Runs the merge script of the server that loses.</summary>
-    /// <param name="variables">Variables of psql as NAME=VALUE, separated by spaces.</param>
-    public Task<BufferedCommandResult> TryMergeAsync(
+    /// <summary>Runs <c>primacy recover</c> with the export of the server that loses.</summary>
+    /// <param name="decisions">The lines of a file of decisions.</param>
+    /// <param name="options">Further options, separated by spaces.</param>
+    public Task<RecoverRun> TryMergeAsync(
         string database,
-        string variables = "",
+        string decisions = "",
+        string options = "",
         string export = "rows",
         int on = Kept
     ) =>
-        LabPsql.RunAsync(
+        RecoverRun.TryAsync(
             servers.Lab,
             on,
-            database,
-            FindFile(database, "merge.node-1.sql", export),
-            [.. variables.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(one => $"--set={one}")],
-            Cancellation
+            FindExport(database, export),
+            decisions,
+            options.Split(' ', StringSplitOptions.RemoveEmptyEntries)
         );
 
-    /// <summary>Requires success without a warning, and returns the output.</summary>
-    public async Task<string> MergeAsync(string database, string variables = "", string export = "rows")
+    /// <summary>Requires a merge without a failure or warning, and returns its <see cref="RecoverRun.Text"/>.</summary>
+    public async Task<string> MergeAsync(
+        string database,
+        string decisions = "",
+        string options = "",
+        string export = "rows"
+    )
     {
-        var result = await TryMergeAsync(database, variables, export);
-        Assert.True(result is { IsSuccess: true, StandardError: "" }, result.StandardError);
-        return result.StandardOutput;
+        var run = await TryMergeAsync(database, decisions, options, export);
+        Assert.True(run is { Exit: 0 or 3, Error: "" }, $"Exit code {run.Exit}: {run.Error}");
+        return run.Text;
     }
+
+    /// <summary>Returns the file of decisions that a dry run drafts.</summary>
+    public async Task<string> DraftAsync(string database) =>
+        (await TryMergeAsync(database, options: "--dry-run --output draft")).Output;
 
     /// <summary>Requires that nothing is held back, and that both servers then have the same rows.</summary>
     public async Task AssertMergesAllAsync(string database, string export = "rows")
     {
-        var output = await MergeAsync(database, "plain=*.*", export);
+        var output = await MergeAsync(database, "plain *.*", export: export);
         Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
         Assert.Equal(await DumpAsync(database, Lost), await DumpAsync(database));
     }
@@ -187,25 +197,47 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         return SendAsync(database, MergeStatements.ForUndo(options), options);
     }
 
-    /// <summary>Runs the statements for clients other than psql. Returns counts and reasons, or the error.</summary>
-    public async Task<string> SendAsync(string database, IEnumerable<MergeStatement> statements, MergeOptions options)
-    {
-        var path = _directory[$"{database}.sql"];
-        var lines = statements
-            .SelectMany(one => one.Data?.Prepend(one.Sql).Append(MergeScript.EndOfData) ?? [one.Sql, ";"])
-            .Append("SELECT format('%s done, %s held', carried, held) FROM merge_summary;")
-            .Append("SELECT DISTINCT reason FROM merge_held_report ORDER BY 1;")
-            .Append(MergeStatements.End(options));
-        await File.WriteAllLinesAsync(path, lines, Cancellation);
-        var result = await LabPsql.RunAsync(
-            servers.Lab,
-            Kept,
-            database,
-            path,
-            ["-qAt", "--set=ON_ERROR_STOP=1"],
+    /// <summary>Opens a session as <c>primacy recover</c> does, for a test that acts between its steps.</summary>
+    public Task<MergeSession> OpenSessionAsync(string database) =>
+        MergeSession.OpenAsync(
+            WalEvidenceLab.Settings(servers.Lab, Kept) with
+            {
+                User = LabCluster.SuperuserRole,
+                Database = database,
+            },
+            TimeProvider.System,
             Cancellation
         );
-        return (result.StandardError + result.StandardOutput).Trim();
+
+    /// <summary>
+    /// Runs a merge or an undo in a session. Returns its warnings, and counts and reasons or the error.
+    /// </summary>
+    /// <param name="query">Runs before the transaction ends. Its values precede the counts.</param>
+    public async Task<string> SendAsync(
+        string database,
+        IEnumerable<MergeStatement> statements,
+        MergeOptions options,
+        string? query = null
+    )
+    {
+        List<string> lines = [];
+        await using var session = await OpenSessionAsync(database);
+        session.Warn = lines.Add;
+        try
+        {
+            await session.RunAsync(statements);
+            if (query is not null)
+                lines.AddRange(await session.ListTextsAsync(query));
+            var result = await new MergeResultReader(session, database).ReadCountsAsync();
+            await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
+            lines.Add($"{result.Applied} done, {result.Held} held");
+            lines.AddRange(result.HeldBack.Select(one => one.Reason).Order(StringComparer.Ordinal));
+        }
+        catch (ServerErrorException error)
+        {
+            lines.Add(MergeSession.Describe(error));
+        }
+        return string.Join('\n', lines);
     }
 
     /// <summary>Returns all rows of the application's tables on a server; long ones as a hash.</summary>

@@ -1,6 +1,5 @@
 using CliWrap.Buffered;
 using Primacy.Lab;
-using Primacy.Recovery;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
@@ -113,7 +112,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             """;
         await Lab.RunAsync(Kept, Database, "SELECT pg_create_logical_replication_slot('shop', 'pgoutput')::text");
 
-        var output = await Lab.MergeAsync(Database, Lab.Decide(Database, "consumer shop at 0/1"));
+        var output = await Lab.MergeAsync(Database, "consumer shop at 0/1");
 
         Assert.Contains("the consumer of the logical slot shop", output, StringComparison.Ordinal);
         Assert.Equal(
@@ -177,7 +176,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         const string Database = "hidden";
         const string Keys =
             "SELECT string_agg(concat_ws(' ', table_name, old, new), ', ' ORDER BY table_name) FROM primacy_merge.keys";
-        var later = await Lab.RunAsync(Lost, Database, "SELECT xmin FROM later");
+        await Lab.RunAsync(Kept, Database, "ALTER TABLE later ADD CONSTRAINT holds_back CHECK (order_id < 0)");
         await Lab.RunAsync(
             Kept,
             Database,
@@ -188,7 +187,8 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             """
         );
 
-        await Lab.MergeAsync(Database, $"skip={later}");
+        await Lab.MergeAsync(Database);
+        await Lab.RunAsync(Kept, Database, "ALTER TABLE later DROP CONSTRAINT holds_back");
 
         Assert.Equal("public.orders 1 2", await Lab.RunAsync(Kept, Database, "SET ROLE clerk", Keys));
         Assert.Equal(
@@ -246,19 +246,18 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     public async Task MergeAndUndo_ReadIndexedTablesByIndex_AndOthersOnce()
     {
         const string Database = "large";
-        var scans = new MergeStatement(
+        const string Scans =
             "SELECT relname || ':' || seq_scan FROM pg_stat_xact_user_tables "
-                + "WHERE relname IN ('tags', 'log', 'unindexed', 'items') ORDER BY 1"
-        );
-        var merge = MergeStatements.ForMerge(Lab.FindFile(Database, "merge.node-1.sql"), new());
+            + "WHERE relname IN ('tags', 'log', 'unindexed', 'items') ORDER BY 1";
+        var merge = MergeStatements.ForMerge(Lab.FindExport(Database), new());
 
         Assert.Equal(
             "items:0\nlog:0\ntags:0\nunindexed:0\n1 done, 0 held",
-            await Lab.SendAsync(Database, merge.Append(scans), new())
+            await Lab.SendAsync(Database, merge, new(), Scans)
         );
         Assert.Equal(
             "items:1\nlog:0\ntags:0\nunindexed:1\n1 done, 0 held",
-            await Lab.SendAsync(Database, MergeStatements.ForUndo(new()).Append(scans), new())
+            await Lab.SendAsync(Database, MergeStatements.ForUndo(new()), new(), Scans)
         );
     }
 
@@ -275,7 +274,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         );
         await Lab.RunAsync(Kept, Database, "INSERT INTO orders (who) VALUES ('bob')");
 
-        Assert.Contains("gave way to the application", (await merge).StandardError, StringComparison.Ordinal);
+        Assert.Contains("gave way to the application", (await merge).Error, StringComparison.Ordinal);
         Assert.Equal("orders(1,bob)", await Lab.DumpAsync(Database));
     }
 
@@ -283,9 +282,10 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     public async Task Prune_OldMergeOfAClosedLoss_DeletesItsRowsAndStillPreventsASecondMerge()
     {
         const string Database = "pruned";
-        var amy = await Lab.RunAsync(Lost, Database, "SELECT xmin FROM orders WHERE who = 'amy'");
-        await Lab.MergeAsync(Database, $"skip={amy}");
+        await Lab.RunAsync(Kept, Database, "ALTER TABLE orders ADD CONSTRAINT holds_amy CHECK (who <> 'amy')");
+        await Lab.MergeAsync(Database);
         Expect(await RecoverAsync(Database, ["--prune", "0s"]), 0, "No merge of a closed loss");
+        await Lab.RunAsync(Kept, Database, "ALTER TABLE orders DROP CONSTRAINT holds_amy");
         await Lab.MergeAsync(Database);
         var merged = await Lab.DumpAsync(Database);
 
@@ -368,17 +368,8 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
              WHERE datname = current_database() AND locktype = 'transactionid' AND NOT granted
                AND backend_type = 'autovacuum worker' AND query_start < now() - interval '2 s'
             """;
-        var login = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with
-        {
-            User = LabCluster.SuperuserRole,
-            Database = Database,
-        };
-        await using var session = await MergeSession.OpenAsync(
-            login,
-            TimeProvider.System,
-            TestContext.Current.CancellationToken
-        );
-        var statements = MergeStatements.ForMerge(Lab.FindFile(Database, "merge.node-1.sql"), new());
+        await using var session = await Lab.OpenSessionAsync(Database);
+        var statements = MergeStatements.ForMerge(Lab.FindExport(Database), new());
         await session.RunAsync(statements.Select(one => one with { Sql = one.Sql.Split(Lock)[0] }));
         await Lab.RunAsync(
             Kept,

@@ -29,7 +29,8 @@ internal sealed partial class MergeRecorder(MergeLab lab)
     public static string Sql { get; } =
         string.Concat(
             from name in EmbeddedFiles.Names
-            where name.StartsWith("sql/", StringComparison.Ordinal)
+            // Only psql runs Options.sql.
+            where name.StartsWith("sql/", StringComparison.Ordinal) && Path.GetFileName(name) is not "Options.sql"
             select MergeSql.Read(Path.GetFileNameWithoutExtension(name))
         );
 
@@ -76,18 +77,6 @@ internal sealed partial class MergeRecorder(MergeLab lab)
         _called.UnionWith(await session.ListTextsAsync(Called));
         await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
         return codes.ToDictionary();
-    }
-
-    /// <summary>Runs the script of the server that loses with psql, and returns its output.</summary>
-    public async Task<string> RunScriptAsync(string database, string variables)
-    {
-        var (path, commit) = (lab.FindFile(database, "merge.node-1.sql"), MergeSql.Read("Commit"));
-        var script = await File.ReadAllTextAsync(path, Cancellation);
-        script = WithoutInlining(script).Replace(commit, $"{Called};\n{commit}", StringComparison.Ordinal);
-        await File.WriteAllTextAsync(path, $"{Track}\n{script}", Cancellation);
-        var output = await lab.MergeAsync(database, variables);
-        _called.UnionWith(output.Split('\n', StringSplitOptions.TrimEntries));
-        return output;
     }
 
     static string Hash(string body) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(body)))[..4];

@@ -63,11 +63,11 @@ public sealed class MergeRightsTests
         await lab.RunAsync(Kept, Database, OwnersCode);
         var roles = await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles");
 
-        var trusted = await lab.TryMergeAsync(Database, "dry_run=1 trust_functions=1");
-        await lab.MergeAsync(Database, "dry_run=1");
+        var trusted = await lab.TryMergeAsync(Database, options: "--dry-run --trust-functions");
+        await lab.MergeAsync(Database, options: "--dry-run");
         await lab.MergeAsync(Database);
 
-        Assert.Contains("WARNING:  superuser", trusted.StandardError, StringComparison.Ordinal);
+        Assert.Contains("warning: superuser", trusted.Error, StringComparison.Ordinal);
         Assert.Equal(
             "(2,a)",
             await lab.ListAsync(Kept, Database, "SELECT id, m FROM own JOIN super USING (id) NATURAL JOIN guarded")
@@ -111,12 +111,12 @@ public sealed class MergeRightsTests
         // The rehearsal has its snapshot when it waits for the name of its own schema.
         await using var blocker = await lab.Servers.ConnectAsync(Kept, Database);
         await WalEvidenceLab.RunAsync(blocker, "BEGIN; CREATE SCHEMA primacy_merge_run");
-        var rehearsal = lab.TryMergeAsync(Database, "dry_run=1");
+        var rehearsal = lab.TryMergeAsync(Database, options: "--dry-run");
         await WaitForLockAsync(lab);
         await lab.RunAsync(Kept, Database, $"SET ROLE app; {History}");
         await WalEvidenceLab.RunAsync(blocker, "ROLLBACK");
 
-        foreach (var error in (string[])[merge.StandardError, (await rehearsal).StandardError])
+        foreach (var error in (string[])[merge.Error, (await rehearsal).Error])
         {
             Assert.DoesNotContain("called", error, StringComparison.Ordinal);
             Assert.Contains("the schema primacy_merge belongs to another role", error, StringComparison.Ordinal);

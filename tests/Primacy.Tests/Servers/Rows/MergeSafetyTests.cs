@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Primacy.Lab;
 using Primacy.Losses;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
@@ -10,7 +11,7 @@ using static Primacy.Tests.Rows.MergeLab;
 
 namespace Primacy.Tests.Rows;
 
-/// <summary>The effects of a merge script on other sessions and other scripts.</summary>
+/// <summary>The effects of a merge on other sessions and other merges.</summary>
 public sealed partial class MergeSafetyTests
 {
     internal const string Database = "shop";
@@ -39,7 +40,7 @@ public sealed partial class MergeSafetyTests
         await WaitForLockAsync(lab);
         await WalEvidenceLab.RunAsync(holder, "ROLLBACK");
 
-        Assert.Contains($"process {holder.ProcessID}", (await merge).StandardError, StringComparison.Ordinal);
+        Assert.Contains($"process {holder.ProcessID}", (await merge).Error, StringComparison.Ordinal);
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
 
@@ -51,12 +52,13 @@ public sealed partial class MergeSafetyTests
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(major));
         await SplitAsync(lab, Shop, [Ann, Order], Bob);
         var fork = await lab.Servers.ForkByHistoryAsync(Kept);
-        var order = await lab.RunAsync(Lost, Database, "SELECT xmin FROM orders");
+        await lab.RunAsync(Kept, Database, "ALTER TABLE orders ADD CONSTRAINT holds_ann CHECK (note <> 'ann')");
 
-        await lab.MergeAsync(Database, "dry_run=1");
+        await lab.MergeAsync(Database, options: "--dry-run");
         Assert.Empty(await ReadAsync(fork, 1));
-        await lab.MergeAsync(Database, $"skip={order}");
+        await lab.MergeAsync(Database);
         Assert.Equal(["shop: 1 and 1 of 2"], await ReadAsync(fork, 1));
+        await lab.RunAsync(Kept, Database, "ALTER TABLE orders DROP CONSTRAINT holds_ann");
         await lab.MergeAsync(Database);
         await lab.Servers.RunAsync(Kept, "CREATE DATABASE copied TEMPLATE shop");
         Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1));
@@ -105,9 +107,9 @@ public sealed partial class MergeSafetyTests
         await using var open = await lab.Servers.ConnectAsync(Kept, Database);
         await WalEvidenceLab.RunAsync(open, $"BEGIN; {Bob}");
 
-        Assert.Contains("2 carried", await lab.MergeAsync(Database, "dry_run=1"), StringComparison.Ordinal);
+        Assert.Contains("2 carried", await lab.MergeAsync(Database, options: "--dry-run"), StringComparison.Ordinal);
         var merge = lab.MergeAsync(Database);
-        // The script gives up by itself, which ends this loop.
+        // The merge gives up by itself, which ends this loop.
         const string Pausing = "SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
         while (!merge.IsCompleted && await lab.ListAsync(Kept, Database, Pausing) is "")
             await lab.RunAsync(Kept, Database, "UPDATE orders SET note = ''; UPDATE customer SET name = name");
@@ -123,17 +125,8 @@ public sealed partial class MergeSafetyTests
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
         await SplitAsync(lab, Shop, [Ann], "SELECT");
-        await using var stalled = await lab.Servers.ConnectAsync(Kept, Database);
-        foreach (var statement in MergeStatements.ForMerge(lab.FindFile(Database, "merge.node-1.sql"), new()))
-        {
-            if (statement.Data is null)
-            {
-                await WalEvidenceLab.RunAsync(stalled, statement.Sql);
-                continue;
-            }
-            await using var copy = await stalled.BeginTextImportAsync(statement.Sql, Cancellation);
-            await copy.WriteAsync(string.Concat(statement.Data.Select(line => $"{line}\n")));
-        }
+        await using var stalled = await lab.OpenSessionAsync(Database);
+        await stalled.RunAsync(MergeStatements.ForMerge(lab.FindExport(Database), new()));
 
         var writer = lab.RunAsync(Kept, Database, Bob);
         await WaitForLockAsync(lab);
@@ -152,33 +145,29 @@ public sealed partial class MergeSafetyTests
 
         var refused = await lab.TryMergeAsync(Database, on: Lost);
 
-        Assert.Contains("This server is a standby", refused.StandardError, StringComparison.Ordinal);
+        refused.AssertFailed("is a standby");
     }
 
     [Fact]
     public async Task Merge_SameTimelineAsTheLoser_IsRefusedOnlyWhereItsRowsAre()
     {
-        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
-        await SplitAsync(lab, Shop, [Ann, Order], Bob);
-        await lab.RunAsync(Kept, Database, [.. Enumerable.Repeat("SELECT txid_current()", 5)]);
-        var path = lab.FindFile(Database, "merge.node-1.sql");
-        var script = await File.ReadAllTextAsync(path, Cancellation);
+        const int Twin = 3;
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(instances: 3));
+        await CreateAsync(lab, Shop);
+        // Both are promoted to the same timeline, and commit the same IDs.
+        await lab.Servers.SplitAsync(Kept, Twin);
+        await lab.RunAsync(Twin, Database, Ann, Order);
+        await lab.RunAsync(Kept, Database, [Bob, .. Enumerable.Repeat("SELECT txid_current()", 5)]);
+        await lab.ExportAsync([Twin, Kept], "rows");
+        // Without a restart, the time of its start would identify the loser.
+        await lab.Servers.Lab.StopAsync(Twin, Cancellation);
+        await lab.Servers.Lab.StartAsync(Twin, Cancellation);
+        var export = lab.FindExport(Database, side: Twin);
 
-        // As after a restart of the loser, and after a promotion of both to the same timeline.
-        await File.WriteAllTextAsync(
-            path,
-            StartAndTimeline().Replace(script, "'2020-01-01', '00000001'"),
-            Cancellation
-        );
-        var refused = await lab.TryMergeAsync(Database, on: Lost);
-        await File.WriteAllTextAsync(
-            path,
-            StartAndTimeline().Replace(script, "'2020-01-01', '00000002'"),
-            Cancellation
-        );
-        await lab.MergeAsync(Database);
+        var refused = await RecoverRun.TryAsync(lab.Servers.Lab, Twin, export);
+        await RecoverRun.MergeAsync(lab.Servers.Lab, Kept, export);
 
-        Assert.Contains("-v other_branch=1", refused.StandardError, StringComparison.Ordinal);
+        refused.AssertFailed("--other-branch");
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
     }
 
@@ -192,76 +181,85 @@ public sealed partial class MergeSafetyTests
 
         var refused = await lab.TryMergeAsync(Database, on: Successor);
 
-        Assert.Contains("already has these transactions", refused.StandardError, StringComparison.Ordinal);
+        Assert.Contains("already has these transactions", refused.Error, StringComparison.Ordinal);
         Assert.Equal("(ann,ann)", await lab.ListAsync(Successor, Database, Orders));
     }
 
     /// <summary>The release exported its script from the same statements. Only its commits differ.</summary>
     [Theory]
-    [InlineData("released", "rows")]
-    [InlineData("rows", "released")]
+    [InlineData(true)]
+    [InlineData(false)]
     [Trait("Category", "Long")]
-    public async Task Merge_WithAReleasedScript_SharesTransactionsAndKeys(string first, string second)
+    public async Task Merge_WithAReleasedScript_SharesTransactionsAndKeys(bool hasReleaseMerged)
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
         await SplitAsync(lab, Shop, [Ann, Order], Bob);
-        var script = await File.ReadAllTextAsync(lab.FindFile(Database, "merge.node-1.sql"), Cancellation);
-        var commits = new Queue<Match>(Commit().Matches(script));
-        var released = await File.ReadAllTextAsync(
+        using var files = new TemporaryDirectory();
+        var (current, released) = (lab.FindExport(Database), files["merge.node-1.sql"]);
+        var commits = new Queue<string[]>(MergeScriptReader.ReadCommits(current).Select(one => one.Split(' ', 2)));
+        var script = await File.ReadAllTextAsync(
             Path.Combine(Repository.Root, "tests/Primacy.Tests/Servers/Rows/merge-57a2366.sql"),
             Cancellation
         );
-        Directory.CreateDirectory(lab.FindFile(Database, "", "released"));
-        await File.WriteAllTextAsync(
-            lab.FindFile(Database, "merge.node-1.sql", "released"),
-            Commit().Replace(released, _ => commits.Dequeue().Value),
-            Cancellation
-        );
+        script = Commit().Replace(script, _ => $"\t{string.Join('\t', commits.Dequeue())}\t");
+        await File.WriteAllTextAsync(released, script, Cancellation);
         var order = await lab.RunAsync(Lost, Database, "SELECT xmin FROM orders");
+        var (first, second) = hasReleaseMerged ? (released, current) : (current, released);
 
-        Assert.Contains(
-            "1 carried, 1 held back, 0",
-            await lab.MergeAsync(Database, $"skip={order}", first),
-            StringComparison.Ordinal
-        );
-        Assert.Contains(
-            "1 carried, 0 held back, 1",
-            await lab.MergeAsync(Database, "", second),
-            StringComparison.Ordinal
-        );
-        Assert.Contains(
-            "0 carried, 0 held back, 2",
-            await lab.MergeAsync(Database, "", first),
-            StringComparison.Ordinal
-        );
+        if (hasReleaseMerged)
+        {
+            // Only the script itself leaves the history of its release.
+            var run = await LabPsql.RunAsync(
+                lab.Servers.Lab,
+                Kept,
+                Database,
+                released,
+                [$"--set=skip={order}"],
+                Cancellation
+            );
+            Assert.Contains("1 carried, 1 held back, 0", run.StandardOutput, StringComparison.Ordinal);
+        }
+        else
+            await ExpectAsync("1 carried, 0 held back, 0 carried by an earlier run, 1 skipped", first, order);
+        await ExpectAsync("1 carried, 0 held back, 1", second, "none");
+        await ExpectAsync("0 carried, 0 held back, 2", first, "none");
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
+
+        async Task ExpectAsync(string counts, string export, string skipped) =>
+            Assert.StartsWith(
+                counts,
+                await RecoverRun.MergeAsync(lab.Servers.Lab, Kept, export, "", "--other-cluster", "--skip", skipped),
+                StringComparison.Ordinal
+            );
     }
 
     internal static Task WaitForLockAsync(MergeLab lab) =>
         Eventually.Holds(
             async () => await lab.ListAsync(Kept, Database, "SELECT FROM pg_locks WHERE NOT granted") is not "",
-            "the script waits for a lock"
+            "the merge waits for a lock"
         );
 
     internal static async Task SplitAsync(MergeLab lab, string fork, string[] lost, string kept)
     {
-        // An automatic ANALYZE would be one more transaction in the script.
-        await lab.Servers.RunAsync(
-            Lost,
-            "ALTER SYSTEM SET autovacuum = off",
-            "SELECT pg_reload_conf()",
-            $"CREATE DATABASE {Database}"
-        );
-        await lab.RunAsync(Lost, Database, fork);
+        await CreateAsync(lab, fork);
         await lab.Servers.SplitAsync(Kept);
         await lab.RunAsync(Lost, Database, lost);
         await lab.RunAsync(Kept, Database, kept);
         await lab.ExportAsync();
     }
 
+    static async Task CreateAsync(MergeLab lab, string schema)
+    {
+        // An automatic ANALYZE would be one more transaction in the export.
+        await lab.Servers.RunAsync(
+            Lost,
+            "ALTER SYSTEM SET autovacuum = off",
+            "SELECT pg_reload_conf()",
+            $"CREATE DATABASE {Database}"
+        );
+        await lab.RunAsync(Lost, Database, schema);
+    }
+
     [GeneratedRegex(@"\t\d+\t20\d\d-[^\t]+\t")]
     private static partial Regex Commit();
-
-    [GeneratedRegex("'20[^']+', E?'00000001'")]
-    private static partial Regex StartAndTimeline();
 }

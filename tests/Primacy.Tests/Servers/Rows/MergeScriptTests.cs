@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Primacy.Lab;
 using Primacy.RowComparison;
 using Primacy.Tests.Evidence;
 using Xunit;
@@ -7,11 +6,13 @@ using static Primacy.Tests.Rows.MergeLab;
 
 namespace Primacy.Tests.Rows;
 
-/// <summary>Runs merge scripts with psql. All cases share one split, and have a database each.</summary>
+/// <summary>Merges exports by queries. All cases share one split, and have a database each.</summary>
 public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixture<MergeScriptTests.Split>
 {
-    /// <summary>DecodedMergeTests has all cases. Only a run with repetitions runs them all with psql, too.</summary>
-    internal static readonly string[] Representative =
+    /// <summary>
+    /// DecodedMergeTests has all cases. Only a run with repetitions also exports them all by queries.
+    /// </summary>
+    static readonly string[] Representative =
     [
         "transfer_is_held_whole",
         "balances_are_added",
@@ -45,10 +46,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         var given = MergeCases.All[database];
         var before = await Lab.DumpAsync(database);
 
-        var output = await Lab.MergeAsync(
-            database,
-            given.Decisions is { } lines ? Lab.Decide(database, lines) : given.Variables
-        );
+        var output = await Lab.MergeAsync(database, given.Decisions);
 
         Assert.Equal(
             given.Expected ?? await Lab.ListAsync(Lost, database, given.Query),
@@ -61,43 +59,34 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     }
 
     [Fact]
-    public async Task Merge_ReleasedOptions_RejectWrongUseAndSettleALaterChange()
+    public async Task Merge_Options_RejectWrongUseAndSettleALaterChange()
     {
         const string Database = "changed_later";
-        await AssertFailsAsync("already has these transactions", on: Lost);
-        await AssertFailsAsync("account.balanse is not a numeric column", "add=account.balanse");
-        await AssertFailsAsync("has no transaction 1", "skip=1");
+        (await Lab.TryMergeAsync(Database, on: Lost)).AssertFailed("already has these transactions");
+        (await Lab.TryMergeAsync(Database, "add account.balanse")).AssertFailed(
+            "account.balanse is not a numeric column"
+        );
+        (await Lab.TryMergeAsync(Database, options: "--skip 1")).AssertFailed("has no transaction 1");
         await Lab.RunAsync(Kept, Database, "UPDATE account SET balance = 101 WHERE id = 2");
         Assert.Contains(
             "both sides changed public.account.balance",
-            await Lab.MergeAsync(Database, "dry_run=1"),
+            await Lab.MergeAsync(Database, options: "--dry-run"),
             StringComparison.Ordinal
         );
         Assert.Equal("(1,100.00) (2,101.00) (3,100.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
 
-        await Lab.MergeAsync(Database, "skip_changed=1");
+        var held = await Lab.MergeAsync(Database);
         Assert.Equal("(1,100.00) (2,101.00) (3,100.00) (4,0.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
-        var held = await File.ReadAllLinesAsync(
-            Lab.FindFile(Database, $"merge.{Database}.node-1.held.csv"),
-            Cancellation
-        );
         var transfer = await Lab.RunAsync(Lost, Database, "SELECT xmin FROM account WHERE id = 1");
-        Assert.StartsWith($"{transfer},20", held[1], StringComparison.Ordinal);
-        Assert.Contains(
-            "named in -v skip",
-            await Lab.MergeAsync(Database, $"skip={transfer}"),
+        Assert.Matches($"(?m)^heldBack: .*,{transfer}$", held);
+        Assert.StartsWith(
+            "0 carried, 0 held back, 1 carried by an earlier run, 1 skipped",
+            await Lab.MergeAsync(Database, options: $"--skip {transfer}"),
             StringComparison.Ordinal
         );
 
-        await Lab.MergeAsync(Database, "add=account.balance");
+        await Lab.MergeAsync(Database, "add account.balance", "--skip none");
         Assert.Equal("(1,70.00) (2,131.00) (3,100.00) (4,0.00)", await Lab.ListAsync(Kept, Database, "TABLE account"));
-
-        async Task AssertFailsAsync(string message, string variables = "", int on = Kept)
-        {
-            var result = await Lab.TryMergeAsync(Database, variables, on: on);
-            Assert.Equal(3, result.ExitCode);
-            Assert.Contains(message, result.StandardError, StringComparison.Ordinal);
-        }
     }
 
     [Fact]
@@ -105,14 +94,15 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     public async Task Merge_SecondExport_CarriesTheRestWithTheKeysOfTheFirst()
     {
         const string Database = "exported_again";
-        Assert.Contains("1 carried, 1 held back", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        var first = await Lab.MergeAsync(Database);
+        Assert.Contains("1 carried, 1 held back", first, StringComparison.Ordinal);
         Assert.Equal(
-            ["table,column,old,new", "public.customer,id,11,12"],
-            await File.ReadAllLinesAsync(Lab.FindFile(Database, $"merge.{Database}.node-1.keys.csv"), Cancellation)
+            ["keys: public.customer,id,11,12"],
+            first.Split('\n').Where(line => line.StartsWith("keys:", StringComparison.Ordinal))
         );
 
-        await Lab.ExportAsync("again", "account.balance");
-        var output = await Lab.MergeAsync(Database, export: "again");
+        await Lab.ExportAsync("again");
+        var output = await Lab.MergeAsync(Database, "add account.balance", export: "again");
 
         Assert.Contains("1 carried, 0 held back, 1 carried by an earlier run", output, StringComparison.Ordinal);
         Assert.Equal(
@@ -126,17 +116,9 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     public async Task Export_FunctionsOfAnotherRole_AreNotCalled()
     {
         const string Database = "other_role";
-        await Lab.MergeAsync(Database, "dry_run=1");
-        var file = await LabPsql.RunAsync(
-            Lab.Servers.Lab,
-            Kept,
-            Database,
-            Lab.FindFile(Database, "public.t.node-1.sql"),
-            [],
-            Cancellation
-        );
 
-        Assert.Equal("", file.StandardError);
+        await Lab.MergeAsync(Database);
+
         Assert.Equal("[1]", await Lab.RunAsync(Kept, Database, "SELECT j FROM t"));
         Assert.Collection(
             split
@@ -152,8 +134,9 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
                 await File.ReadAllTextAsync(server.LogFile, Cancellation),
                 StringComparison.Ordinal
             );
-        var trusted = await Lab.TryMergeAsync(Database, "trust_functions=1 skip_changed=1");
-        Assert.Contains("it was called", trusted.StandardError, StringComparison.Ordinal);
+        await Lab.UndoAsync(Database);
+        var trusted = await Lab.TryMergeAsync(Database, options: "--trust-functions");
+        Assert.Contains("it was called", trusted.Error, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -166,38 +149,33 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     [InlineData("sequence tickets.id notes", "line 1: notes is not a sequence")]
     [InlineData("add notes.ticket_id", "is a key or a reference")]
     [InlineData("add notes.stars\nreference notes.stars tickets.id", "is a key or a reference")]
-    [InlineData(null, "the file missing cannot be read")]
+    [InlineData(null, "cannot read 'missing'")]
     public async Task Merge_InvalidDecisions_StopsAndNamesThePlace(string? decisions, string message)
     {
         const string Database = "drafted";
 
-        var result = await Lab.TryMergeAsync(
-            Database,
-            decisions is null ? "decisions=missing" : Lab.Decide(Database, decisions)
-        );
+        var result = await Lab.TryMergeAsync(Database, decisions ?? "", decisions is null ? "--decisions missing" : "");
 
-        Assert.Equal(3, result.ExitCode);
-        Assert.Contains(message, result.StandardError, StringComparison.Ordinal);
+        result.AssertFailed(message);
     }
 
     [Fact]
     public async Task Rehearsal_UndecidedColumns_DraftsDecisionsThatCarryTheirRows()
     {
         const string Database = "drafted";
-        await Lab.MergeAsync(Database, "dry_run=1");
-        var path = Lab.FindFile(Database, $"merge.{Database}.node-1.draft.txt");
-        var draft = await File.ReadAllTextAsync(path, Cancellation);
+        var draft = await Lab.DraftAsync(Database);
 
-        var unedited = await Lab.MergeAsync(Database, Lab.Decide(Database, draft));
-        await Lab.MergeAsync(
-            Database,
-            Lab.Decide(Database, draft.Replace("#plain", "plain", StringComparison.Ordinal))
-        );
+        var unedited = await Lab.MergeAsync(Database, draft);
+        draft = Choose(Choose(draft, "reference public.notes.ticket_id"), "reference public.notes.owner_id");
+        var partly = await Lab.MergeAsync(Database, draft);
+        await Lab.MergeAsync(Database, Choose(draft, "plain public.notes.stars"));
 
         Assert.Contains("who=ann", draft, StringComparison.Ordinal);
-        Assert.Contains("public.notes.stars may refer to public.tickets.id", unedited, StringComparison.Ordinal);
+        Assert.StartsWith("1 carried, 1 held back", unedited, StringComparison.Ordinal);
+        Assert.Contains("public.notes.stars may refer to public.tickets.id", partly, StringComparison.Ordinal);
         Assert.Equal("(2,2,1)", await Lab.ListAsync(Kept, Database, "SELECT ticket_id, owner_id, stars FROM notes"));
-        Assert.True(OperatingSystem.IsWindows() || !File.GetUnixFileMode(path).HasFlag(UnixFileMode.OtherRead));
+
+        static string Choose(string draft, string line) => draft.Replace($"#{line}", line, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -205,13 +183,10 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     {
         const string Database = "mistyped_prefix";
 
-        var result = await Lab.TryMergeAsync(
-            Database,
-            Lab.Decide(Database, "reference note.link ticket.id after \"ticket,\"")
-        );
+        var result = await Lab.TryMergeAsync(Database, "reference note.link ticket.id after \"ticket,\"");
 
-        Assert.Contains("line 1: no lost value has the prefix", result.StandardError, StringComparison.Ordinal);
-        Assert.Contains("1 carried, 1 held back", result.StandardOutput, StringComparison.Ordinal);
+        Assert.Contains("line 1: no lost value has the prefix", result.Error, StringComparison.Ordinal);
+        Assert.Contains("1 carried, 1 held back", result.Text, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -219,7 +194,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     {
         const string Database = "parent_not_exported";
 
-        var output = await Lab.MergeAsync(Database, "trust_functions=1");
+        var output = await Lab.MergeAsync(Database, options: "--trust-functions");
 
         Assert.Contains("refers to public.customer, which was not exported", output, StringComparison.Ordinal);
         Assert.Equal("(first)", await Lab.ListAsync(Kept, Database, "SELECT note FROM orders"));
@@ -230,7 +205,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     {
         const string Database = "similar_names";
         Assert.Contains("which public.log may have replaced", await Lab.MergeAsync(Database), StringComparison.Ordinal);
-        await Lab.MergeAsync(Database, Lab.Decide(Database, "into log_old"));
+        await Lab.MergeAsync(Database, "into log_old");
 
         Assert.Equal(
             ["b.c", "c", "log", "log_old"],
@@ -267,11 +242,8 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
                 $"SELECT '{change.GetProperty("committed")}' BETWEEN pg_postmaster_start_time() AND now()"
             )
         );
-        Assert.Contains(
-            "-- Left out: 1 row that both sides changed",
-            await File.ReadAllTextAsync(Lab.FindFile(Database, "public.account.node-1.sql"), Cancellation),
-            StringComparison.Ordinal
-        );
+        var others = await File.ReadAllLinesAsync(Lab.FindFile(Database, "public.account.node-1.jsonl"), Cancellation);
+        Assert.Equal(2, JsonElement.Parse(Assert.Single(others)).GetProperty("new").GetProperty("id").GetInt32());
     }
 
     /// <summary>The servers after all cases were written and exported.</summary>

@@ -1,3 +1,4 @@
+using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
 using Xunit;
@@ -15,7 +16,7 @@ public sealed class RandomMergeTests
     const string Database = "postgres";
 
     /// <summary>All references to new rows have foreign keys.</summary>
-    const string Plain = "plain=*.*";
+    const string Decisions = "plain *.*\nadd accounts.balance tellers.balance branches.balance";
 
     /// <summary>TPC-B, and a shop in which each row has a label, and the label of the row that it refers to.</summary>
     const string Schema = """
@@ -100,8 +101,7 @@ public sealed class RandomMergeTests
         var atFork = await ReadAsync(Kept);
         await RunAsync(Lost, [.. Edit(editor), .. Work(random, Lost)]);
         await RunAsync(Kept, [.. Work(random, Kept)]);
-        string[] added = ["accounts.balance", "tellers.balance", "branches.balance"];
-        var gaps = isRecorded ? await lab.ExportRecordingAsync() : (await lab.ExportAsync("rows", added)).NotCovered;
+        var gaps = isRecorded ? await lab.ExportRecordingAsync() : (await lab.ExportAsync()).NotCovered;
         // Only the script gets the images that are older than a recording.
         Assert.All(gaps, gap => Assert.Contains("which the JSON lacks", gap, StringComparison.Ordinal));
         if (isRecorded)
@@ -109,19 +109,18 @@ public sealed class RandomMergeTests
             await lab.ExportAsync("live");
             Assert.Equal(ReadChanges(lab, "live"), ReadChanges(lab, "rows"));
         }
-        var variables = isRecorded ? $"{Plain} add={string.Join(',', added)}" : Plain;
         // The kept side goes on writing.
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
         var (lost, kept) = (await ReadAsync(Lost), await ReadAsync(Kept));
         var (keptRows, before) = (await ListAsync(KeptRows), await ListAsync(Everything));
         var tables = await lab.DumpAsync(Database);
 
-        var rehearsal = await lab.MergeAsync(Database, $"dry_run=1 {variables}");
+        var rehearsal = await lab.MergeAsync(Database, Decisions, "--dry-run");
         Assert.Equal(before, await ListAsync(Everything));
-        var output = await lab.MergeAsync(Database, variables);
+        var output = await lab.MergeAsync(Database, Decisions);
 
         Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
-        Assert.Equal(output.Split("Transactions")[0], rehearsal.Split("Transactions")[0]);
+        Assert.Equal(output, rehearsal);
         var (merged, sum) = (await ReadAsync(Kept), lost.Sum + kept.Sum - atFork.Sum);
         Assert.Equal($"({sum},{sum},{sum},{sum})", await ListAsync(Sums));
         Assert.Equal(lost.Labels.Union(kept.Labels).Order(), merged.Labels.Order());
@@ -130,15 +129,15 @@ public sealed class RandomMergeTests
         Assert.Equal(("", keptRows), (await ListAsync(Violations), await ListAsync(KeptRows)));
 
         var after = await ListAsync(Everything);
-        Assert.Contains(
-            ": 0 carried, 0 held back",
-            await lab.MergeAsync(Database, variables),
+        Assert.StartsWith(
+            "0 carried, 0 held back",
+            await lab.MergeAsync(Database, Decisions),
             StringComparison.Ordinal
         );
         Assert.Equal(after, await ListAsync(Everything));
         Assert.Matches("^[0-9]+ done, 0 held$", await lab.UndoAsync(Database));
         Assert.Equal(tables, await lab.DumpAsync(Database));
-        Assert.Contains(" 0 held back, 0", await lab.MergeAsync(Database, variables), StringComparison.Ordinal);
+        Assert.Contains(" 0 held back, 0", await lab.MergeAsync(Database, Decisions), StringComparison.Ordinal);
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
 
         Task RunAsync(int number, params string[] statements) => lab.RunAsync(number, Database, statements);
@@ -155,22 +154,25 @@ public sealed class RandomMergeTests
             );
     }
 
-    /// <summary>Returns the transactions and changed rows of a script, without the numbers of its rows.</summary>
+    /// <summary>Returns the transactions and changed rows of an export, without the numbers of its rows.</summary>
     static List<string> ReadChanges(MergeLab lab, string export)
     {
         var changes = new List<string>();
-        string? table = null;
-        foreach (var line in File.ReadLines(lab.FindFile(Database, "merge.node-1.sql", export)))
+        foreach (var statement in MergeStatements.ForMerge(lab.FindExport(Database, export), new()))
         {
-            if (
-                line.Split(' ') is ["CALL", var call, var name, ..]
-                && call.StartsWith("stage(", StringComparison.Ordinal)
-            )
-                table = name;
-            else if (line is "COPY merge_transactions FROM STDIN;" or @"\.")
-                table = line is @"\." ? null : line;
-            else if (table is not null && line.Split('\t', 4) is [_, _, var group, var values])
-                changes.Add($"{table} {(group.StartsWith('-') ? "base" : group)} {values}");
+            // The number in the name of a table depends on the order of the export, so its columns identify it.
+            var table = statement.Sql.Split(' ', 3) switch
+            {
+                ["COPY", "merge_transactions", _] => "transactions",
+                ["COPY", var name, var columns] when name.StartsWith("merge_rows_", StringComparison.Ordinal) =>
+                    columns,
+                _ => null,
+            };
+            foreach (var line in statement.Data ?? [])
+            {
+                if (table is not null && line.Split('\t', 4) is [_, _, var group, var values])
+                    changes.Add($"{table} {(group.StartsWith('-') ? "base" : group)} {values}");
+            }
         }
         Assert.Contains(changes, change => change.Length > 10_000);
         return [.. changes.Order(StringComparer.Ordinal)];

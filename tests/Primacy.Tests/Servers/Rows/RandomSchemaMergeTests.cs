@@ -12,7 +12,7 @@ namespace Primacy.Tests.Rows;
 public sealed class RandomSchemaMergeTests
 {
     const string Database = "postgres";
-    const string Decisions = "plain=*.* add=totals.total";
+    const string Decisions = "plain *.*\nadd totals.total";
     const int TableCount = 6;
     const int Exports = 3;
     const int Steps = 50;
@@ -64,7 +64,7 @@ public sealed class RandomSchemaMergeTests
             await lab.RunAsync(Lost, Database, Work("lost"));
             await lab.ExportAsync($"rows{export}");
             states.Push(await lab.DumpAsync(Database));
-            var output = await lab.MergeAsync(Database, Decisions, $"rows{export}");
+            var output = await lab.MergeAsync(Database, Decisions, export: $"rows{export}");
             Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
             Assert.Equal(await ListAsync(Lost, "lost"), await ListAsync(Kept, "lost"));
             Assert.Equal(keptRows, await ListAsync(Kept, "kept"));

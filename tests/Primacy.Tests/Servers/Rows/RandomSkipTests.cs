@@ -72,7 +72,7 @@ public sealed class RandomSkipTests
                 Decisions = Decisions,
                 Skips = new([.. left.Select(one => long.Parse(ids.Split(',')[one.Number], null))], Replaces: true),
             };
-            var script = lab.FindFile(Merged, "merge.node-1.sql", export);
+            var script = lab.FindExport(Merged, export);
             var report = await lab.SendAsync(Merged, MergeStatements.ForMerge(script, options), options);
 
             const string Reset = "DROP TABLE IF EXISTS item, owner, done";

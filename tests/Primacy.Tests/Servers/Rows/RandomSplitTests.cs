@@ -9,7 +9,7 @@ namespace Primacy.Tests.Rows;
 
 /// <summary>
 /// Interleaves random transactions before and after a split of real servers. The counts must equal a comparison of
-/// dumps, and the exported SQL must make both sides equal. PRIMACY_PROPERTY_SEED selects other transactions.
+/// dumps, and the exported changes must make both sides equal. PRIMACY_PROPERTY_SEED selects other transactions.
 /// </summary>
 [UnsupportedOSPlatform("windows")]
 public sealed class RandomSplitTests
@@ -49,15 +49,9 @@ public sealed class RandomSplitTests
         var (result, files) = await RowExportTests.ExportAsync(servers, temporary);
 
         await DivergenceReaderTests.AssertExactAsync(servers, result, atFork, 1, 2);
-        await RowExportTests.ApplyAsync(servers, files, from: 1, to: 2);
-        await RowExportTests.ApplyAsync(servers, files, from: 2, to: 1);
-        var conflicts = string.Join(',', ReadConflictingRows(files));
-        foreach (var side in (int[])[1, 2])
-            await servers.RunAsync(
-                side,
-                [.. Tables.Select(table => $"DELETE FROM {table} WHERE uid = ANY ('{{{conflicts}}}')")]
-            );
-        await RowExportTests.AssertEqualAsync(servers, Tables);
+        string[] conflicts = [.. ReadConflictingRows(files).Select(uid => $"uid={uid}")];
+        foreach (var table in Tables)
+            await RowExportTests.AssertChangesMakeEqualAsync(servers, temporary, table, conflicts);
     }
 
     /// <summary>Successive variants take turns in the settings that change the layout of records.</summary>

@@ -6,7 +6,7 @@ using static Primacy.Tests.Rows.MergeLab;
 
 namespace Primacy.Tests.Rows;
 
-/// <summary>Runs merge scripts that were written from the loser's WAL alone.</summary>
+/// <summary>Merges exports that were written from the loser's WAL alone.</summary>
 public sealed class RecordedMergeTests
 {
     const string Database = "postgres";
@@ -33,7 +33,7 @@ public sealed class RecordedMergeTests
         );
 
         Assert.Empty(await lab.ExportRecordingAsync());
-        var output = await lab.MergeAsync(Database, "plain=*.*");
+        var output = await lab.MergeAsync(Database, "plain *.*");
 
         Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
         Assert.Equal(
@@ -152,7 +152,7 @@ public sealed class RecordedMergeTests
         );
 
         Assert.NotEmpty(await lab.ExportRecordingAsync());
-        await lab.MergeAsync(Database, "plain=*.*");
+        await lab.MergeAsync(Database, "plain *.*");
 
         Assert.Equal(
             string.Join('|', carried),

@@ -1,5 +1,6 @@
 using System.Runtime.Versioning;
 using System.Text.Json;
+using Npgsql;
 using Primacy.Lab;
 using Primacy.RowComparison;
 using Primacy.Rows.Exporting;
@@ -15,7 +16,9 @@ public sealed class RowExportTests
 {
     const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    static readonly string[] Tables = ["odd", "\"a b\"\"c\n;--\"", "no_key"];
+    static readonly string[] Tables = ["odd", "a b\"c\n;--", "no_key"];
+
+    static readonly string Quoted = Quote(Tables[1]);
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -28,13 +31,13 @@ public sealed class RowExportTests
             1,
             "CREATE TABLE odd (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, t text, j json, b bytea, f float8, n numeric, "
                 + "at timestamptz, p point, a text[], x bool, double_id int GENERATED ALWAYS AS (id * 2) STORED)",
-            $"CREATE TABLE {Tables[1]} (\"k'ey\" text PRIMARY KEY, \"v\\\" char(5))",
+            $"CREATE TABLE {Quoted} (\"k'ey\" text PRIMARY KEY, \"v\\\" char(5))",
             "CREATE TABLE no_key (x int, y text)",
             "CREATE TABLE child () INHERITS (no_key)",
             "INSERT INTO child SELECT generate_series(1, 10), 'child'",
             "INSERT INTO odd (t, j, b, f, n, at, p, a, x) SELECT 'row ' || n, '{\"a\": 1}', '\\x00ff', 0.1, 1.50, now(), "
                 + "'(1,2)', ARRAY['a,b', NULL], true FROM generate_series(1, 40) AS n",
-            $"INSERT INTO {Tables[1]} SELECT n, 'v' FROM generate_series(1, 20) AS n",
+            $"INSERT INTO {Quoted} SELECT n, 'v' FROM generate_series(1, 20) AS n",
             "INSERT INTO no_key SELECT 1, 'same' FROM generate_series(1, 10)"
         );
         await servers.SplitAsync(2);
@@ -43,7 +46,7 @@ public sealed class RowExportTests
             "UPDATE odd SET t = E'it''s \\\\ a \\n\\\\! test; -- ', f = 'NaN', n = 'NaN', x = NULL WHERE id BETWEEN 1 AND 5",
             "DELETE FROM odd WHERE id BETWEEN 6 AND 8",
             "INSERT INTO odd (id, t) OVERRIDING SYSTEM VALUE VALUES (1001, 'from 1'), (5000, 'clash 1')",
-            $"UPDATE {Tables[1]} SET \"k'ey\" = 'it''s ' || \"k'ey\" WHERE \"k'ey\" IN ('3', '4')",
+            $"UPDATE {Quoted} SET \"k'ey\" = 'it''s ' || \"k'ey\" WHERE \"k'ey\" IN ('3', '4')",
             "DELETE FROM ONLY no_key WHERE ctid IN ('(0,1)', '(0,2)')",
             "UPDATE odd SET t = 'conflict 1' WHERE id = 40"
         );
@@ -73,15 +76,9 @@ public sealed class RowExportTests
         Assert.Contains("\"node-2\":null", conflicts[0], StringComparison.Ordinal);
         Assert.Contains("clash 2", conflicts[1], StringComparison.Ordinal);
 
-        await ApplyAsync(servers, files, from: 1, to: 2);
-        await ApplyAsync(servers, files, from: 2, to: 1);
-        // A second application finds other values, and changes nothing, unless there are equal rows without a key.
-        var withKey = files.Where(file => !file.Contains("no_key", StringComparison.Ordinal)).ToArray();
-        await ApplyAsync(servers, withKey, from: 1, to: 2);
-        await ApplyAsync(servers, withKey, from: 2, to: 1);
-        await servers.RunAsync(1, "DELETE FROM odd WHERE id IN (40, 5000)");
-        await servers.RunAsync(2, "DELETE FROM odd WHERE id IN (40, 5000)");
-        await AssertEqualAsync(servers, Tables);
+        await AssertChangesMakeEqualAsync(servers, temporary, "odd", "id=40", "id=5000");
+        foreach (var table in Tables[1..])
+            await AssertChangesMakeEqualAsync(servers, temporary, table);
     }
 
     /// <summary>All changes are made on one side, so that the other one must be equal afterwards.</summary>
@@ -147,9 +144,11 @@ public sealed class RowExportTests
         );
         using var temporary = new TemporaryDirectory();
 
-        await ApplyAsync(servers, (await ExportAsync(servers, temporary)).Files, from: 1, to: 2);
+        await ExportAsync(servers, temporary);
 
         await servers.RunAsync(2, "ALTER TABLE former_name RENAME TO new_name");
+        await RecoverRun.MergeAsync(servers.Lab, 2, FindExport(temporary), "plain *.*", "--definitions-applied");
+
         await AssertEqualAsync(
             servers,
             "typed",
@@ -174,41 +173,10 @@ public sealed class RowExportTests
         await servers.RunAsync(2, "INSERT INTO t VALUES (11)");
         using var temporary = new TemporaryDirectory();
 
-        await ApplyAsync(servers, (await ExportAsync(servers, temporary)).Files, from: 1, to: 2);
-
-        Assert.Equal("{1,11,12}", await servers.QueryAsync(2, "SELECT array_agg(x ORDER BY x)::text FROM t"));
-        Assert.Single(await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.conflicts.jsonl"], Cancellation));
-    }
-
-    [Fact]
-    public async Task Export_StatementsThatDoNotSuffice_AreExplainedInTheFile()
-    {
-        await using var servers = await WalEvidenceLab.StartAsync();
-        await servers.RunAsync(1, "CREATE TABLE emptied (x int)", "CREATE TABLE keyed (x int UNIQUE)");
-        await servers.SplitAsync(2);
-        await servers.RunAsync(
-            1,
-            "CREATE TABLE created AS SELECT 1",
-            "TRUNCATE emptied; INSERT INTO emptied VALUES (1)",
-            "ALTER TABLE t ADD note text; INSERT INTO t VALUES (1, 'new')",
-            "INSERT INTO keyed VALUES (1)"
-        );
-        await servers.RunAsync(2, "INSERT INTO keyed VALUES (1)");
-        using var temporary = new TemporaryDirectory();
-
         await ExportAsync(servers, temporary);
 
-        AssertComment("created", "node-2 does not have this table");
-        AssertComment("emptied", "node-1 has truncated this table");
-        AssertComment("t", "node-2 does not have the column note");
-        AssertComment("keyed", "1 key belongs to another row on node-2");
-
-        void AssertComment(string table, string text) =>
-            Assert.Contains(
-                $"\n-- {text}",
-                File.ReadAllText(temporary[$"rows/postgres/public.{table}.node-1.sql"]),
-                StringComparison.Ordinal
-            );
+        Assert.Equal(["x=1", "x=11", "x=12"], await ListWithChangesAsync(servers, temporary, "t", from: 1, to: 2));
+        Assert.Single(await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.conflicts.jsonl"], Cancellation));
     }
 
     /// <summary>The second server has given the position of a deleted row to a new one, in WAL that is gone.</summary>
@@ -223,7 +191,7 @@ public sealed class RowExportTests
         await servers.RunAsync(1, "DELETE FROM t WHERE x = 1", "UPDATE t SET x = 20");
 
         Assert.Collection(
-            await ExportAsync(files: 3),
+            await ExportAsync(canBeMerged: true),
             line => Assert.StartsWith("""{"change":"delete","old":{"x":1},""", line, StringComparison.Ordinal),
             line =>
                 Assert.StartsWith(
@@ -236,9 +204,9 @@ public sealed class RowExportTests
         // Without its own WAL, the row may as well be a new one.
         await LoserExportTests.RemoveWalAsync(servers, 1);
         await servers.RunAsync(1, "UPDATE t SET x = 21");
-        Assert.Equal("""{"change":"write","new":{"x":21}}""", Assert.Single(await ExportAsync(files: 1)));
+        Assert.Equal("""{"change":"write","new":{"x":21}}""", Assert.Single(await ExportAsync(canBeMerged: false)));
 
-        async Task<string[]> ExportAsync(int files)
+        async Task<string[]> ExportAsync(bool canBeMerged)
         {
             using var temporary = new TemporaryDirectory();
             var result = await DivergenceReaderTests.ReadAsync(
@@ -249,7 +217,8 @@ public sealed class RowExportTests
             );
             Assert.Contains(result.NotCovered, gap => gap.Contains("has only new values", StringComparison.Ordinal));
             Assert.Null(Assert.Single(result.Tables).Conflicts);
-            Assert.Equal(files, Directory.GetFiles(temporary["rows/postgres"]).Length);
+            Assert.Equal(canBeMerged, File.Exists(FindExport(temporary)));
+            Assert.Single(Directory.GetFiles(temporary["rows/postgres"], "*.jsonl"));
             return await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.node-1.jsonl"], Cancellation);
         }
     }
@@ -311,7 +280,7 @@ public sealed class RowExportTests
         return (result, Directory.GetFiles(directory.Path, "*", SearchOption.AllDirectories));
     }
 
-    internal static async Task AssertEqualAsync(WalEvidenceLab servers, params string[] tables)
+    static async Task AssertEqualAsync(WalEvidenceLab servers, params string[] tables)
     {
         foreach (var table in tables)
         {
@@ -320,16 +289,71 @@ public sealed class RowExportTests
         }
     }
 
-    internal static async Task ApplyAsync(WalEvidenceLab servers, string[] files, int from, int to)
+    /// <summary>
+    /// Requires that the sides have the same rows, if each gets the changes in the other's JSON lines.
+    /// </summary>
+    /// <param name="conflicts">The rows in the file of conflicts, by their first column, as COLUMN=VALUE.</param>
+    internal static async Task AssertChangesMakeEqualAsync(
+        WalEvidenceLab servers,
+        TemporaryDirectory temporary,
+        string table,
+        params string[] conflicts
+    )
     {
-        var ofTables = files.Where(file =>
-            file.EndsWith($".node-{from}.sql", StringComparison.Ordinal)
-            && Path.GetFileName(file) != $"merge.node-{from}.sql"
-        );
-        foreach (var file in ofTables)
-            Assert.Equal(
-                "",
-                (await LabPsql.RunAsync(servers.Lab, to, "postgres", file, [], Cancellation)).StandardError
-            );
+        var first = await ListWithChangesAsync(servers, temporary, table, from: 2, to: 1);
+        var second = await ListWithChangesAsync(servers, temporary, table, from: 1, to: 2);
+        Assert.Equal(first.FindAll(IsUndisputed), second.FindAll(IsUndisputed));
+
+        bool IsUndisputed(string row) => !conflicts.Contains(row.Split(' ')[0]);
     }
+
+    /// <summary>
+    /// Returns the sorted rows of one server, after replacing the old values of the other's changes by their new ones.
+    /// </summary>
+    static async Task<List<string>> ListWithChangesAsync(
+        WalEvidenceLab servers,
+        TemporaryDirectory temporary,
+        string table,
+        int from,
+        int to
+    )
+    {
+        await using var session = await servers.ConnectAsync(to);
+        await WalEvidenceLab.RunAsync(session, "SET timezone = 'UTC'");
+        var query = $"SELECT * FROM ONLY {Quote(table)}";
+        await using var command = new NpgsqlCommand(query, session) { AllResultTypesAreUnknown = true };
+        await using var reader = await command.ExecuteReaderAsync(Cancellation);
+        string[] columns = [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
+        List<string> rows = [];
+        while (await reader.ReadAsync(Cancellation))
+            rows.Add(Print(column => reader[column] as string));
+        var file = temporary[$"rows/postgres/{ExportDirectory.Escape($"public.{table}.node-{from}")}.jsonl"];
+        var changes = File.Exists(file) ? await File.ReadAllLinesAsync(file, Cancellation) : [];
+        foreach (var change in changes.Select(line => JsonElement.Parse(line)))
+        {
+            if (change.TryGetProperty("old", out var old))
+                Assert.True(rows.Remove(Print(column => ReadText(old.GetProperty(column)))), $"{change}");
+            if (change.TryGetProperty("new", out var row))
+                rows.Add(Print(column => ReadText(row.GetProperty(column))));
+        }
+        return [.. rows.Order(StringComparer.Ordinal)];
+
+        string Print(Func<string, string?> read) =>
+            string.Join(' ', columns.Select(column => read(column) is { } text ? $"{column}={text}" : column));
+    }
+
+    /// <summary>Returns a value of the JSON as PostgreSQL prints it.</summary>
+    static string? ReadText(JsonElement value) =>
+        value.ValueKind switch
+        {
+            JsonValueKind.Null => null,
+            JsonValueKind.True => "t",
+            JsonValueKind.False => "f",
+            _ => $"{value}",
+        };
+
+    static string Quote(string name) => $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+
+    static string FindExport(TemporaryDirectory temporary) =>
+        temporary[$"rows/postgres/{MergeLab.NameExport("node-1")}"];
 }

@@ -61,7 +61,7 @@ public sealed class TenantSchemaTests
         await lab.RunAsync(Kept, "postgres", "INSERT INTO t7.orders (mark) VALUES ('kept')");
 
         Assert.Empty((await lab.ExportAsync()).NotCovered);
-        await lab.MergeAsync("postgres", "plain=*.*");
+        await lab.MergeAsync("postgres", "plain *.*");
 
         Assert.Equal("(1,kept) (2,\"ticket 2\")", await lab.ListAsync(Kept, "postgres", "TABLE t7.orders"));
         Assert.Equal("3", await lab.RunAsync(Kept, "postgres", "SELECT nextval('tickets')"));
@@ -92,10 +92,7 @@ public sealed class TenantSchemaTests
 
         await lab.TryMergeAsync("postgres");
 
-        var draft = await File.ReadAllTextAsync(
-            lab.FindFile("postgres", "merge.postgres.node-1.draft.txt"),
-            Cancellation
-        );
+        var draft = await lab.DraftAsync("postgres");
         Assert.Contains("customers.id public.hibernate_sequence", draft, StringComparison.Ordinal);
         await lab.RunAsync(Kept, "postgres", $"{Insert}'later')");
         Assert.Equal(

@@ -151,7 +151,8 @@ public sealed class UnappliedChangeTests
             $@"\Aloser, database postgres: {Change} \(transaction \d+\)\n\z",
             await failover.Server.ShellAsync("cat rows/not-applied.txt")
         );
-        var merge = await failover.Server.ShellAsync($"{failover.Server.Psql(2)} -f rows/postgres/merge.loser.sql");
+        var export = $"{failover.Lab.Directory}/rows/postgres/{NameExport("loser")}";
+        var merge = await RecoverRun.MergeAsync(failover.Lab, 2, export);
         Assert.Contains(Change, merge, StringComparison.Ordinal);
         Assert.Contains("1 held back", merge, StringComparison.Ordinal);
     }

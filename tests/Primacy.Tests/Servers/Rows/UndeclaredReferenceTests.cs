@@ -64,9 +64,9 @@ public sealed class UndeclaredReferenceTests
         var before = await ListAsync(keptRows);
         var skipped = await lab.RunAsync(Lost, Database, "SELECT xmin FROM t0 ORDER BY id OFFSET 1");
 
-        Assert.Contains(".link may refer to", await MergeAsync($"skip={skipped}", []), StringComparison.Ordinal);
-        await MergeAsync($"skip={skipped}", tables[..3]);
-        await MergeAsync("", tables);
+        Assert.Contains(".link may refer to", await MergeAsync(skipped, []), StringComparison.Ordinal);
+        await MergeAsync(skipped, tables[..3]);
+        await MergeAsync("none", tables);
 
         Assert.Equal(await lab.ListAsync(Lost, Database, lostRows), await ListAsync(lostRows));
 
@@ -74,13 +74,10 @@ public sealed class UndeclaredReferenceTests
 
         Task<string> ListAsync(string query) => lab.ListAsync(Kept, Database, query);
 
-        async Task<string> MergeAsync(string variables, Table[] decided)
+        async Task<string> MergeAsync(string skip, Table[] decided)
         {
             var lines = decided.Select(table => $"reference {table.Name}.link {table.Parent}.id {table.Form.Clause}");
-            var output = await lab.MergeAsync(
-                Database,
-                $"{variables} {lab.Decide(Database, string.Join('\n', lines))}"
-            );
+            var output = await lab.MergeAsync(Database, string.Join('\n', lines), $"--skip {skip}");
             Assert.Equal(("", before), (await ListAsync(misplaced), await ListAsync(keptRows)));
             return output;
         }
@@ -108,7 +105,7 @@ public sealed class UndeclaredReferenceTests
         await lab.RunAsync(Kept, Database, "INSERT INTO issues VALUES (70, 3, 'kept')");
         await lab.ExportAsync();
 
-        var output = await lab.MergeAsync(Database, "");
+        var output = await lab.MergeAsync(Database);
 
         Assert.Contains("may refer to public.issues.", output, StringComparison.Ordinal);
         Assert.Equal(

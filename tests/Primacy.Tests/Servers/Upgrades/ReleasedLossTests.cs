@@ -68,10 +68,9 @@ public sealed class ReleasedLossTests
         await LabPsql.RunAsync(lab.Servers.Lab, 1, "shop", sample["new-primary.sql"], [], Cancellation);
 
         // The database is restored from a dump, into a cluster with another system identifier.
-        string[] options = [$"--set=decisions={sample["decisions.txt"]}", "--set=other_cluster=1"];
-        var merge = await LabPsql.RunAsync(lab.Servers.Lab, 1, "shop", script, options, Cancellation);
+        string[] options = ["--decisions", sample["decisions.txt"], "--other-cluster"];
+        await RecoverRun.MergeAsync(lab.Servers.Lab, 1, script, "", options);
 
-        Assert.True(merge.IsSuccess, merge.StandardError);
         // The script of the release holds back the five transactions whose keys the new primary has used.
         const string Lost = "SELECT count(*) FROM notes JOIN t ON t.id = t_id WHERE mark <> 'kept'";
         Assert.Equal("15", await lab.RunAsync(1, "shop", Lost));

@@ -80,10 +80,10 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task MergeScripts_WhereTheKeysAreAView_ApplyAllAndListTheirKeysOnce()
+    public async Task Recover_ReleasedScripts_AppliesAllAndListsTheirKeysOnce()
     {
         await _server.SqlAsync(1, "CREATE ROLE blog");
-        foreach (var (release, hasJournal) in new[] { ("2860df0", false), ("9a9e75f", true) })
+        foreach (var release in (string[])["2860df0", "9a9e75f"])
         {
             var sample = new ReleaseSample($"{release}/loss");
             using var state = new TemporaryDirectory();
@@ -98,19 +98,13 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
                 Cancellation
             );
             var script = Directory.GetFiles(state.Path, "merge.db0.sql", SearchOption.AllDirectories).Single();
-            // A merge of this release leaves the view, which outlasts its undo.
-            await RecoverAsync("--from", Path.GetDirectoryName(script)!, "--decisions", decisions, "--other-cluster");
-            await RecoverAsync("--undo");
-            Assert.Equal("v", await QueryAsync(1, "shop", "SELECT relkind FROM pg_class WHERE relname = 'keys'"));
 
-            await PsqlAsync("shop", script, $"--set=decisions={decisions}", "--set=other_cluster=1");
+            await RecoverAsync("--from", Path.GetDirectoryName(script)!, "--decisions", decisions, "--other-cluster");
 
             const string Merged = "SELECT count(*) FROM notes JOIN t ON t.id = t_id AND mark = body";
             Assert.Equal("20", await QueryAsync(1, "shop", Merged));
             Assert.Equal("5", await QueryAsync(1, "shop", $"{Keys} WHERE table_name = 'public.t'"));
             Assert.Equal("0", await QueryAsync(1, "shop", $"SET ROLE blog; {Keys}"));
-            if (!hasJournal)
-                continue;
             await RecoverAsync("--undo");
             Assert.Equal("0", await QueryAsync(1, "shop", Keys));
         }
@@ -159,9 +153,9 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
         Assert.True(run.Exit is 0 or 3, run.Out + run.Error);
     }
 
-    async Task PsqlAsync(string database, string file, params string[] options)
+    async Task PsqlAsync(string database, string file)
     {
-        var result = await LabPsql.RunAsync(_lab, 1, database, file, options, Cancellation);
+        var result = await LabPsql.RunAsync(_lab, 1, database, file, [], Cancellation);
         Assert.True(result.IsSuccess, result.StandardError);
     }
 

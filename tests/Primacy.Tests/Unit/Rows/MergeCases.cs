@@ -3,12 +3,10 @@ namespace Primacy.Tests.Rows;
 /// <summary>A split of one database, and the rows that the kept side must have after the merge.</summary>
 /// <param name="Lost">The transactions of the side that loses, separated by "|".</param>
 /// <param name="Expected">The result of the query; null if it must be that of the side that loses.</param>
-/// <param name="Printed">A part of the script's output.</param>
+/// <param name="Printed">A part of <see cref="RecoverRun.Text"/>.</param>
 internal sealed record MergeCase(string Fork, string Lost, string Kept, string Query, string? Expected, string Printed)
 {
-    public string Variables { get; init; } = "";
-
-    public string? Decisions { get; init; }
+    public string Decisions { get; init; } = "";
 
     /// <summary>A part of a masked value, which no output may have.</summary>
     public string? Secret { get; init; }
@@ -85,7 +83,7 @@ internal static class MergeCases
                 "1 carried, 0 held back"
             )
             {
-                Variables = "add=account.balance",
+                Decisions = "add account.balance",
             },
             ["overdraft_is_held"] = new(
                 Accounts,
@@ -96,7 +94,7 @@ internal static class MergeCases
                 "would violate account_balance_check"
             )
             {
-                Variables = "add=public.account.balance",
+                Decisions = "add public.account.balance",
             },
             ["columns_are_merged"] = new(
                 """
@@ -138,7 +136,7 @@ internal static class MergeCases
                 Order("bob"),
                 Orders,
                 "(ann,ann) (ann,first) (bob,bob) (idle,) (old,)",
-                "Old and new keys"
+                "keys: public.customer,id,11,"
             ),
             ["natural_key_holds_its_dependents"] = new(
                 Shop,

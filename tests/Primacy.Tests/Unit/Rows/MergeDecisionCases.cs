@@ -94,7 +94,7 @@ internal static class MergeDecisionCases
                 "INSERT INTO t VALUES (2)",
                 "TABLE t",
                 "(1) (2)",
-                "Omitted: public.\"cache [2J\""
+                "omitted: public.\"cache [2J\""
             )
             {
                 Decisions = "omit *cache*",
@@ -106,7 +106,7 @@ internal static class MergeDecisionCases
                 "UPDATE t SET a = 4, g = 9, h = 10, k = 'kept', l = 'kept'; INSERT INTO cache VALUES (1)",
                 "TABLE t",
                 "(1,6,10,10,kept,lost)",
-                "Omitted: public.cache"
+                "omitted: public.cache"
             )
             {
                 Decisions = "\uFEFFadd t.a\r\ngreatest t.g t.h\r\nkept *.*\r\nloser t.l\r\nomit cache",

@@ -31,8 +31,7 @@ internal static partial class MisleadingNames
             Query = Rename(given.Query),
             Expected = given.Expected is null ? null : Rename(given.Expected),
             Printed = Counts().Match(given.Printed).Value,
-            Variables = RenameArguments(given.Variables),
-            Decisions = given.Decisions is null ? null : RenameArguments(given.Decisions),
+            Decisions = RenameArguments(given.Decisions),
         };
 
         string Rename(string text) => names.Replace(text, $"{Prefix}$0");
@@ -46,6 +45,6 @@ internal static partial class MisleadingNames
     [GeneratedRegex("[0-9]+ carried, [0-9]+ held back")]
     private static partial Regex Counts();
 
-    [GeneratedRegex("[ =].*")]
+    [GeneratedRegex(" .*")]
     private static partial Regex Arguments();
 }

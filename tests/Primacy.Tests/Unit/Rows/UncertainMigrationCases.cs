@@ -1,7 +1,7 @@
 namespace Primacy.Tests.Rows;
 
 /// <summary>A split in a database of its own, with the rows and a part of the output after its merge.</summary>
-/// <param name="Lost">Transactions, separated by "|". One that begins with "-" is skipped, and counts as held.</param>
+/// <param name="Lost">Transactions, separated by "|". One that begins with "-" is skipped.</param>
 internal sealed record UncertainMigration(string Fork, string Lost, string Kept, string Rows, string Output)
 {
     public string Query { get; init; } = "TABLE t";
@@ -47,7 +47,7 @@ internal static class UncertainMigrationCases
                     + "INSERT INTO t (n) VALUES (0)",
                 Nothing,
                 "(101,t)",
-                "2 carried, 1 held back"
+                "2 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             )
             {
                 Query = "SELECT count(*), nextval('t_id_seq') > max(id) FROM t",
@@ -59,7 +59,7 @@ internal static class UncertainMigrationCases
                 "CREATE TABLE u (n int) | INSERT INTO u VALUES (1) | ALTER TABLE u ALTER n TYPE int8 | -DROP TABLE u",
                 "CREATE TABLE u (n int8)",
                 "(1,1)",
-                "1 carried, 3 held back"
+                "1 carried, 2 held back, 0 carried by an earlier run, 1 skipped"
             ),
             ["skipped_drop_of_column"] = new(
                 $"{Filled}; ALTER TABLE t ADD m int",
@@ -67,7 +67,7 @@ internal static class UncertainMigrationCases
                     + "UPDATE t SET m = 5 WHERE id = 1 | UPDATE t SET m = 5 WHERE id = 4",
                 Nothing,
                 "(1,1,5) (2,2,) (3,7,3) (4,4,5)",
-                "5 carried, 1 held back"
+                "5 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             ),
             ["replaced_column"] = new(Wide, ReplacedColumn, Nothing, "(1,1,5) (2,2,5)", "written to a new column"),
             ["replaced_column_is_decided"] = new(
@@ -75,7 +75,7 @@ internal static class UncertainMigrationCases
                 ReplacedColumn,
                 Widen,
                 "(1,10,5) (2,2,5) (3,30,)",
-                "4 carried, 1 held back"
+                "4 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             )
             {
                 Decisions = "verbatim t.n",
@@ -93,7 +93,7 @@ internal static class UncertainMigrationCases
                     + "INSERT INTO t VALUES (3, NULL) | DELETE FROM t WHERE id = 4",
                 "ALTER TABLE t RENAME n TO m",
                 "(1,10) (2,2) (3,)",
-                "3 carried, 1 held back"
+                "3 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             )
             {
                 Decisions = "verbatim t.m",
@@ -104,7 +104,7 @@ internal static class UncertainMigrationCases
                 $"INSERT INTO t (n) VALUES (2) | {ReplacedTable}",
                 Nothing,
                 "(1) (2) (30)",
-                "3 carried, 1 held back"
+                "3 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             )
             {
                 Decisions = "into t",
@@ -122,7 +122,7 @@ internal static class UncertainMigrationCases
                 "INSERT INTO t VALUES (2, 2, 'a') | UPDATE t SET n = 9 WHERE id = 1 | -ALTER TABLE t DROP n",
                 Nothing,
                 "(1,1,)",
-                "0 carried, 3 held back"
+                "0 carried, 2 held back, 0 carried by an earlier run, 1 skipped"
             ),
             ["label_is_reused"] = new(
                 "CREATE TYPE state AS ENUM ('active'); CREATE TABLE t (one state, many state[])",
@@ -141,7 +141,7 @@ internal static class UncertainMigrationCases
                     + "INSERT INTO t VALUES (2), (3) | UPDATE t SET id = 4 WHERE id = 3",
                 Nothing,
                 "(1,1,1,x1,7,t) (2,2,2,x2,7,t) (4,3,3,x3,7,t)",
-                "3 carried, 1 held back"
+                "3 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             )
             {
                 Query = "SELECT *, nextval('t_b_seq') > 3 FROM t",

@@ -1,12 +1,12 @@
 using System.Globalization;
 using Primacy.Evidence;
-using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Repair;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;
+using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 
@@ -67,7 +67,7 @@ public sealed class FailoverRecordingTests : IDisposable
         await service.RestartAsync();
 
         Assert.Contains(
-            "may lack what was committed after",
+            "gaps: If node-1 committed more after the end of its saved WAL",
             await MergeAsync(servers, service),
             StringComparison.Ordinal
         );
@@ -230,21 +230,17 @@ public sealed class FailoverRecordingTests : IDisposable
     internal static string FindAdvisedScript(Cli.CliRun download)
     {
         Assert.True(download.Error.Contains("recover --from ", StringComparison.Ordinal), download.ToString());
-        return $"{download.Error.Split("recover --from ")[1].Split(' ')[0]}/postgres/merge.node-1.sql";
+        return $"{download.Error.Split("recover --from ")[1].Split(' ')[0]}/postgres/{MergeLab.NameExport("node-1")}";
     }
 
-    /// <summary>Runs the script that the first export after the failover names.</summary>
+    /// <summary>Merges the export that the first download after the failover names.</summary>
     async Task<string> MergeAsync(WalEvidenceLab servers, ConfiguredRepairService service)
     {
         await Eventually.Holds(() => service.Primaries is ["node-2"], "the failover is seen");
         var run = await service.CommandAsync("divergence", "--export", _files["export"]);
         var script = FindAdvisedScript(run);
-        var merge = await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
-        Assert.True(merge.IsSuccess, merge.StandardError);
-        Assert.True(
-            merge.StandardOutput.Contains(" 0 held back", StringComparison.Ordinal),
-            $"{run}{merge.StandardOutput}"
-        );
-        return merge.StandardOutput;
+        var merge = await RecoverRun.MergeAsync(servers.Lab, 2, script);
+        Assert.True(merge.Contains(" 0 held back", StringComparison.Ordinal), $"{run}{merge}");
+        return merge;
     }
 }

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Primacy.Configuration;
 using Primacy.Evidence;
-using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
@@ -9,6 +8,7 @@ using Primacy.Repair;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;
+using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Tests.Repair.Branches.SplitRecorderTests;
@@ -66,8 +66,8 @@ public sealed class FleetRecordingTests : IDisposable
         await idle.Lab.KillAsync(1, Cancellation);
         await idle.Lab.PromoteAsync(2, Cancellation);
 
-        await Eventually.Holds(() => Find("merge.node-1.sql").Any(IsFinished), "the WAL is decoded");
-        await LabPsql.RunAsync(idle.Lab, 2, "postgres", Find("merge.node-1.sql")[0], [], Cancellation);
+        await Eventually.Holds(() => Find(MergeLab.NameExport("node-1")).Any(IsFinished), "the WAL is decoded");
+        await RecoverRun.MergeAsync(idle.Lab, 2, Find(MergeLab.NameExport("node-1"))[0]);
         Assert.Equal("1", await idle.QueryAsync(2, "SELECT count(*)::text FROM t WHERE x = 20"));
 
         bool HasStopped(string cluster) =>

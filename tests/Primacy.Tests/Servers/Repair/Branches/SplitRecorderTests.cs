@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
 using Primacy.Hosting;
-using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
@@ -11,6 +10,7 @@ using Primacy.Rows;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;
+using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 
@@ -159,10 +159,10 @@ public sealed class SplitRecorderTests : IDisposable
 
         foreach (var side in (int[])[1, 2])
         {
-            var script = Path.Combine(Find("rows-*Z")!, "postgres", $"merge.node-{side}.sql");
+            var script = Path.Combine(Find("rows-*Z")!, "postgres", MergeLab.NameExport($"node-{side}"));
             Assert.Contains(
                 "may lack what was committed after",
-                File.ReadLines(script).Last(),
+                await File.ReadAllTextAsync(script, Cancellation),
                 StringComparison.Ordinal
             );
             var file = Path.Combine(Find("rows-*Z")!, "postgres", $"public.t.node-{side}.jsonl");
@@ -218,13 +218,10 @@ public sealed class SplitRecorderTests : IDisposable
 
         Assert.Null((await plan.CompleteAsync(null, Cancellation)).Fault);
         await WaitAsync(2, directory => BranchDirectory.ReadManifest(directory) is { Spare: true, State: "complete" });
-        await LabPsql.RunAsync(
+        await RecoverRun.MergeAsync(
             servers.Lab,
             1,
-            "postgres",
-            $"{Find("node-2-*")}/rows/postgres/merge.node-2.sql",
-            [],
-            Cancellation
+            $"{Find("node-2-*")}/rows/postgres/{MergeLab.NameExport("node-2")}"
         );
         Assert.Equal("{0,1,1,100,200,300}", await servers.QueryAsync(1, "SELECT array_agg(x ORDER BY x)::text FROM t"));
     }
@@ -245,7 +242,7 @@ public sealed class SplitRecorderTests : IDisposable
         await using var service = await WatchAsync(servers, new SplitOptions { ExportsRows = true });
 
         await WaitAsync(2, _ => File.Exists($"{rows}/postgres/public.t.node-2.jsonl"));
-        await LabPsql.RunAsync(servers.Lab, 1, "postgres", $"{rows}/postgres/merge.node-2.sql", [], Cancellation);
+        await RecoverRun.MergeAsync(servers.Lab, 1, $"{rows}/postgres/{MergeLab.NameExport("node-2")}");
         Assert.Equal("{0,1,100,200}", await servers.QueryAsync(1, "SELECT array_agg(x ORDER BY x)::text FROM t"));
         await WaitAsync(2, directory => BranchDirectory.ReadManifest(directory) is { Spare: true });
     }

@@ -1,8 +1,8 @@
 using Primacy.Evidence;
-using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
+using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Tests.Repair.Branches.SplitRecorderTests;
@@ -148,9 +148,9 @@ public sealed class StoredWalTests : IDisposable
         await servers.Lab.PromoteAsync(2, Cancellation);
 
         var script =
-            $"{Directory.GetDirectories(_files["splits/orders"], "node-1-*")[0]}/rows/postgres/merge.node-1.sql";
+            $"{Directory.GetDirectories(_files["splits/orders"], "node-1-*")[0]}/rows/postgres/{MergeLab.NameExport("node-1")}";
         await Eventually.Holds(() => File.Exists(script), "the WAL is decoded");
-        await LabPsql.RunAsync(servers.Lab, 2, "postgres", script, [], Cancellation);
+        await RecoverRun.MergeAsync(servers.Lab, 2, script);
         Assert.Equal("{20}", await servers.QueryAsync(2, Rows));
 
         Task UntilSavedAsync(string name) =>
@@ -209,21 +209,13 @@ public sealed class StoredWalTests : IDisposable
         return Find(StateOf(service), $"{segment}.zst");
     }
 
-    /// <summary>Runs the script of a download on the new primary, and returns the messages of the download.</summary>
+    /// <summary>Merges a download into the new primary, and returns the messages of the download.</summary>
     async Task<string> MergeAsync(WalEvidenceLab servers, ConfiguredRepairService service)
     {
         await service.NotifiedAsync("primacy recover orders");
         var run = await service.CommandAsync("divergence", "--export", _files["export"]);
         Assert.True(File.Exists(_files["export/scripts.txt"]), run.ToString());
-        var merge = await LabPsql.RunAsync(
-            servers.Lab,
-            2,
-            "postgres",
-            Find(_files.Path, "merge.node-1.sql"),
-            [],
-            Cancellation
-        );
-        Assert.True(merge.IsSuccess, merge.StandardError);
+        await RecoverRun.MergeAsync(servers.Lab, 2, Find(_files.Path, MergeLab.NameExport("node-1")));
         return run.ToString();
     }
 }
