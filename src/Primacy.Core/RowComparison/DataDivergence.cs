@@ -75,7 +75,7 @@ internal sealed record DataDivergence
 /// <summary>A change of a definition, a role or a large object, or a truncation. A person has to repeat it.</summary>
 /// <param name="Database">Null if the object belongs to all databases, as a role does.</param>
 /// <param name="Text">What was done, such as "truncated table public.orders".</param>
-internal sealed record UnappliedChange(InstanceId Instance, string? Database, string Text)
+internal sealed record UnappliedChange(InstanceId Instance, string? Database, DdlKind Kind, string Text)
 {
     /// <summary>Null for messages and for options of roles and databases, whose writers are not followed.</summary>
     public uint? Transaction { get; init; }

@@ -33,14 +33,11 @@ internal sealed record CatalogChange(
     public EquatableArray<CatalogChange> Steps { get; init; }
 }
 
-/// <summary>A change in words, such as "created column paid of public.orders".</summary>
+/// <summary>A change in codes, and in words such as "created column paid of public.orders".</summary>
 /// <param name="Transaction">The number of the transaction that made it.</param>
-internal sealed record DescribedChange(string Text, int Transaction)
+internal sealed record DescribedChange(DdlKind Kind, string Text, int Transaction)
 {
     public bool IsShared { get; init; }
-
-    /// <summary>True if TimescaleDB manages the object. Repeating its change by hand can destroy rows.</summary>
-    public bool IsManaged { get; init; }
 }
 
 /// <summary>
@@ -88,12 +85,11 @@ internal sealed partial class CatalogChanges
     public IEnumerable<DescribedChange> Describe() =>
         from change in _changes
         where change.Table.Name is not StoredCatalog.Dependencies && !IsImplied(change)
-        from text in Describe(change)
-        from step in FindSteps(change, text)
-        select new DescribedChange(text, step.Transaction)
+        from one in Describe(change)
+        from step in FindSteps(change, one.Kind.Action)
+        select new DescribedChange(one.Kind with { IsManaged = IsManaged(change) }, one.Text, step.Transaction)
         {
             IsShared = change.Table.IsShared,
-            IsManaged = IsManaged(change),
         };
 
     /// <summary>Checks for the qualified name of an object that TimescaleDB manages, such as a chunk.</summary>
@@ -117,62 +113,79 @@ internal sealed partial class CatalogChanges
         IsManaged(NameOf(change.Oid))
         || IsManaged(NameOf((change.Row ?? change.New)?.GetNumber(change.Catalog.ParentColumn) ?? 0));
 
-    /// <summary>Returns the steps with the verb of a text. The name of the object may have changed since.</summary>
-    IEnumerable<CatalogChange> FindSteps(CatalogChange change, string text) =>
-        change
-            .Steps.Where(step => Describe(step).Any(own => own.Split(' ')[0] == text.Split(' ')[0]))
-            .DefaultIfEmpty(change);
+    /// <summary>Returns the steps with an action. The name of the object may have changed since.</summary>
+    IEnumerable<CatalogChange> FindSteps(CatalogChange change, DdlAction action) =>
+        change.Steps.Where(step => Describe(step).Any(own => own.Kind.Action == action)).DefaultIfEmpty(change);
 
-    IEnumerable<string> Describe(CatalogChange change) =>
+    IEnumerable<(DdlKind Kind, string Text)> Describe(CatalogChange change) =>
         change switch
         {
-            { Table.Name: StoredCatalog.Databases, Old: { } old, New: { } row } => DatabaseOptions.DescribeDatabase(
-                old,
-                row
-            ),
-            { Table.Name: StoredCatalog.Settings, Row: not null } => DatabaseOptions.DescribeSettings(change, NameOf),
+            { Table.Name: StoredCatalog.Databases, Old: { } old, New: { } row } =>
+                from one in DatabaseOptions.DescribeDatabase(old, row)
+                select (new DdlKind(one.Action, change.Catalog.Type), one.Text),
+            { Table.Name: StoredCatalog.Settings, Row: not null } => from text in DatabaseOptions.DescribeSettings(
+                change,
+                NameOf
+            )
+            select (new DdlKind(DdlAction.Altered, change.Catalog.Type), text),
             _ when _rebuilt.IsUnchanged(change.Oid) => [],
             // The new index may be the result of a later REINDEX, so the drop names the transaction.
-            _ when _rebuilt.Contains(change.Oid) => change.IsDrop ? [$"replaced index {NameOf(change.Oid)}"] : [],
+            _ when _rebuilt.Contains(change.Oid) => change.IsDrop
+                ? [(new(DdlAction.Replaced, "index"), $"replaced index {NameOf(change.Oid)}")]
+                : [],
             _ => DescribeObject(change),
         };
 
-    IEnumerable<string> DescribeObject(CatalogChange change)
+    IEnumerable<(DdlKind Kind, string Text)> DescribeObject(CatalogChange change)
     {
         if (change.Row is not { } row)
         {
-            yield return $"changed an object in {change.Table.Name} whose name is not in the remaining WAL";
+            var text = $"changed an object in {change.Table.Name} whose name is not in the remaining WAL";
+            yield return (new(DdlAction.Altered), text);
             yield break;
         }
-        var subject = Subject(change, row);
         if (change.Table.Name is StoredCatalog.LargeObjects)
-            yield return $"wrote {subject}";
+            yield return Describe(change, row, DdlAction.Wrote);
         else if (change.IsDrop)
-            yield return $"dropped {subject}";
+            yield return Describe(change, row, DdlAction.Dropped);
         else if (change.Operation is RowOperation.Insert)
-            yield return $"created {subject}";
+            yield return Describe(change, row, DdlAction.Created);
         else if (change is not { Old: { } old, New: not null })
-            yield return $"altered {subject}";
+            yield return Describe(change, row, DdlAction.Altered);
         else if (QualifiedName(change, old) != QualifiedName(change, row))
-            yield return $"renamed {Subject(change, old)} to {QualifiedName(change, row)}";
+            yield return Describe(change, old, DdlAction.Renamed, $" to {QualifiedName(change, row)}");
         else if (row.Columns.Any(column => IsDefining(change, column) && row.Differs(old, column)))
-            yield return $"altered {subject}";
+            yield return Describe(change, row, DdlAction.Altered);
 
         var keepsFile = change.Old?.Differs(row, "relfilenode") is false;
-        if (change.Operation is RowOperation.Update && !keepsFile && DescribeNewFile(row) is { } verb)
-            yield return $"{verb} {subject}";
+        if (change.Operation is RowOperation.Update && !keepsFile && ExplainNewFile(row) is { } action)
+            yield return Describe(change, row, action);
+    }
+
+    /// <summary>The words of an action are those of its name: "truncated or rewrote".</summary>
+    (DdlKind Kind, string Text) Describe(CatalogChange change, StoredCatalogRow row, DdlAction action, string end = "")
+    {
+        var type = TypeOf(change, row);
+        var table = type switch
+        {
+            DdlKind.TableType => QualifiedName(change, row),
+            DdlKind.ColumnType => NameOf(change.Parent),
+            _ => null,
+        };
+        var verb = action is DdlAction.TruncatedOrRewrote ? "truncated or rewrote" : $"{action}".ToLowerInvariant();
+        return (new(action, type, table), $"{verb} {Subject(change, row)}{end}");
     }
 
     /// <summary>Returns why a relation has a new file; null if it has none, or only a copy as by VACUUM FULL.</summary>
-    string? DescribeNewFile(StoredCatalogRow relation) =>
+    DdlAction? ExplainNewFile(StoredCatalogRow relation) =>
         (relation.GetText("relkind"), _newFiles.GetValueOrDefault(relation.GetNumber("relfilenode"))) switch
         {
             (_, null or { HasCopiedPages: true }) => null,
-            ("r", { Content: FileContent.Emptied }) => "truncated",
-            ("r", { InitialRows: > 0 }) => "rewrote",
-            ("r", { Content: FileContent.Unknown }) => "truncated or rewrote",
-            ("m", _) => "refreshed",
-            ("S", _) => "altered",
+            ("r", { Content: FileContent.Emptied }) => DdlAction.Truncated,
+            ("r", { InitialRows: > 0 }) => DdlAction.Rewrote,
+            ("r", { Content: FileContent.Unknown }) => DdlAction.TruncatedOrRewrote,
+            ("m", _) => DdlAction.Refreshed,
+            ("S", _) => DdlAction.Altered,
             _ => null,
         };
 
@@ -222,9 +235,8 @@ internal sealed partial class CatalogChanges
             _ => column is not ("conindid" or "tgconstrindid"),
         };
 
-    string Subject(CatalogChange change, StoredCatalogRow row)
-    {
-        var type = row.GetText("relkind") switch
+    static string TypeOf(CatalogChange change, StoredCatalogRow row) =>
+        row.GetText("relkind") switch
         {
             "i" or "I" => "index",
             "S" => "sequence",
@@ -233,6 +245,10 @@ internal sealed partial class CatalogChanges
             "c" => "type",
             _ => change.Catalog.Type,
         };
+
+    string Subject(CatalogChange change, StoredCatalogRow row)
+    {
+        var type = TypeOf(change, row);
         var parent = change.Parent == 0 ? "" : $" of {NameOf(change.Parent)}";
         if (change.Catalog.NameColumn is not null)
             return $"{type} {QualifiedName(change, row)}{parent}";

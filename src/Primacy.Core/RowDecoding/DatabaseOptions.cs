@@ -1,4 +1,5 @@
 using System.Text;
+using Primacy.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.RowDecoding;
@@ -19,17 +20,20 @@ internal static class DatabaseOptions
             _ => false,
         };
 
-    public static IEnumerable<string> DescribeDatabase(StoredCatalogRow old, StoredCatalogRow row)
+    public static IEnumerable<(DdlAction Action, string Text)> DescribeDatabase(
+        StoredCatalogRow old,
+        StoredCatalogRow row
+    )
     {
         var name = row.GetText("datname");
         if (row.Differs(old, "datname"))
-            yield return $"renamed database {old.GetText("datname")} to {name}";
+            yield return (DdlAction.Renamed, $"renamed database {old.GetText("datname")} to {name}");
         if (row.Differs(old, "datacl"))
-            yield return $"altered the privileges on database {name}";
+            yield return (DdlAction.Altered, $"altered the privileges on database {name}");
         // The fence of earlier releases has set the limit to 0.
         var hasNewLimit = row.Differs(old, "datconnlimit") && row.GetNumber("datconnlimit") != 0;
         if (hasNewLimit || row.Differs(old, "datdba") || row.Differs(old, "datistemplate"))
-            yield return $"altered database {name}";
+            yield return (DdlAction.Altered, $"altered database {name}");
     }
 
     /// <summary>Names the settings without their values, which may be secrets.</summary>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Primacy.RowComparison;
 
 namespace Primacy.RowDecoding;
 
@@ -28,7 +29,7 @@ internal sealed record StoredCatalog(
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
     static readonly Dictionary<string, StoredCatalog> ByName = new()
     {
-        [Relations] = new("table", "relname", "relnamespace"),
+        [Relations] = new(DdlKind.TableType, "relname", "relnamespace"),
         [Dependencies] = new("dependency", null),
         [LargeObjects] = new("large object", null),
         [Indexes] = new("options", null, ParentColumn: "indexrelid"),
@@ -38,7 +39,7 @@ internal sealed record StoredCatalog(
         ["pg_amop"] = new("operator", null, ParentColumn: "amopfamily"),
         ["pg_amproc"] = new("support function", null, ParentColumn: "amprocfamily"),
         ["pg_attrdef"] = new("default value", null, ParentColumn: "adrelid"),
-        ["pg_attribute"] = new("column", "attname", ParentColumn: "attrelid"),
+        ["pg_attribute"] = new(DdlKind.ColumnType, "attname", ParentColumn: "attrelid"),
         ["pg_auth_members"] = new("membership", null, ParentColumn: "member"),
         ["pg_authid"] = new("role", "rolname"),
         ["pg_cast"] = new("cast", null),

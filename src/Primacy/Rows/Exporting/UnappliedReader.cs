@@ -70,7 +70,7 @@ internal static class UnappliedReader
         if (defining.All(merges.Contains))
             catalog = new([.. byTransaction[UncountedChanges.NoTransaction]], names, []);
         var lines = catalog.Describe().Union(DescribeTruncations(followed)).Union(DescribeOtherChanges(side)).ToList();
-        var unapplied = Name(side, lines.Where(line => !line.IsManaged));
+        var unapplied = Name(side, lines.Where(line => !line.Kind.IsManaged));
         // The net changes do not show the purpose of a file that was replaced again, unless it was only a copy.
         var isMaintenance =
             unapplied.TrueForAll(change => change.Database is null)
@@ -79,7 +79,7 @@ internal static class UnappliedReader
         return new(unapplied, merges, defining)
         {
             IsMaintenance = isMaintenance,
-            Managed = Name(side, lines.Where(line => line.IsManaged)),
+            Managed = Name(side, lines.Where(line => line.Kind.IsManaged)),
             OnlyManaging =
             [
                 .. from step in changes.SelectMany(change => change.Steps.DefaultIfEmpty(change))
@@ -102,6 +102,7 @@ internal static class UnappliedReader
                 .Select(line => new UnappliedChange(
                     side.Wal.Instance,
                     line.IsShared ? null : side.Database.Name,
+                    line.Kind,
                     HiddenCharacters.ReplaceWithSpaces(line.Text)
                 )
                 {
@@ -118,16 +119,18 @@ internal static class UnappliedReader
         where table is { IsNew: false, DroppedBy: null }
         from file in table.Files
         where file.Origin is FileOrigin.Truncated
-        select new DescribedChange($"truncated table {table.Name}", file.Transaction)
+        let kind = new DdlKind(DdlAction.Truncated, DdlKind.TableType, table.Name)
         {
             IsManaged = CatalogChanges.IsManaged(table.Name),
-        };
+        }
+        select new DescribedChange(kind, $"truncated table {table.Name}", file.Transaction);
 
     /// <summary>Returns the changes that no catalog shows. A concurrent refresh keeps the view's file.</summary>
     static IEnumerable<DescribedChange> DescribeOtherChanges(ExportedSide side)
     {
         if (side.Wal.Changes.Uncounted.HasMessages)
             yield return new(
+                new(DdlAction.Sent),
                 "sent messages to logical consumers with pg_logical_emit_message",
                 UncountedChanges.NoTransaction
             )
@@ -138,6 +141,7 @@ internal static class UnappliedReader
         {
             if (!side.Wal.Changes.Files[view.File].IsCreated)
                 yield return new(
+                    new(DdlAction.Refreshed, "materialized view"),
                     $"refreshed materialized view {view.Schema}.{view.Name}",
                     side.Log.Files[view.File].Transactions[^1]
                 );
@@ -296,7 +300,7 @@ internal sealed record CatalogEffects(List<UnappliedChange> Unapplied, LostMerge
     /// <summary>True if there is nothing to repeat, as after REINDEX. No transaction has to wait then.</summary>
     public bool IsMaintenance { get; init; }
 
-    /// <summary>The changes of objects that TimescaleDB manages. Nobody may repeat them.</summary>
+    /// <summary>The changes of objects that TimescaleDB manages. They must not be repeated.</summary>
     public List<UnappliedChange> Managed { get; init; } = [];
 
     /// <summary>The numbers of the transactions that have defined only such objects.</summary>
