@@ -8,6 +8,7 @@ using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Recovery;
 using Primacy.Rows;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 
@@ -184,11 +185,8 @@ internal sealed class WalBench(LabCluster lab)
             CancellationToken.None
         );
         var result = timelines.Single().Export!;
-        var script = MergeScript.FindAll(new(rows)).Single().FullName;
-        var updates = MergeStatements
-            .ForMerge(script, new())
-            .SelectMany(one => one.Data ?? [])
-            .Count(line => line.Contains("\tu\t{", StringComparison.Ordinal));
+        var script = TransactionFile.FindAll(new(rows)).Single().FullName;
+        var updates = File.ReadLines(script).Count(line => line.Contains("\tu\t{", StringComparison.Ordinal));
         using var process = Process.GetCurrentProcess();
         Console.WriteLine(
             $"{result.Sides[0].Commits} transactions in "

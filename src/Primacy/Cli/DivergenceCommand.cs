@@ -49,21 +49,13 @@ internal static class DivergenceCommand
         HelpName = "DIR",
     };
 
-    static readonly Option<string[]> Add = new("--add")
-    {
-        Description =
-            "Let the merge scripts of the export add up the changes of both sides to this column, such as a balance. "
-            + "May be repeated.",
-        HelpName = "TABLE.COLUMN",
-    };
-
     const string Examples = """
         primacy divergence orders
             Show per table how many rows each side has inserted, updated and deleted since the fork.
         primacy divergence orders --config /etc/primacy/primacy.yaml --output json
             Read the servers directly, and print the result as JSON.
         primacy divergence 'host=db1,db2,db3 user=primacy' --export orders-split
-            Write the changed rows as JSON lines, and a script for each database and side that merges them.
+            Write the changed rows as JSON lines, and each side's transactions for a merge.
         primacy recover --from orders-split --primary 'host=db2 user=postgres'
             Merge the transactions of that export that db2 lacks.
         primacy divergence orders --at orders/multiple-primaries/20260301T031200.000Z
@@ -90,16 +82,7 @@ internal static class DivergenceCommand
         )
         {
             Arguments = { Cluster },
-            Options =
-            {
-                At,
-                Config,
-                Export,
-                Add,
-                SharedOptions.Timeout,
-                ServiceConnection.Options,
-                SharedOptions.Output,
-            },
+            Options = { At, Config, Export, SharedOptions.Timeout, ServiceConnection.Options, SharedOptions.Output },
             Validators = { Validate },
             Action = new CommandAction(RunAsync, services),
         };
@@ -116,18 +99,6 @@ internal static class DivergenceCommand
             result.AddError("--timeout requires a CONNINFO or --config, because a service has its own");
         if (result.GetValue(Export) is "")
             result.AddError("--export requires the name of a new directory, got ''");
-        ValidateAdded(result, isConnection || hasFile);
-    }
-
-    static void ValidateAdded(CommandResult result, bool hasServers)
-    {
-        var columns = result.GetResult(Add)?.Tokens.Select(token => token.Value).ToArray() ?? [];
-        if (columns.Length > 0 && (!hasServers || result.GetValue(Export) is null))
-            result.AddError(
-                "--add requires --export, and a CONNINFO or --config. 'primacy recover' asks about such columns itself"
-            );
-        foreach (var column in columns.Where(column => !column.Trim('.').Contains('.', StringComparison.Ordinal)))
-            result.AddError($"--add requires TABLE.COLUMN or SCHEMA.TABLE.COLUMN, got '{column}'");
     }
 
     /// <summary>The name of a cluster contains no equals sign and no colon.</summary>
@@ -203,7 +174,6 @@ internal static class DivergenceCommand
         var reader = new DivergenceReader(call.Time, ServerTimeout)
         {
             FindRecording = new SplitStore(options.StateDirectory, options.Splits, call.Time).Find,
-            Added = [.. (call.GetValue(Add) ?? []).SelectMany(columns => columns.Split(','))],
         };
         var servers = await FindServersAsync(cluster, snapshot.View, reader, call.Cancellation);
         if (servers.Count < 2)

@@ -67,7 +67,7 @@ internal sealed record DirectorySource(
     static DataDivergence Adopt(DataDivergence queried, string path, DataDivergence decoded, string decodedPath)
     {
         var isBetter = CopyPolicy.Surpasses(Describe(decoded, decodedPath), Describe(queried, path));
-        var moves = MergeScript
+        var moves = TransactionFile
             .FindAll(new(decodedPath))
             .Select(script =>
                 (Script: script, Target: Path.Combine(path, Path.GetRelativePath(decodedPath, script.FullName)))

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Losses.Copies;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -121,7 +122,7 @@ internal sealed class DecisionCheck(
         {
             return
             [
-                .. from commit in MergeScriptReader.ReadCommits(script.Path)
+                .. from commit in TransactionFile.ReadCommits(script.Path)
                 let words = commit.Split(' ', 2)
                 select new Commit(script.Database, words[0], ToAnchor(words[1])),
             ];

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Losses.Copies;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -28,7 +29,7 @@ internal sealed partial record TransactionChoice(IReadOnlyList<(long First, long
     public static HashSet<long> ReadIds(IEnumerable<SavedScript> scripts) =>
         [
             .. scripts
-                .SelectMany(script => MergeScriptReader.ReadCommits(script.Path))
+                .SelectMany(script => TransactionFile.ReadCommits(script.Path))
                 .Select(commit => ParseId(commit.Split(' ')[0]))
                 .OfType<long>(),
         ];

@@ -28,9 +28,6 @@ internal sealed class DivergenceBuilder(
     /// <summary>True until the changes of shared catalogs were read, which any database shows.</summary>
     bool _needsSharedCatalogs;
 
-    /// <inheritdoc cref="DivergenceReader.Added"/>
-    public required IReadOnlyList<string> Added { get; init; }
-
     public required FoundFork Fork { get; init; }
 
     /// <summary>
@@ -141,7 +138,7 @@ internal sealed class DivergenceBuilder(
     {
         var export = directory is null
             ? null
-            : new DatabaseExport(directory.Enter(readable[0].Session.Name), Added, Fork.IsKnown, _gaps)
+            : new DatabaseExport(directory.Enter(readable[0].Session.Name), Fork.IsKnown, _gaps)
             {
                 IsCompared = IsCompared,
                 Unapplied = _unapplied,

@@ -28,9 +28,6 @@ internal sealed class DivergenceReader(
     /// <summary>Sessions in databases that a fence has closed; null if there are none.</summary>
     public ReservedSessions? Reserved { get; init; }
 
-    /// <summary>The columns that merge scripts merge by their difference, as TABLE.COLUMN.</summary>
-    public IReadOnlyList<string> Added { get; init; } = [];
-
     /// <summary>Compares each pair of servers. Errors of the servers are part of the result.</summary>
     /// <param name="directory">Gets the changed rows; null to count them only.</param>
     /// <param name="cancellation">Ends reading with an exception.</param>
@@ -166,7 +163,6 @@ internal sealed class DivergenceReader(
         );
         var builder = new DivergenceBuilder(sides, new DatabaseReader(timeout, time, Reserved), time, directory)
         {
-            Added = Added,
             Fork = fork,
             Kept = kept is null
                 ? null

@@ -222,7 +222,7 @@ internal sealed class CopyFinder(
         if (copies is [] && !isBeforeRestore)
         {
             var finding =
-                recordings is [] ? "has no merge script and no saved WAL"
+                recordings is [] ? "has no transactions to merge and no saved WAL"
                 : unused is [] ? "has no rows to merge"
                 : "could not be merged";
             string[] reasons =

@@ -102,7 +102,7 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     /// <summary>Returns the sides of all finished exports below a directory, or the copy that one script is.</summary>
     public static List<ExportedCopy> FindExports(string path) =>
         [
-            .. from script in File.Exists(path) ? [new FileInfo(path)] : MergeScript.FindAll(new(path))
+            .. from script in File.Exists(path) ? [new FileInfo(path)] : TransactionFile.FindAll(new(path))
             let export = script.Directory?.Parent?.FullName ?? path
             where Path.GetExtension(export) != WalSegmentWriter.PartialSuffix
             orderby script.FullName
@@ -115,7 +115,7 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
         copy is { Kind: CopyKind.Export, System: null, Commits: > 0, IsMerged: false }
             ? copy with
             {
-                System = ListScripts(copy).Select(MergeScriptReader.ReadSystem).FirstOrDefault(one => one is not null),
+                System = ListScripts(copy).Select(TransactionFile.ReadSystem).FirstOrDefault(one => one is not null),
             }
             : copy;
 
@@ -151,13 +151,14 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     static SavedCopy DescribeOldExport(string export, string side) =>
         new(CopyKind.Export, new(side), export, default) { IsUnidentified = true };
 
-    /// <summary>Returns the name of the script of one side, in the directory of each database.</summary>
-    public static string ScriptNameOf(string side) => $"{ExportDirectory.Escape($"merge.{side}")}.sql";
-
     public static IEnumerable<string> ListScripts(SavedCopy export) => ListScripts(export.Path, export.Instance.Name);
 
     public static IEnumerable<string> ListScripts(string export, string side) =>
-        SplitStore.List(export).Select(database => Path.Combine(database, ScriptNameOf(side))).Where(File.Exists);
+        from database in SplitStore.List(export)
+        from name in TransactionFile.NamesOf(side)
+        let file = Path.Combine(database, name)
+        where File.Exists(file)
+        select file;
 
     public static StoredRecording ReadRecording(string entry, BranchManifest manifest)
     {

@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Primacy.Files;
 using Primacy.RowComparison;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 using Primacy.Wal;
@@ -115,12 +116,14 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
                 let scripts = CopyCatalog.ListScripts(directory, side.Instance)
                 select side with
                 {
-                    Applicable = scripts.Sum(MergeScriptReader.CountApplicable),
+                    Applicable = scripts.Sum(TransactionFile.CountApplicable),
                     Period = CommitPeriod.Covering(
-                        scripts.SelectMany(MergeScriptReader.ReadCommitTimes).Select(at => new CommitPeriod(at, at))
+                        scripts.SelectMany(TransactionFile.ReadCommitTimes).Select(at => new CommitPeriod(at, at))
                     ),
                     Bookkeeping = side.CountBookkeeping(scripts),
-                    Databases = side.Databases?.Union(scripts.Select(MergeScriptReader.ReadDatabase)).ToArray(),
+                    Databases = side
+                        .Databases?.Union(scripts.Select(file => TransactionFile.ReadSource(file).Database))
+                        .ToArray(),
                 },
             ],
         };
@@ -175,7 +178,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
 
     /// <summary>The scripts of a complete export have every transaction that has changed a row of a client.</summary>
     public long CountBookkeeping(IEnumerable<string> scripts) =>
-        HasOmittedTables && OnlyRows && scripts.SelectMany(MergeScriptReader.ReadCommits).Count() is > 0 and var listed
+        HasOmittedTables && OnlyRows && scripts.SelectMany(TransactionFile.ReadCommits).Count() is > 0 and var listed
             ? Math.Max(0, Commits - listed)
             : Bookkeeping;
 

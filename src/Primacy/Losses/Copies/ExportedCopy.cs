@@ -12,7 +12,7 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
     readonly Lazy<ScriptContent> _content = new(() =>
         new(
             Files.SelectMany(ReadCommits).ToHashSet(),
-            Files.Sum(file => MergeScriptReader.CountApplicable(file.FullName))
+            Files.Sum(file => TransactionFile.CountApplicable(file.FullName))
         )
     );
 
@@ -37,7 +37,7 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
 
     /// <summary>
     /// Checks for tied transactions, or for a gap within decoded WAL. An export keeps its rank if it has something that
-    /// WAL lacks: the warning that it is stale, or the columns of --add.
+    /// WAL lacks: the warning that it is stale, or columns to add up.
     /// </summary>
     public bool IsSecondChoice()
     {
@@ -46,8 +46,8 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
         try
         {
             return Staleness is null
-                && !Files.Any(file => MergeScriptReader.HasAddedColumns(file.FullName))
-                && Files.Any(file => MergeScriptReader.HasTiedTransactions(file.FullName));
+                && !Files.Any(file => TransactionFile.ReadSource(file.FullName).Added is not [])
+                && Files.Any(file => TransactionFile.HasTiedTransactions(file.FullName));
         }
         // The merge of that script reports the cause.
         catch (InvalidDataException)
@@ -118,14 +118,14 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
         );
 
     public IReadOnlyList<SavedScript> ReadScripts() =>
-        [.. Files.Select(file => new SavedScript(file.FullName, MergeStatements.DatabaseOf(file.FullName)))];
+        [.. Files.Select(file => new SavedScript(file.FullName, TransactionFile.ReadSource(file.FullName).Database))];
 
     /// <summary>A script that cannot be read has no commits; its merge reports the cause.</summary>
     static string[] ReadCommits(FileInfo script)
     {
         try
         {
-            return [.. MergeScriptReader.ReadCommits(script.FullName)];
+            return [.. TransactionFile.ReadCommits(script.FullName)];
         }
         catch (InvalidDataException)
         {

@@ -58,11 +58,6 @@ internal sealed record Exporter(string Path, TimeProvider Time)
 
     DataDivergence Finish(ExportDirectory files, ExportSource source, DataDivergence read)
     {
-        if (source.Warning is { } warning)
-        {
-            foreach (var script in MergeScript.FindAll(new(files.Path)))
-                File.AppendAllLines(script.FullName, [$"\\echo '{warning}'"]);
-        }
         read = read with { At = source.At ?? read.At };
         var result = source.CutOff is { } cutOff ? read with { Gaps = [.. read.Gaps, cutOff] } : read;
         // What was read before a cut is complete in itself, so the sides are described without that gap.
@@ -94,13 +89,6 @@ internal abstract record ExportSource
 
     /// <summary>The gap of a source that ends before its branch does; null if it does not.</summary>
     public Gap? CutOff { get; init; }
-
-    /// <summary>A text without quotes that each script prints; null for none.</summary>
-    public string? Warning { get; init; }
-
-    /// <summary>Returns the warning of scripts that may lack later commits.</summary>
-    public static string WarnOfEnd(string reason, string end) =>
-        $"This script {reason}. It may lack what was committed after {end}.";
 
     /// <summary>Writes the scripts and the files of the tables.</summary>
     /// <param name="spaceBytes">The size to which a decoder limits them.</param>

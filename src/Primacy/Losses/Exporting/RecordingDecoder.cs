@@ -160,11 +160,7 @@ internal sealed class RecordingDecoder
             return source;
         var missing =
             $"If {instance} committed more after the end of its saved WAL, this copy lacks that. {_manifest.Why}";
-        return source with
-        {
-            CutOff = new(GapKind.UnknownEnd, instance.Name, missing),
-            Warning = ExportSource.WarnOfEnd("is from saved WAL that was cut off", $"{_server.FlushedLsn}"),
-        };
+        return source with { CutOff = new(GapKind.UnknownEnd, instance.Name, missing) };
     }
 
     Gap Describe(WalHole hole) =>
@@ -175,7 +171,7 @@ internal sealed class RecordingDecoder
                 + (
                     hole.IsIdle
                         ? ""
-                        : " Later rows may depend on it, so they are only in the .jsonl files, not in the script."
+                        : " Later rows may depend on it, so they are only in the .jsonl files, and are not merged."
                 ),
             (long)hole.To.BytesSince(hole.From)
         );

@@ -57,14 +57,13 @@ internal sealed partial class ServerExports(
                 return true;
             var at = time.GetUtcNow();
             var path = Path.Combine(store.GetDirectory(cluster), NameAt("rows", at));
-            var warning = ExportSource.WarnOfEnd("was exported during the split", HumanReadable.Utc(at));
             store.EnsureSpace(cluster, 1);
             var exporter = new Exporter(path, time)
             {
                 EnsureSpace = () => store.EnsureSpace(cluster, 0),
                 Incident = incident,
             };
-            await exporter.ExportAsync(sides with { At = at, Warning = warning }, cancellation);
+            await exporter.ExportAsync(sides with { At = at }, cancellation);
             LogExported(earlier is [] ? LogLevel.Information : LogLevel.Debug, cluster, path);
             DeleteReplaced(path, earlier);
             return true;

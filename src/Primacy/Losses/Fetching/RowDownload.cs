@@ -47,7 +47,7 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
 
     /// <summary>Stores it as an export of the former primary, completely or not at all.</summary>
     /// <param name="end">The end of the branch, if known. The rescue has written more WAL, without commits.</param>
-    /// <exception cref="BranchStorageException">It does not fit.</exception>
+    /// <exception cref="BranchStorageException">It does not fit, or cannot be read.</exception>
     public async Task SaveAsync(Loss loss, Lsn? end, SplitStore store, string directory)
     {
         var partial = directory + WalSegmentWriter.PartialSuffix;
@@ -57,10 +57,15 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
             string[] lists = [ExportDirectory.GapsFile, ExportDirectory.UnappliedFile];
             // The member chooses these names. It would log an error for a path below one of the files.
             var names = (await files.ListAsync(place)).Keys.Except([ExportSummary.FileName, .. lists]);
+            var fileNames = TransactionFile.NamesOf(Side).Zip(TransactionFile.NamesOf(loss.Instance.Name));
             foreach (var database in names.Where(name => DatabaseName().IsMatch(name)))
-                await SaveFileAsync(
-                    $"{database}/{CopyCatalog.ScriptNameOf(Side)}",
-                    $"{database}/{CopyCatalog.ScriptNameOf(loss.Instance.Name)}"
+            foreach (var (source, name) in fileNames)
+                await SaveFileAsync($"{database}/{source}", $"{database}/{name}");
+            // To a function that does not know the name of a file, that file looks as if it did not exist.
+            if (Saved.Period is not null && !CopyCatalog.ListScripts(partial, loss.Instance.Name).Any())
+                throw new BranchStorageException(
+                    $"The transactions in {place} cannot be read. After an upgrade, run 'primacy init' again, "
+                        + $"which renews the functions in the schema {WalFunctions.Schema}."
                 );
             foreach (var list in lists)
                 await SaveFileAsync(list, list);

@@ -33,7 +33,7 @@ internal static class WalFunctions
     const string Rejoin = "[.]rejoin-[0-9-]+";
     const string WalDirectory = $"([.]rescue/{Rescue}|{Rejoin}|/base/pgsql_tmp{Rejoin}/old)?/pg_wal";
     const string Export = $"[.]rescue/{Rescue}/rows";
-    const string ExportFile = $"saved[.]json|not-(covered|applied)[.]txt|{DatabaseName}/merge[.]loser[.]sql";
+    const string ExportFile = $"saved[.]json|not-(covered|applied)[.]txt|{DatabaseName}/merge[.]loser[.](data|sql)";
     const string Label = "backup_label[.]old";
     const string WalFile = "[0-9A-F]{24}|[0-9A-F]{24}[.]partial|[0-9A-F]{8}[.]history";
 

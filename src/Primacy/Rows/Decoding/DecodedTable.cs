@@ -10,7 +10,7 @@ namespace Primacy.Rows.Decoding;
 /// <summary>Writes the decoded rows of a table to a script. An incomplete row holds back its transactions.</summary>
 internal sealed class DecodedTable(
     ForkTable table,
-    MergeScript script,
+    TransactionFileWriter script,
     ForkValues values,
     RowVersions versions,
     KeptRows? kept,
@@ -38,7 +38,7 @@ internal sealed class DecodedTable(
     /// <summary>Describes the rows that are held back.</summary>
     public IEnumerable<Gap> FindGaps()
     {
-        var start = $"The script of database {table.Own.Side.Database.Name} holds back";
+        var start = $"The export of database {table.Own.Side.Database.Name} holds back";
         if (_undecoded > 0)
             yield return new(
                 GapKind.UndecodedRows,

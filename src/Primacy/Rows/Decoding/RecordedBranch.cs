@@ -128,7 +128,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                     cancellation
                 );
                 var side = new ExportedSide(branch, session, catalog.Database);
-                using var script = new MergeScript(directory.Enter(session.Name), side, []);
+                using var script = new TransactionFileWriter(directory.Enter(session.Name), side);
                 var database = new RecordedDatabase(side, catalog, script, log, decoder, Gaps);
                 await database.ExportAsync(survey, cancellation);
                 result = result with

@@ -13,7 +13,7 @@ namespace Primacy.Rows.Decoding;
 internal sealed class RecordedDatabase(
     ExportedSide side,
     RecordedCatalog catalog,
-    MergeScript script,
+    TransactionFileWriter script,
     ChangeLog log,
     TableDecoder decoder,
     List<Gap> gaps
@@ -109,7 +109,7 @@ internal sealed class RecordedDatabase(
             select new Gap(
                 GapKind.PartlyReadTable,
                 side.SubjectOf(name),
-                $"The script of database {side.Database.Name} lacks the values of a column of {name} that the current "
+                $"The export of database {side.Database.Name} lacks the values of a column of {name} that the current "
                     + "primary has dropped. If another column has replaced it, correct that in the lost rows, "
                     + "or merge an export from before that migration."
             )

@@ -9,7 +9,12 @@ namespace Primacy.Rows.Decoding;
 /// <summary>Decodes the tables that a side has created, altered, truncated, rewritten or dropped.</summary>
 /// <param name="side">Has a relation for each of those files.</param>
 /// <param name="gaps">Gets what the script lacks.</param>
-internal sealed class RedefinedTables(ExportedSide side, MergeScript script, TableDecoder decoder, List<Gap> gaps)
+internal sealed class RedefinedTables(
+    ExportedSide side,
+    TransactionFileWriter script,
+    TableDecoder decoder,
+    List<Gap> gaps
+)
 {
     readonly List<ExportedTable> _files = [];
     readonly List<(ExportedTable Table, RewrittenRows Rows)> _rewritten = [];

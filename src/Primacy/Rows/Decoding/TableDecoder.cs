@@ -52,7 +52,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
 
     public async Task WriteAsync(
         ExportedSide side,
-        MergeScript script,
+        TransactionFileWriter script,
         IEnumerable<ExportedTable> tables,
         CancellationToken cancellation
     )

@@ -34,8 +34,8 @@ internal sealed class ExportDirectory
     }
 
     /// <summary>
-    /// Runs an export. The directory gets its name when all files are finished, since a statement that is cut off may
-    /// have lost its condition. It is durable by then, because a rewind may follow at once.
+    /// Runs an export. The directory gets its name when all files are finished, so that an export that is cut off is
+    /// never used. It is durable by then, because a rewind may follow at once.
     /// </summary>
     public static async Task<DataDivergence> WriteAsync(string path, Func<ExportDirectory, Task<DataDivergence>> export)
     {

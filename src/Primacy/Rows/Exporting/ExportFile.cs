@@ -55,5 +55,5 @@ internal sealed class ExportFile(ExportDirectory directory, string name, string 
     }
 }
 
-/// <summary>A file of an export could not be written, and may end in the middle of a statement.</summary>
+/// <summary>A file of an export could not be written, and may end in the middle of a line.</summary>
 internal sealed class ExportException(Exception cause) : IOException(cause.Message, cause);

@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Globalization;
+using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Primacy.RowComparison;
@@ -36,6 +38,15 @@ internal static class RowJson
                 WriteRow(json, "new", table.Columns, row);
             WriteTransaction(json, transaction);
         };
+
+    /// <summary>Returns the known values of a row as an object.</summary>
+    public static string ToText(RowSource table, ForkRow row)
+    {
+        var text = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(text, Options))
+            WriteValues(json, table.Columns, row.Values, row.Unknown);
+        return Encoding.UTF8.GetString(text.WrittenSpan);
+    }
 
     /// <summary>Returns the properties of a line of the conflicts.</summary>
     /// <param name="fork">The known values at the fork; null for different rows with the same key.</param>
@@ -86,10 +97,13 @@ internal static class RowJson
     {
         json.WritePropertyName(name);
         if (row is null)
-        {
             json.WriteNullValue();
-            return;
-        }
+        else
+            WriteValues(json, columns, row, omitted);
+    }
+
+    static void WriteValues(Utf8JsonWriter json, IReadOnlyList<RowColumn> columns, string?[] row, bool[]? omitted)
+    {
         json.WriteStartObject();
         for (var i = 0; i < columns.Count; i++)
         {

@@ -1,6 +1,8 @@
 namespace Primacy.Rows.Merging;
 
-/// <summary>The fixed SQL that scripts and <see cref="MergeStatements"/> share. docs/design/merge.md maps it.</summary>
+/// <summary>
+/// The files of SQL from which <see cref="MergeStatements"/> builds a run. docs/design/merge.md maps it.
+/// </summary>
 internal static class MergeSql
 {
     /// <summary>The files before the rows. Each may use the tables and views of those before it.</summary>

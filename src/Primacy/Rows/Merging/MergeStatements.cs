@@ -6,7 +6,7 @@ using Primacy.Postgres;
 namespace Primacy.Rows.Merging;
 
 /// <summary>
-/// The statements of a merge or an undo, for a client other than psql. They leave their transaction open: the client
+/// The statements of a merge or an undo. They leave their transaction open: the client
 /// reads the views of Results.sql, and then sends <see cref="End"/>.
 /// </summary>
 internal static class MergeStatements
@@ -29,10 +29,10 @@ internal static class MergeStatements
          ORDER BY relname
         """;
 
-    /// <summary>Returns the rows of a script of any release, within the SQL of this release.</summary>
-    /// <exception cref="InvalidDataException">The file is not a complete script.</exception>
+    /// <summary>Loads an export of any release, and merges it.</summary>
+    /// <exception cref="InvalidDataException">The file is not complete, or not valid.</exception>
     public static IEnumerable<MergeStatement> ForMerge(string scriptPath, MergeOptions options) =>
-        Begin(options).Concat(MergeScriptReader.Read(scriptPath)).Concat(Run(options));
+        Begin(options).Concat(ExportLoading.Load(scriptPath)).Concat(Run(options));
 
     /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
@@ -56,9 +56,6 @@ internal static class MergeStatements
     }
 
     public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
-
-    /// <exception cref="InvalidDataException">The file is not a script.</exception>
-    public static string DatabaseOf(string scriptPath) => MergeScriptReader.ReadDatabase(scriptPath);
 
     /// <exception cref="InvalidDataException">The content is not UTF-8.</exception>
     public static string DecodeDecisions(byte[] content)

@@ -19,21 +19,11 @@ internal sealed class RowSource
                  WHERE indrelid = attrelid AND indisprimary AND attnum = ANY (indkey[:indnkeyatts - 1]))
         """;
 
-    /// <summary>
-    /// The fields of <see cref="RowColumn"/>. The categories are those whose operator = takes a literal: numbers,
-    /// strings, times, intervals, addresses and bits.
-    /// </summary>
-    const string ColumnsSql = $$"""
-        SELECT attname::text, base::int8, format_type(atttypid, atttypmod), attgenerated <> '',
-               (base = ANY ('{bool,int2,int4,int8,text,varchar,bytea,uuid,date,time,timestamp,timestamptz}'::regtype[])
-                   OR base = ANY ('{numeric,bpchar}'::regtype[]) AND atttypmod >= 0 OR typtype = 'e')
-                   AND NOT EXISTS (SELECT FROM pg_collation WHERE oid = attcollation AND NOT collisdeterministic),
-               CASE WHEN typcategory IN ('N', 'S', 'D', 'T', 'I', 'V') AND typoutput::text NOT LIKE 'reg%'
-                    THEN CASE WHEN base < 16384 THEN 'pg_catalog'
-                              WHEN typtype = 'b' THEN typnamespace::regnamespace::text END END,
-               {{IsKeySql}}, attnum::int8
-          FROM pg_attribute JOIN pg_type AS t ON t.oid = atttypid, coalesce(nullif(typbasetype, 0), t.oid) AS base
-         WHERE attnum > 0 AND NOT attisdropped AND attrelid =
+    /// <summary>The fields of <see cref="RowColumn"/>.</summary>
+    const string ColumnsSql = $"""
+        SELECT attname::text, coalesce(nullif(typbasetype, 0), t.oid)::int8, attgenerated <> '',
+               {IsKeySql}, attnum::int8
+          FROM pg_attribute JOIN pg_type AS t ON t.oid = atttypid WHERE attnum > 0 AND NOT attisdropped AND attrelid =
         """;
 
     const string StorageSql = $"""
@@ -41,11 +31,7 @@ internal sealed class RowSource
           FROM pg_attribute LEFT JOIN pg_type AS t ON t.oid = atttypid WHERE attnum > 0 AND attrelid =
         """;
 
-    const string TableSql = """
-        SELECT relhasrules OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indimmediate),
-               reltoastrelid::int8
-          FROM pg_class AS c WHERE oid =
-        """;
+    const string ToastSql = "SELECT reltoastrelid::int8 FROM pg_class WHERE oid =";
 
     /// <summary>Values that take less space than this are not measured, since that needs their output.</summary>
     const int SmallBytes = 2_000;
@@ -74,7 +60,7 @@ internal sealed class RowSource
 
     /// <summary>
     /// The size of the largest row that is read completely. Its old and new values, and those of the next row, are in
-    /// memory as text, JSON and SQL at the same time. The JSON writer takes no more than 166 MB.
+    /// memory as text, as JSON and for COPY at the same time. The JSON writer takes no more than 166 MB.
     /// </summary>
     public static int RowBytesMax { get; } =
         (int)Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 48, 1 << 20, 150 << 20);
@@ -95,9 +81,6 @@ internal sealed class RowSource
 
     public bool HasPrimaryKey => Columns.Any(column => column.IsKey);
 
-    /// <summary>PostgreSQL rejects ON CONFLICT for a table with a rule or a deferrable key.</summary>
-    public bool RejectsOnConflict { get; private init; }
-
     /// <param name="mayLock">False to read only the catalogs, at the price of slower queries for rows.</param>
     public static async Task<RowSource> OpenAsync(DatabaseSession session, CatalogRelation table, bool mayLock = true)
     {
@@ -106,18 +89,12 @@ internal sealed class RowSource
             .Select(row => new RowColumn(
                 row.GetString(0),
                 (uint)row.GetInt64(1),
-                row.GetString(2),
+                row.GetBoolean(2),
                 row.GetBoolean(3),
-                row.GetBoolean(4),
-                row.Text(5),
-                row.GetBoolean(6),
-                (int)row.GetInt64(7) - 1
+                (int)row.GetInt64(4) - 1
             ))
             .ToListAsync();
-        var (rejectsOnConflict, toast) = await session
-            .ReadAsync($"{TableSql} {table.Oid}")
-            .Select(row => (row.GetBoolean(0), row.GetInt64(1)))
-            .SingleAsync();
+        var toast = await session.ReadAsync($"{ToastSql} {table.Oid}").Select(row => row.GetInt64(0)).SingleAsync();
         var hasLargeValues =
             toast != 0
             && (!mayLock || await session.ReadAsync($"SELECT WHERE pg_relation_size({toast}::oid) > 0").AnyAsync());
@@ -125,10 +102,7 @@ internal sealed class RowSource
             .ReadAsync($"{StorageSql} {table.Oid} ORDER BY attnum")
             .Select(row => new ColumnStorage(TypeReader.ReadType(row), row.Text(0)))
             .ToListAsync();
-        return new RowSource(session, table, columns, storage, hasLargeValues)
-        {
-            RejectsOnConflict = rejectsOnConflict,
-        };
+        return new RowSource(session, table, columns, storage, hasLargeValues);
     }
 
     /// <summary>Returns the columns that a file had according to the WAL. No server is queried for its rows.</summary>
@@ -137,10 +111,7 @@ internal sealed class RowSource
         var columns = table.Exported.Select(column => new RowColumn(
             table.NameOf(column),
             Type: 0,
-            TypeName: "",
             column.Versions[^1].IsGenerated,
-            HasExactEquality: false,
-            OperatorSchema: null,
             column.IsKey && table.HasKey,
             column.Stored
         ));
@@ -249,22 +220,10 @@ internal sealed record ColumnStorage(StoredType Type, string? Missing);
 
 /// <summary>A column of a table.</summary>
 /// <param name="Type">OID of its type; for a domain, of the underlying type.</param>
-/// <param name="TypeName">The name of its type, as SQL.</param>
 /// <param name="IsGenerated">True if its value is computed and cannot be assigned.</param>
-/// <param name="HasExactEquality">True if = takes a literal and is exact, unlike 1.0 = 1.00.</param>
-/// <param name="OperatorSchema">The schema of an operator = by which an index finds a literal; null if none.</param>
 /// <param name="IsKey">True if it is part of the primary key.</param>
 /// <param name="Stored">Its index in <see cref="RowSource.Storage"/>.</param>
-internal sealed record RowColumn(
-    string Name,
-    uint Type,
-    string TypeName,
-    bool IsGenerated,
-    bool HasExactEquality,
-    string? OperatorSchema,
-    bool IsKey,
-    int Stored
-)
+internal sealed record RowColumn(string Name, uint Type, bool IsGenerated, bool IsKey, int Stored)
 {
     public JsonEncodedText JsonName { get; } =
         JsonEncodedText.Encode(Name, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);

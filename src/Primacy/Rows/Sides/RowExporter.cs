@@ -9,15 +9,9 @@ using Primacy.Wal;
 namespace Primacy.Rows.Sides;
 
 /// <summary>The settings of the export of a database, and what its sides share.</summary>
-/// <param name="Added">The columns that scripts merge by their difference.</param>
 /// <param name="IsForkKnown">False if the sides may have diverged earlier than is presumed.</param>
 /// <param name="Gaps">Gets everything that was not exported.</param>
-internal sealed record DatabaseExport(
-    ExportDirectory Directory,
-    IReadOnlyList<string> Added,
-    bool IsForkKnown,
-    List<Gap> Gaps
-)
+internal sealed record DatabaseExport(ExportDirectory Directory, bool IsForkKnown, List<Gap> Gaps)
 {
     /// <summary>Gets the changes that no merge applies.</summary>
     public required List<UnappliedChange> Unapplied { get; init; }
@@ -94,7 +88,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 
     /// <summary>Queries show only the last version of a row. The others always come from the WAL.</summary>
     async Task WriteAsync(
-        MergeScript? script,
+        TransactionFileWriter? script,
         TableDecoder decoder,
         List<(CatalogRelation Relation, ForkTable Table)> queried,
         List<ExportedTable> decoded,
@@ -186,7 +180,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 
     /// <summary>Decodes the redefined tables that queries cannot read. Returns the database with their files.</summary>
     async Task<CatalogDatabase> FollowCatalogAsync(
-        MergeScript script,
+        TransactionFileWriter script,
         TableDecoder decoder,
         CancellationToken cancellation
     )
@@ -212,7 +206,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         return extended.Database;
     }
 
-    void HoldUnmerged(MergeScript? script, CatalogRelation relation, TableChanges changes, string? obstacle)
+    void HoldUnmerged(TransactionFileWriter? script, CatalogRelation relation, TableChanges changes, string? obstacle)
     {
         if (obstacle is { })
             Fail(
@@ -232,7 +226,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     }
 
     /// <summary>Returns null if the transactions are not all known.</summary>
-    MergeScript? BeginScript()
+    TransactionFileWriter? BeginScript()
     {
         if (!_hasHistory || side.Log.IsFull)
         {
@@ -241,15 +235,15 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
                     GapKind.NoScript,
                     side.Name,
                     _hasHistory
-                        ? $"{side.Name} gets no merge script, because it has committed more than "
-                            + $"{side.Log.Transactions.Count} transactions. Use the files of the tables."
-                        : $"The export of {side.Name} has only new values, as JSON. Deleted rows, old values and SQL need "
-                            + "all of its WAL since the fork."
+                        ? $"{side.Name} cannot be merged, because it has committed more than "
+                            + $"{side.Log.Transactions.Count} transactions. Its rows are in the .csv and .jsonl files of the tables."
+                        : $"The export of {side.Name} has only new values, as JSON. Deleted rows, old values and a merge "
+                            + "need all of its WAL since the fork."
                 )
             );
             return null;
         }
-        return new MergeScript(export.Directory, side, export.Added);
+        return new TransactionFileWriter(export.Directory, side);
     }
 
     async Task<(ForkTable? Table, string? Obstacle)> OpenAsync(CatalogRelation relation, TableChanges changes)
@@ -298,7 +292,12 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             );
     }
 
-    async Task ExportAsync(MergeScript? script, CatalogRelation relation, ForkTable table, RowVersions? versions)
+    async Task ExportAsync(
+        TransactionFileWriter? script,
+        CatalogRelation relation,
+        ForkTable table,
+        RowVersions? versions
+    )
     {
         var name = NameOf(relation);
         var conflicts = Conflicts.GetValueOrDefault(relation.Oid) ?? new(export.Directory.ReserveName(name), [], []);
@@ -313,7 +312,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         var error = await DatabaseSession.TryReadTableAsync(
             side.Session,
             other?.Session,
-            () => _hasHistory ? exporter.ExportAsync(other?.Name) : exporter.ExportNewValuesAsync()
+            () => _hasHistory ? exporter.ExportAsync(withCsv: side.Log.IsFull) : exporter.ExportNewValuesAsync()
         );
         export.Gaps.AddRange(exporter.FindGaps());
         var problem = error is { }
@@ -327,7 +326,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             Fail(script, relation, table.Own.Changes, problem);
     }
 
-    void Fail(MergeScript? script, CatalogRelation table, TableChanges changes, Gap gap)
+    void Fail(TransactionFileWriter? script, CatalogRelation table, TableChanges changes, Gap gap)
     {
         export.Gaps.Add(gap);
         script?.Hold(table.File, $"changed {NameOf(table)}, which was not exported");

@@ -14,7 +14,7 @@ internal sealed class TableExporter(
     string name,
     ForkTable table,
     TableConflicts conflicts,
-    MergeScript? script,
+    TransactionFileWriter? script,
     RowVersions? versions
 )
 {
@@ -35,6 +35,8 @@ internal sealed class TableExporter(
                 _missing
             )
             : null;
+
+    string FileName => $"{conflicts.Name}.{_own.Side.Name}";
 
     /// <summary>Describes the rows that are incomplete.</summary>
     public IEnumerable<Gap> FindGaps()
@@ -59,11 +61,11 @@ internal sealed class TableExporter(
     }
 
     /// <summary>Deletions come first and insertions last: a row may have got a key that another one had.</summary>
-    /// <param name="other">The name of the other side; null if it was not read.</param>
-    public async Task ExportAsync(string? other)
+    /// <param name="withCsv">True if the side has too many transactions for a merge.</param>
+    public async Task ExportAsync(bool withCsv)
     {
         using var merge = script is null ? null : new MergeTable(script, _own, versions);
-        using var files = new ChangeFiles(directory, conflicts, _own, other, table.Counterpart);
+        using var files = new ChangeFiles(directory, FileName, _own, withCsv);
         var changes = _own.Changes.Rows;
         var olds = new RowPairReader<RowPosition>(null, table.Counterpart, origin => (null, table.Locate(origin)));
         await foreach (var (origin, _, others) in olds.ReadAsync(changes?.DeletedRows ?? []))
@@ -92,7 +94,7 @@ internal sealed class TableExporter(
     /// <summary>Exports only the rows that the side has written. Its WAL may not show whether they are new.</summary>
     public async Task ExportNewValuesAsync()
     {
-        using var file = new ExportFile(directory, $"{conflicts.Name}.{_own.Side.Name}", "jsonl");
+        using var file = new ExportFile(directory, FileName, "jsonl");
         var isComplete = _own.Side.Wal.IsComplete;
         await foreach (var (changed, row, _) in ReadPresentAsync(_own.Changes.Rows?.Present))
         {

@@ -7,6 +7,7 @@ using Primacy.Muting;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Rows.Exporting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;
@@ -143,7 +144,10 @@ internal sealed record DismissalBody(string Incident, string Comment, long? Tran
 /// <param name="Bytes">The WAL that was observed after the fork.</param>
 /// <param name="Holders">The members that still have the branch.</param>
 /// <param name="ExportHost">The host of the export; null if the service has it, or there is none.</param>
-/// <param name="Script">The name of the lost side's script in each database of the export; null if unknown.</param>
+/// <param name="Script">
+/// The name of the lost side's file of transactions in each database of the export; null if unknown. In an export of
+/// release 0.8 or earlier, it ends with .sql instead.
+/// </param>
 /// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
 /// <param name="Merged">
 /// True if its known commits are back, or belong to another loss. An open loss is then a warning about later ones.
@@ -206,7 +210,7 @@ internal sealed record LossReport(
                 [.. loss.Count.Tables],
                 [.. loss.Merges],
                 StateReport.From(IncidentStatus.Of(incident)),
-                loss.Export?.Side is { } side ? CopyCatalog.ScriptNameOf(side) : null,
+                loss.Export?.Side is { } side ? TransactionFile.NameOf(side) : null,
                 loss.Copies.Recording?.Replica,
                 loss.Copies.Recording?.Path,
                 loss.IsMerged || (loss.IsUnknownRestOfAnother && LossDescription.StepOf(loss) is not LossStep.Merge),

@@ -114,21 +114,6 @@ public sealed class RecoverInputTests
         Assert.InRange($"{csv}".Length, 32_000, 32_767);
     }
 
-    [Theory]
-    [InlineData(true, @"CALL stage('merge_rows_1', E'it''s \\', 0, ARRAY['a', ');']::name[], ARRAY[]::name[]);")]
-    [InlineData(true, "COPY merge_rows_1 (\"a\"\"\n;\", \"b\") FROM STDIN;")]
-    [InlineData(false, "CALL check_target(); SELECT 1;")]
-    [InlineData(false, "CALL hold_troubles();")]
-    [InlineData(false, "CALL stage('merge_rows_1', version());")]
-    [InlineData(false, "CALL stage('merge_keys_old', 't');")]
-    [InlineData(false, @"CALL stage('merge_rows_1', E'\', '); SELECT 1; --');")]
-    [InlineData(false, "INSERT INTO merge_source VALUES ('shop\0options');")]
-    [InlineData(false, "COPY merge_options FROM STDIN;")]
-    [InlineData(false, "COPY merge_held FROM PROGRAM 'true';")]
-    [InlineData(false, "COPY merge_held FROM STDIN WHERE version() > '';")]
-    public void Statement_OfAScript_MayOnlyLoadConstants(bool isValid, string sql) =>
-        Assert.Equal(isValid, LoadingStatement.IsValid(sql));
-
     [Fact]
     public async Task Recover_AfterAKilledRun_DeletesItsRows()
     {

@@ -8,7 +8,7 @@ DECLARE
 BEGIN
     PERFORM set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout';
     IF pg_is_in_recovery() THEN
-        RAISE 'This server is a standby. Run the script on the kept primary.';
+        RAISE 'This server is a standby. Run the merge on the kept primary.';
     ELSIF NOT pg_try_advisory_xact_lock(key) THEN
         RAISE WARNING 'waiting for process %, which has the lock of merges',
                       (SELECT min(pid) FROM pg_locks JOIN pg_database ON oid = database

@@ -25,7 +25,7 @@ CREATE FUNCTION first_after_fork() RETURNS int8 LANGUAGE sql AS $$
      WHERE EXISTS (SELECT FROM merge_transactions WHERE began_before_fork IS NOT NULL) AND is_same_system()
 $$;
 
--- A script names the first lost transaction of its own database. The old primary may have used many IDs elsewhere
+-- An export names the first lost transaction of its own database. The old primary may have used many IDs elsewhere
 -- before that one, and this server's rows with those IDs would seem to be from before the fork.
 CREATE PROCEDURE begin_at_fork() LANGUAGE sql AS $$
     UPDATE merge_source SET first_transaction = without_epoch(last_transaction + 1)::text::xid FROM merge_fork

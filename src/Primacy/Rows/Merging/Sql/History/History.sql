@@ -7,7 +7,7 @@ CREATE TEMP TABLE merge_carried (id int8 PRIMARY KEY, journal regclass);
 -- The group that these transactions get.
 CREATE FUNCTION carried_group() RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT -1 $$;
 
--- Another role can create the schema at any time, also by a function that this script calls, or unseen by the snapshot
+-- Another role can create the schema at any time, also by a function that the merge calls, or unseen by the snapshot
 -- of a rehearsal. Its tables could run that role's code.
 CREATE PROCEDURE check_history_owner() LANGUAGE plpgsql AS $$
 BEGIN

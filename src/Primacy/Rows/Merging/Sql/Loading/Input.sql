@@ -1,14 +1,14 @@
 -- The tables that take the export. In all files, "r" is the number of a change and "g" that of its group.
 -- A group is one transaction, or all writers of a row of which the export has only the net change.
 
--- The losing side. "added" has the columns of the export's option --add.
+-- The losing side. "added" has the columns that an export up to release 0.8 was told to add up.
 CREATE TEMP TABLE merge_source (
     database text, side text, system text, started timestamptz, timeline text, first_transaction xid, added text[]);
 -- The start of its branch, and the number of exported commits in all databases.
 CREATE TEMP TABLE merge_branch (fork text, commits int8);
--- The number of those that only changed options or sent messages, which all scripts list. Empty if there are none.
+-- The number of those that only changed options or sent messages, which all files list. Empty if there are none.
 CREATE TEMP TABLE merge_listed_commits (commits int8);
--- How far the export has read the branch. Scripts before 0.4 leave it empty.
+-- How far the export has read the branch. Exports before 0.4 leave it empty.
 CREATE TEMP TABLE merge_branch_end (lsn text);
 -- The highest transaction that was committed before the fork, if the export has seen one. Empty up to release 0.4.
 CREATE TEMP TABLE merge_fork (last_transaction int8);
@@ -27,7 +27,7 @@ CREATE TEMP TABLE merge_origins (transaction int8, origin text);
 CREATE TEMP TABLE merge_undos (transaction int8, id int8, committed timestamptz, run int8);
 -- The loser's last values; null for a sequence that was never used. It "is_logged" if the lost WAL has a record of it,
 -- and "is_committed" if that record may belong to a committed transaction. "last_logged" is the highest value in these
--- records. Scripts up to release 0.8 state none of the three.
+-- records. Exports up to release 0.8 state none of the three.
 CREATE TEMP TABLE merge_sequences (
     name text, value int8, seq regclass, is_logged bool DEFAULT true, is_committed bool DEFAULT true, last_logged int8);
 -- Groups that are not carried. Steps decide by "state", "code" and the table "root"; "reason" is only for people.
@@ -43,10 +43,10 @@ CREATE TEMP TABLE merge_log (is_complete bool);
 -- The values that this server's row has in place of those of a repeated change, as texts by their columns (Bases.sql).
 CREATE TEMP TABLE merge_twins (r int, newer jsonb);
 -- Changes of definitions, roles and large objects, and truncations. A person has to repeat them, unless TimescaleDB
--- manages their object. Scripts up to release 0.6 name no transaction.
+-- manages their object. "change" is only for people, and steps decide by the codes of DdlKind. Exports up to release
+-- 0.6 name no transaction.
 CREATE TEMP TABLE merge_unapplied (
-    change text, transaction int8,
-    is_managed bool GENERATED ALWAYS AS (change ~ ' _timescaledb_[a-z]+[.]|[.]_hyper_\d+_\d+_chunk') STORED);
+    change text, transaction int8, action text, object text, table_name text, is_managed bool);
 -- The columns that the loser has added, renamed or dropped (Migrations.sql). "number" is their attnum, or for an added
 -- one the highest attnum at the fork. "missing" is the value that it got in existing rows.
 CREATE TEMP TABLE merge_redefined (

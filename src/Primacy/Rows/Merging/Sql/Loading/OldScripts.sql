@@ -1,12 +1,5 @@
 -- Loads the export in a script of release 0.2. Its old values are those of the kept primary at the export.
 
-CREATE PROCEDURE old_check_target(database text, side text, system text, started timestamptz, timeline text,
-                                  added text[]) LANGUAGE plpgsql AS $$
-BEGIN
-    INSERT INTO merge_source VALUES (database, side, system, started, timeline, NULL, added);
-    CALL check_target();
-END $$;
-
 -- "columns" are those of both sides, and begin with those that the loser has "assigned". The column #fork has the
 -- values at the fork of numbers that both sides have changed.
 CREATE PROCEDURE old_stage(staged text, name text, columns name[], matched name[], assigned name[])

@@ -1,4 +1,4 @@
--- Checks that the script runs in the right cluster and database, and not on the loser's branch.
+-- Checks that the merge runs in the right cluster and database, and not on the loser's branch.
 
 CREATE FUNCTION is_same_system() RETURNS bool LANGUAGE sql AS $$
     SELECT system = (pg_control_system()).system_identifier::text FROM merge_source
@@ -17,7 +17,7 @@ DECLARE
     source merge_source := (SELECT s FROM merge_source AS s);
 BEGIN
     IF current_database() <> source.database THEN
-        RAISE 'this script is for the database %, not for %', source.database, current_database();
+        RAISE 'this export is for the database %, not for %', source.database, current_database();
     ELSIF NOT is_same_system() AND NOT (SELECT other_cluster FROM merge_options) THEN
         RAISE 'this server belongs to another cluster than %: its system identifier is %, not %',
               source.side, (pg_control_system()).system_identifier, source.system

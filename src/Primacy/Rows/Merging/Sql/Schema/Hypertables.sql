@@ -94,7 +94,8 @@ CREATE PROCEDURE map_hypertables() LANGUAGE sql AS $$
         DELETE FROM merge_generations WHERE staged IN (SELECT staged FROM merge_chunks) RETURNING ended_by)
     INSERT INTO merge_extension_work
     SELECT ended_by, 'removed' FROM removals
-    UNION SELECT transaction, 'removed' FROM merge_unapplied WHERE is_managed AND change ~ '^(dropped table|truncated)';
+    UNION SELECT transaction, 'removed' FROM merge_unapplied
+           WHERE is_managed AND object = 'table' AND action IN ('dropped', 'truncated', 'truncated_or_rewrote');
     CALL follow_conversions();
     CALL map_new_chunks();
     CALL omit_extension_tables();
@@ -123,7 +124,7 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
                             ELSE 'repeat that, then use ' || spell_option('definitions_applied', '1') END),
                 'definitions', rel)
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
-        ON change ~ '^(altered|dropped|renamed) column ' AND strpos(change, format(' of %s.%s ', schema, name)) > 0
+        ON object = 'column' AND action IN ('altered', 'dropped', 'renamed') AND table_name = schema || '.' || name
      WHERE (transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied)
        AND (transaction, schema::text, name::text) NOT IN (SELECT id, schema, name FROM merge_new_hypertables);
     -- Nor does it show that its hypertable was emptied or replaced. Repeating that would remove the merged rows.
@@ -133,6 +134,6 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
                        'it with %s', rel, transaction, spell_option('definitions_applied', '1'),
                        spell_option('skip', transaction::text)), 'definitions', rel)
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
-        ON change ~ '^(truncated|dropped|renamed) table ' AND strpos(change, format(' table %s.%s ', schema, name)) > 0
+        ON object = 'table' AND action IN ('truncated', 'dropped', 'renamed') AND table_name = schema || '.' || name
      WHERE transaction IS NOT NULL AND NOT definitions_applied AND change NOT IN (TABLE merge_unwanted_changes);
 $$;

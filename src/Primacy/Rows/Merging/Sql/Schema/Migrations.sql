@@ -91,13 +91,13 @@ CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unn
 -- The tables that a lost transaction has made hypertables. It may have truncated them for that (Hypertables.sql).
 CREATE TEMP TABLE merge_new_hypertables (id int8, number int, schema text, name text);
 
--- The changes that nobody may repeat. An older script shows that only if all changes of definitions are skipped.
+-- The changes that must not be repeated. An older export shows that only if all changes of definitions are skipped.
 CREATE TEMP VIEW merge_unwanted_changes AS
 SELECT change FROM merge_unapplied
  WHERE is_managed OR transaction IN (TABLE merge_left_out)
-    OR transaction IN (SELECT id FROM merge_new_hypertables
-                        WHERE starts_with(change, format('truncated table %s.%s ', schema, name)))
-    OR transaction IS NULL AND change ~ '^\w+ (or rewrote )?(table|column|default|constraint|index|sequence|view) '
+    OR action = 'truncated'
+       AND (transaction, table_name) IN (SELECT id, schema || '.' || name FROM merge_new_hypertables)
+    OR transaction IS NULL AND object IN ('table', 'column', 'default value', 'constraint', 'index', 'sequence', 'view')
        AND (SELECT bool_and(id IN (TABLE merge_left_out)) FROM merge_transactions WHERE changes_definitions);
 
 CREATE TEMP VIEW merge_unapplied_report AS

@@ -70,55 +70,8 @@ EXCEPTION WHEN dependent_objects_still_exist OR lock_not_available THEN
           USING HINT = 'Wait for the end of a running dump, or drop your own views of that table, and repeat.';
 END $$;
 
--- Scripts of 0.3 and 0.4 insert into the view. They run as a replica, where no trigger of a view fires: it only has to
--- exist, and the rows are discarded. So a trigger of the table that they fill just before lists their keys.
-CREATE PROCEDURE accept_released_scripts() LANGUAGE plpgsql AS $$
-BEGIN
-    IF to_regproc('primacy_merge.list_released_keys') IS NOT NULL THEN
-        RETURN;
-    END IF;
-    CREATE FUNCTION primacy_merge.set_earlier_keys(query text) RETURNS void LANGUAGE plpgsql
-    SET search_path = pg_catalog, pg_temp AS $set$
-    DECLARE
-        definition CONSTANT text := format(
-            'CREATE OR REPLACE FUNCTION primacy_merge.earlier_keys() RETURNS %s STABLE LANGUAGE sql AS ',
-            pg_get_function_result('primacy_merge.earlier_keys'::regproc));
-    BEGIN
-        EXECUTE definition || quote_literal(query);
-        REFRESH MATERIALIZED VIEW primacy_merge.earlier_keys;
-        EXECUTE definition || quote_literal('TABLE primacy_merge.earlier_keys');
-    END $set$;
-    CREATE FUNCTION primacy_merge.list_released_keys() RETURNS trigger LANGUAGE plpgsql
-    SET search_path = pg_catalog, pg_temp AS $list$
-    BEGIN
-        IF TG_TABLE_NAME = 'keys' THEN
-            RAISE 'only a merge adds to primacy_merge.keys';
-        END IF;
-        -- Later scripts know the view.
-        IF to_regclass('pg_temp.merge_keys') IS NULL OR to_regproc('primacy_merge_run.has_key_view') IS NOT NULL THEN
-            RETURN NULL;
-        END IF;
-        PERFORM primacy_merge.set_earlier_keys($keys$
-            TABLE primacy_merge.earlier_keys UNION ALL
-            SELECT listed.* FROM pg_temp.merge_keys AS k
-              JOIN (SELECT DISTINCT ON (g) * FROM pg_temp.merge_transactions ORDER BY g, committed) AS first USING (g),
-                   jsonb_populate_record(NULL::primacy_merge.earlier_keys, jsonb_build_object(
-                       'entry', 'key', 'transaction', first.id, 'committed', first.committed, 'rel', root::oid,
-                       'name', root::text, 'col', k.col, 'before', k.old, 'after', k.new)) AS listed
-             WHERE NOT EXISTS (SELECT FROM pg_temp.merge_held WHERE g = k.g)
-            $keys$);
-        -- The script has revoked this.
-        GRANT SELECT ON primacy_merge.keys TO PUBLIC;
-        RETURN NULL;
-    END $list$;
-    CREATE TRIGGER released_keys INSTEAD OF INSERT ON primacy_merge.keys
-        FOR EACH ROW EXECUTE FUNCTION primacy_merge.list_released_keys();
-    CREATE TRIGGER released_keys AFTER INSERT ON primacy_merge.transactions
-        EXECUTE FUNCTION primacy_merge.list_released_keys();
-    ALTER TABLE primacy_merge.transactions ENABLE REPLICA TRIGGER released_keys;
-END $$;
-
--- A script of 0.4 also leaves a journal. Once the view reads that, only it lists those keys, and an undo ends them.
+-- Releases 0.6 to 0.8 have copied the keys of a later merge by 0.4 to earlier_keys, although that merge has also left a
+-- journal. Once the view reads that journal, only it lists those keys, and an undo ends them.
 CREATE PROCEDURE drop_repeated_keys() LANGUAGE plpgsql AS $$
 DECLARE
     earlier CONSTANT text := 'SELECT * FROM primacy_merge.earlier_keys AS k WHERE ';
@@ -147,7 +100,6 @@ BEGIN
         CALL drop_key_table();
     END IF;
     CALL define_key_view();
-    CALL accept_released_scripts();
     CALL revoke_defaults(to_regnamespace('primacy_merge'));
     GRANT SELECT ON primacy_merge.keys TO PUBLIC;
 END $$;

@@ -3,7 +3,7 @@ using Primacy.RowComparison;
 using Primacy.RowDecoding;
 using Primacy.Wal;
 
-namespace Primacy.Rows.Merging;
+namespace Primacy.Rows.Exporting;
 
 /// <summary>Collects how the rows of a script depend on the side's migrations, for Migrations.sql.</summary>
 internal sealed class MigrationFacts(TransactionLog log)

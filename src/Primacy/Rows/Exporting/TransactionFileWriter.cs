@@ -1,40 +1,24 @@
 using System.Globalization;
 using System.Text;
-using Primacy.Files;
+using System.Text.Json;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Reading;
 using Primacy.Wal;
 
-namespace Primacy.Rows.Merging;
+namespace Primacy.Rows.Exporting;
 
-/// <summary>
-/// Writes the psql script that carries the transactions of one side to the other. It consists of the changed rows, and
-/// of fixed SQL that decides about them when it runs, since the other side goes on writing until then.
-/// </summary>
-/// <param name="added">The columns that are merged by their difference, as TABLE.COLUMN.</param>
-internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, IReadOnlyList<string> added)
-    : IDisposable
+/// <summary>Writes the <see cref="TransactionFile"/> of one side in a database. The first part creates it.</summary>
+internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedSide from) : IDisposable
 {
-    /// <summary>Ends the data of COPY.</summary>
-    public const string EndOfData = @"\.";
-
-    /// <summary>Ends a script whose export has failed.</summary>
-    public const string Failure =
-        "DO $$ BEGIN RAISE 'the export of this database failed; see not-covered.txt'; END $$;";
-
-    /// <summary>The first words of the scripts of all releases.</summary>
-    const string Title = "Carries the transactions of ";
-
-    readonly ExportFile _file = new(directory, $"merge.{from.Name}", "sql");
+    readonly ExportFile _file = new(directory, $"merge.{from.Name}", TransactionFile.Extension);
 
     /// <summary>Why a transaction cannot be carried, whatever the other side writes. It holds back its group.</summary>
     readonly Dictionary<int, string> _held = [];
     readonly List<(string Name, KeyRange? Keys)> _incomplete = [];
 
-    /// <summary>The rows whose steps the script has, by <see cref="RowHistory.Previous"/>.</summary>
+    /// <summary>The rows whose steps the file has, by <see cref="RowHistory.Previous"/>.</summary>
     readonly List<(RelationFile File, int Previous)> _versioned = [];
     bool _isStarted;
     bool _isFinished;
@@ -46,14 +30,6 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
 
     /// <summary>The number of changes so far.</summary>
     public int RowCount { get; private set; }
-
-    /// <summary>Returns the scripts below a directory. The files of a schema "merge" have similar names.</summary>
-    public static IEnumerable<FileInfo> FindAll(DirectoryInfo directory) =>
-        FileTree
-            .Find(directory.FullName, "merge.*.sql")
-            .Where(file =>
-                File.ReadLines(file.FullName).FirstOrDefault("").StartsWith($"-- {Title}", StringComparison.Ordinal)
-            );
 
     /// <summary>Returns the first fields of a new change. Groups are known only at the end, in merge_ties.</summary>
     public NumberedChange NumberRow(int transaction, int? net = null) =>
@@ -77,7 +53,7 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             Hold(transaction, reason);
     }
 
-    /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the script.</summary>
+    /// <summary>Holds back the rows that refer to a table whose changed rows are not all in the file.</summary>
     /// <param name="keys">The keys that those rows may have; null for any.</param>
     public void HoldReferences(CatalogRelation table, KeyRange? keys = null)
     {
@@ -98,19 +74,21 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         return new(
             GapKind.UnreadTable,
             from.SubjectOf(name),
-            $"The script of database {from.Database.Name} lacks {name}, which {reason}."
+            $"The export of database {from.Database.Name} lacks {name}, which {reason}."
         );
     }
 
-    public void WriteLine(string line)
+    /// <summary>Writes a part. Its lines, if it has any, follow with <see cref="WriteLine"/>.</summary>
+    public void Write(FilePart part)
     {
         if (!_isStarted)
             Start();
-        _file.WriteLine(line);
+        _file.WriteLine(JsonSerializer.Serialize(part, FilePartJson.Default.FilePart));
     }
 
-    /// <summary>Writes a line of the data of a COPY that has begun.</summary>
-    public void WriteData(StringBuilder line) => _file.WriteLine(line);
+    public void WriteLine(StringBuilder line) => _file.WriteLine(line);
+
+    public void EndLines() => _file.WriteLine(TransactionFile.EndOfLines);
 
     /// <summary>Writes the end, unless the side has changed nothing in the database.</summary>
     /// <param name="database">The relations of this side.</param>
@@ -124,10 +102,10 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     {
         var (unapplied, merges, _) = catalogs;
         HoldIncomplete(database, merges);
-        // Every script lists the changes of roles. They get one of their own only if there is no other.
+        // Every file lists the changes of roles. They get one of their own only if there is no other.
         var hasOnlyShared = from.Log.Transactions.All(transaction => transaction.Database == 0);
         var mayHold = _held.Count > 0 || Migrations.HasWaiting || catalogs.Managed.Count > 0;
-        // The other transactions may be bookkeeping, which would leave a counted option without any script.
+        // The other transactions may be bookkeeping, which would leave a counted option without any file.
         var listed = from.Wal.Changes.Uncounted.Commits;
         var listsShared =
             hasOnlyShared || (listed > 0 && from.Log.Transactions.Any(one => one.Database == database.Oid));
@@ -140,9 +118,9 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
             .SelectMany(catalog => from.Log.Files.GetValueOrDefault(catalog.File)?.Transactions ?? [])
             .Where(catalogs.Defining.Contains)
             .ToHashSet();
-        CopyTies(database, merges);
-        Copy(
-            "merge_transactions",
+        WriteTies(database, merges);
+        Write(
+            Fact.Transactions,
             from.Log.Transactions.Index()
                 .Where(one => one.Item.Database == database.Oid)
                 .Select(one =>
@@ -158,49 +136,42 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                     )
                 )
         );
-        Copy(
-            "merge_spans",
+        Write(
+            Fact.Spans,
             from.Log.Transactions.Where(one => one.Database == database.Oid && one.Span is not null)
                 .Select(one => Line(one.Id, one.Span?.First.Value, one.Span?.Last.Value))
         );
-        CopyLostMerges(merges);
-        CopyMigrations();
-        Copy("merge_branch", [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
-        Copy("merge_fork", [Line(from.Wal.Changes.LastBeforeFork)]);
-        Copy("merge_draws", ListDraws(database, sequences));
-        Copy("merge_branch_end", [Line(from.Wal.CoveredTo)]);
+        WriteLostMerges(merges);
+        WriteMigrations();
+        Write(Fact.Branch, [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
+        Write(Fact.Fork, [Line(from.Wal.Changes.LastBeforeFork)]);
+        Write(Fact.Draws, ListDraws(database, sequences));
+        Write(Fact.BranchEnd, [Line(from.Wal.CoveredTo)]);
         if (listed > 0)
-            Copy("merge_listed_commits", [Line(listed)]);
-        Copy(
-            "merge_incomplete (name, key_column, low, high)",
+            Write(Fact.ListedCommits, [Line(listed)]);
+        Write(
+            Fact.Incomplete,
             _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))
         );
-        Copy(
-            "merge_unapplied (change, transaction)",
-            unapplied.Concat(catalogs.Managed).Select(change => Line(change.Description, change.Transaction))
-        );
-        Copy(
-            "merge_held (g, reason)",
+        Write(Fact.Unapplied, unapplied.Concat(catalogs.Managed).Select(Describe));
+        Write(
+            Fact.Held,
             _held
                 .OrderByDescending(held => from.Log.Transactions[held.Key].HasUnknownStart)
                 .GroupBy(held => from.Log.FindGroup(held.Key), (group, held) => Line(group, held.First().Value))
         );
-        Copy("merge_sequences (name, value, is_logged, is_committed, last_logged)", ListSequences(database, sequences));
-        WriteLine(MergeSql.Read("Run"));
-        WriteLine(MergeSql.Read("Report"));
-        WriteLine($"\\if :dry_run\nROLLBACK;\n\\else\n{MergeSql.Read("Commit")}\\endif");
-        WriteLine(MergeSql.Read("End"));
+        Write(Fact.Sequences, ListSequences(database, sequences));
         _isFinished = true;
     }
 
     public void Dispose()
     {
         using var file = _file;
-        if (_isStarted && !_isFinished)
-            file.WriteLine(Failure);
+        if (_isStarted)
+            Write(new EndPart(IsComplete: _isFinished));
     }
 
-    /// <summary>Notes the transactions of which the script lacks rows.</summary>
+    /// <summary>Notes the transactions of which the file lacks rows.</summary>
     void HoldIncomplete(CatalogDatabase database, LostMerges merges)
     {
         var known = database.Relations.Select(relation => relation.File).ToHashSet();
@@ -224,28 +195,29 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
     void Start()
     {
         _isStarted = true;
-        var (database, server) = (from.Session.Name, from.Wal.Server);
-        WriteLine(SqlText.Comment($"{Title}{from.Name} in the database {database} to the kept primary."));
-        WriteLine(MergeSql.Read("Start"));
-        foreach (var part in MergeSql.Begin(":isolation"))
-            WriteLine(part);
-        WriteLine(MergeSql.Read("Options"));
-        WriteLine($"\\set files {ExportDirectory.Escape($"merge.{database}.{from.Name}")}");
-        string?[] source =
-        [
-            database,
-            from.Name,
-            server.System,
-            server.StartedAt.ToString("O", CultureInfo.InvariantCulture),
-            server.Timeline?.Value.ToString("X8", CultureInfo.InvariantCulture),
-            from.Log.Transactions.Min(one => (uint?)one.Id)?.ToString(CultureInfo.InvariantCulture),
-        ];
-        WriteLine(
-            $"INSERT INTO merge_source VALUES ({string.Join(", ", source.Select(SqlText.QuoteLiteral))}, "
-                + $"{SqlText.ArrayOf(added, "text")});"
+        var server = from.Wal.Server;
+        Write(
+            new SourcePart(
+                TransactionFile.Format,
+                from.Session.Name,
+                from.Name,
+                server.System,
+                server.StartedAt,
+                server.Timeline?.Value.ToString("X8", CultureInfo.InvariantCulture),
+                from.Log.Transactions.Min(one => (uint?)one.Id)
+            )
         );
-        WriteLine("CALL check_target();");
     }
+
+    static string Describe(UnappliedChange change) =>
+        Line(
+            change.Description,
+            change.Transaction,
+            Facts.CodeOf(change.Kind.Action),
+            change.Kind.ObjectType,
+            change.Kind.Table,
+            change.Kind.IsManaged
+        );
 
     IEnumerable<string> ListSequences(CatalogDatabase database, IEnumerable<SequenceState> sequences)
     {
@@ -277,32 +249,32 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
         }
     }
 
-    void CopyMigrations()
+    void WriteMigrations()
     {
-        Copy("merge_layouts", Migrations.ListLayouts().Select(Line));
+        Write(Fact.Layouts, Migrations.ListLayouts().Select(Line));
         var catalog = Migrations.Catalog;
         if (!catalog.Redefined.Any() && catalog.Labels is [] && !Migrations.HasWaiting)
             return;
-        Copy("merge_labels", catalog.Labels.Select(label => Line(label.Oid, label.Name)));
-        Copy("merge_redefined", Migrations.ListColumns().Select(Line));
-        Copy("merge_namesakes", Migrations.ListNamesakes().Select(Line));
-        Copy("merge_creations", Migrations.ListCreations().Select(Line));
-        Copy("merge_waiting", Migrations.ListWaiting().Select(Line));
-        Copy("merge_generations", Migrations.ListGenerations().Select(Line));
+        Write(Fact.Labels, catalog.Labels.Select(label => Line(label.Oid, label.Name)));
+        Write(Fact.Redefined, Migrations.ListColumns().Select(Line));
+        Write(Fact.Namesakes, Migrations.ListNamesakes().Select(Line));
+        Write(Fact.Creations, Migrations.ListCreations().Select(Line));
+        Write(Fact.Waiting, Migrations.ListWaiting().Select(Line));
+        Write(Fact.Generations, Migrations.ListGenerations().Select(Line));
     }
 
-    void CopyLostMerges(LostMerges merges)
+    void WriteLostMerges(LostMerges merges)
     {
-        Copy("merge_originals", merges.Originals.SelectMany(merge => List(merge.Key, merge.Value)));
-        Copy("merge_origins", merges.Origins.Select(merge => Line(merge.Key, merge.Value)));
-        Copy("merge_undos", merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
+        Write(Fact.Originals, merges.Originals.SelectMany(merge => List(merge.Key, merge.Value)));
+        Write(Fact.Origins, merges.Origins.Select(merge => Line(merge.Key, merge.Value)));
+        Write(Fact.Undos, merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
 
         static IEnumerable<string> List(uint transaction, List<RecordedCommit> commits, params object[] more) =>
             commits.Select(one => Line([transaction, one.Transaction, TimePrinter.PrintTimestamp(one.At), .. more]));
     }
 
     /// <summary>Joins the writers of each row that has only its net change, and each undo with its merge.</summary>
-    void CopyTies(CatalogDatabase database, LostMerges merges)
+    void WriteTies(CatalogDatabase database, LostMerges merges)
     {
         var (log, isComplete) = (from.Log, true);
         var versioned = _versioned.ToLookup(row => row.File, row => row.Previous);
@@ -323,16 +295,16 @@ internal sealed class MergeScript(ExportDirectory directory, ExportedSide from, 
                 log.Join(first, second);
         }
         var tied = own.Where(one => log.FindGroup(one) != one);
-        Copy("merge_ties", tied.Select(one => Line(one, log.FindGroup(one))));
-        Copy("merge_log", [Line(isComplete && !tied.Any())]);
+        Write(Fact.Ties, tied.Select(one => Line(one, log.FindGroup(one))));
+        Write(Fact.Log, [Line(isComplete && !tied.Any())]);
     }
 
-    void Copy(string table, IEnumerable<string> lines)
+    void Write(Fact fact, IEnumerable<string> lines)
     {
-        WriteLine($"COPY {table} FROM STDIN;");
+        Write(new FactsPart(fact, Facts.ColumnsOf(fact)));
         foreach (var line in lines)
-            WriteLine(line);
-        WriteLine(EndOfData);
+            _file.WriteLine(line);
+        EndLines();
     }
 
     static string Line(params object?[] values) =>

@@ -2,11 +2,12 @@ using System.Text;
 using Primacy.Postgres;
 using Primacy.RowComparison;
 using Primacy.RowDecoding;
-using Primacy.Rows.Exporting;
 
-namespace Primacy.Rows.Merging;
+namespace Primacy.Rows.Exporting;
 
-/// <summary>Writes the changes of one side to a table into its merge script, in the format of Input.sql.</summary>
+/// <summary>
+/// Writes the changes of one side to a table into its file of transactions, with the fields that Input.sql explains.
+/// </summary>
 internal sealed class MergeTable : IDisposable
 {
     /// <summary>Unchanged values up to this length are exported, to show what the other side has changed.</summary>
@@ -17,7 +18,7 @@ internal sealed class MergeTable : IDisposable
 
     const int BytesPerStep = 96;
 
-    readonly MergeScript _script;
+    readonly TransactionFileWriter _script;
     readonly ExportedTable _from;
     readonly RowVersions? _versions;
     readonly int _firstRow;
@@ -30,7 +31,7 @@ internal sealed class MergeTable : IDisposable
     readonly StringBuilder _line = new();
 
     /// <param name="versions">Supplies each transaction's own changes; null to write only net changes.</param>
-    public MergeTable(MergeScript script, ExportedTable from, RowVersions? versions)
+    public MergeTable(TransactionFileWriter script, ExportedTable from, RowVersions? versions)
     {
         if (from is not { Rows: { } source, Changes.Relation: { } table })
             throw new ArgumentException("The side does not have the table.", nameof(from));
@@ -41,7 +42,7 @@ internal sealed class MergeTable : IDisposable
         var names = source.Columns.Select(column => column.Name).ToArray();
         _staged = script.Migrations.Staged.GetValueOrDefault(table.Oid) ?? Stage(table, names);
         string[] all = ["#row", "#net", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];
-        script.WriteLine($"COPY {_staged} ({string.Join(", ", all.Select(SqlText.QuoteIdentifier))}) FROM STDIN;");
+        script.Write(new RowsPart(_staged, all));
     }
 
     /// <summary>Limits the steps; null for any space.</summary>
@@ -76,7 +77,7 @@ internal sealed class MergeTable : IDisposable
 
     public void Dispose()
     {
-        _script.WriteLine(MergeScript.EndOfData);
+        _script.EndLines();
         _script.Migrations.AddRows(_from.File, _firstRow, _script.RowCount);
     }
 
@@ -98,10 +99,7 @@ internal sealed class MergeTable : IDisposable
         var oid = _from.Changes.Kind is TableChangeKind.Kept && !migrations.IsNew(table) ? table.Oid : 0;
         var staged = migrations.AddTable(table, oid, _from.Rows!);
         var name = migrations.FindName(table) ?? _script.Successors.GetValueOrDefault(oid, SqlText.QuoteName(table));
-        _script.WriteLine(
-            $"CALL stage('{staged}', {SqlText.QuoteLiteral(name)}, {oid}, {SqlText.ArrayOf(names, "name")}, "
-                + $"{SqlText.ArrayOf(_matched.Select(i => names[i]), "name")});"
-        );
+        _script.Write(new TablePart(staged, name, oid, names, Array.ConvertAll(_matched, i => names[i])));
         return staged;
     }
 
@@ -200,6 +198,6 @@ internal sealed class MergeTable : IDisposable
         _line.Append(change);
         foreach (var i in _columns)
             _line.Append('\t').Append(SqlText.CopyValue(needed is null || needed.Contains(i) ? row[i] : null));
-        _script.WriteData(_line);
+        _script.WriteLine(_line);
     }
 }
