@@ -12,8 +12,6 @@ namespace Primacy.Evidence;
 internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
     : SqlManagerClient("pgpool", source: null, settings with { IsRouter = true }, timeout, time)
 {
-    const string Stuck = "rejects new sessions since a backend has returned, and needs a restart";
-
     /// <summary>A session that is kept also works while all new ones fail, so it is replaced after this time.</summary>
     static readonly TimeSpan SessionAgeMax = TimeSpan.FromSeconds(5);
 
@@ -42,7 +40,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
         var report = await base.GetReportAsync(cancellation);
         if (IsInPod)
             await Connection.DisconnectAsync();
-        return report with { IsRouter = true, CanBeMoved = Pcp is not null, IsStuck = report.Error is Stuck };
+        return report with { IsRouter = true, CanBeMoved = Pcp is not null };
     }
 
     protected override async Task<ManagerReport> ReadAsync(ManagerReport empty, CancellationToken cancellation)
@@ -98,15 +96,21 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
     protected override bool AffectsAllClients(Exception error) =>
         Connection.LoggedInAt is null && !LoginErrors.IsAboutOwnLogin(error);
 
+    /// <summary>
+    /// With failover_on_backend_error off, a login that misses the first backend makes the next one the main node. If
+    /// the first returns, its answer is compared with one that is not read yet (pool_read_kind). That error has no code
+    /// of its own.
+    /// </summary>
+    protected override bool IsStuck(Exception error) =>
+        error is ServerErrorException { Detail: { } detail }
+        && detail.StartsWith("kind does not match between main(0)", StringComparison.Ordinal);
+
     protected override string? Explain(Exception error) =>
         error switch
         {
             ServerErrorException { SqlState: SqlStates.UndefinedObject } =>
                 "is not pgpool but PostgreSQL itself: configure the port of pgpool, which is 9999 by default",
-            // With failover_on_backend_error off, a login that misses the first backend makes the next one the main
-            // node. If the first returns, its answer is compared with one that is not read yet (pool_read_kind).
-            ServerErrorException { Detail: { } detail }
-                when detail.StartsWith("kind does not match between main(0)", StringComparison.Ordinal) => Stuck,
+            _ when IsStuck(error) => "rejects new sessions since a backend has returned, and needs a restart",
             _ => null,
         };
 }

@@ -51,6 +51,7 @@ internal abstract class SqlManagerClient(
             {
                 Error = Explain(e) ?? $"cannot be queried: {Connection.Classify(e).Detail}",
                 HasNeverAnswered = !_hasAnswered,
+                IsStuck = IsStuck(e),
                 AcceptsNoClients = AffectsAllClients(e),
                 RefusesSessions =
                     AffectsAllClients(e) && e is ServerErrorException { SqlState: not SqlStates.TooManyConnections },
@@ -68,6 +69,9 @@ internal abstract class SqlManagerClient(
 
     /// <summary>Checks whether an error shows that clients cannot connect through this manager.</summary>
     protected virtual bool AffectsAllClients(Exception error) => false;
+
+    /// <summary>Checks whether an error shows that this manager needs a restart.</summary>
+    protected virtual bool IsStuck(Exception error) => false;
 
     /// <summary>Throws unless a table exists, and only trusted roles own it and the other objects of a query.</summary>
     protected async Task CheckOwnersAsync(string schema, string table, string[] others, CancellationToken cancellation)
