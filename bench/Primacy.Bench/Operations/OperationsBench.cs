@@ -32,7 +32,7 @@ internal static class OperationsBench
             $"each outage of over {OutageJudge.SilenceSeconds} s has an alert, and no alert invents one"
         );
         BenchSettings.PrintLimit(
-            $"each outage of over {OutageJudge.UnpagedSeconds} s is paged by then, and until writes work"
+            $"each outage of over {OutageJudge.UnpagedSeconds} s has a page within that time, which lasts while writes fail"
         );
         BenchSettings.PrintLimit($"one event has at most {AlertJudge.PagesMax} critical notifications");
         BenchSettings.PrintLimit($"a post-mortem's outage is right within {OutageJudge.ToleranceSeconds} s");

@@ -108,7 +108,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
             RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
     }
 
-    /// <summary>Nobody has asked Primacy to try the other kinds of address, so they never stop the set-up.</summary>
+    /// <summary>Primacy has found the other kinds of address itself, so they never stop the set-up.</summary>
     static RepairRequirement Describe(AddressStatus address)
     {
         var remedy = address.State switch
