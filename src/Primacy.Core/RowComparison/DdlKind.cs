@@ -1,7 +1,7 @@
 namespace Primacy.RowComparison;
 
 /// <summary>The codes of a change of a definition. A merge decides by them, and never by the change's words.</summary>
-/// <param name="ObjectType">The type in <c>StoredCatalog</c>, such as "table" or "column"; null if it is unknown.</param>
+/// <param name="ObjectType">Its type in <c>StoredCatalog</c>, such as "table"; null if it is unknown.</param>
 /// <param name="Table">
 /// For a table or a column, the table's schema and name without quotes. A renamed table has its former name.
 /// </param>

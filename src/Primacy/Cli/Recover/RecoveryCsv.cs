@@ -11,7 +11,8 @@ internal static class RecoveryCsv
 {
     const string Header =
         CsvCells.ByteOrderMark
-        + "database,transaction,committed_utc,state,reason,table,change,before,after,fate,new_keys,decided_by,other_columns\r\n";
+        + "database,transaction,committed_utc,state,reason,table,change,before,after,fate,new_keys,decided_by,"
+        + "other_columns\r\n";
 
     static readonly JsonSerializerOptions Unescaped = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Primacy.Lab;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
@@ -358,13 +359,32 @@ public sealed class FetchedWalTests : IAsyncLifetime
     {
         await InitAsync();
         await CrashAsync(Update, Insert);
-        await _server.ShellAsync(
-            $"{TestedProgram.Path} rescue -D {Data} --primary '{Primary}' --bin {_server.Programs} "
-                + $"--export $(mkdir -p {Data}.rescue/rescue-1 && echo {Data}.rescue/rescue-1/rows)"
-        );
+        await RescueRowsAsync();
 
         await RewindAsync();
         await Service.RestartAsync();
+
+        await Service.PageShowsAsync(Losses, "2 transactions of node-1");
+        await AssertRecoversAtOnceAsync();
+    }
+
+    [Fact]
+    public async Task Rows_ThatTheFunctionOfAnEarlierReleaseHides_AreFetchedAfterInit()
+    {
+        await InitAsync();
+        var earlier = WalFunctions.Create("primacy").Select(sql => sql.Replace("data|", "", StringComparison.Ordinal));
+        await _server.SqlAsync(1, [.. earlier]);
+        await CrashAsync(Update, Insert);
+        await RescueRowsAsync();
+        await RewindAsync();
+        using var log = new LogLines();
+        await Service.RestartAsync(services => services.AddSingleton<ILoggerProvider>(log));
+        await Eventually.Holds(
+            () => log.All.Any(line => line.Contains("run 'primacy init' again", StringComparison.Ordinal)),
+            "the advice"
+        );
+
+        await InitAsync();
 
         await Service.PageShowsAsync(Losses, "2 transactions of node-1");
         await AssertRecoversAtOnceAsync();
@@ -497,6 +517,12 @@ public sealed class FetchedWalTests : IAsyncLifetime
     Lsn ReadFork() => Lsn.Parse(File.ReadAllText($"{_server.DirectoryOf(2)}/pg_wal/00000002.history").Split('\t')[1]);
 
     Task InitAsync() => _lab.RunInitAsync([TestedProgram.Path], LabCluster.MonitorRole, Cancellation);
+
+    async Task RescueRowsAsync() =>
+        await _server.ShellAsync(
+            $"{TestedProgram.Path} rescue -D {Data} --primary '{Primary}' --bin {_server.Programs} "
+                + $"--export $(mkdir -p {Data}.rescue/rescue-1 && echo {Data}.rescue/rescue-1/rows)"
+        );
 
     async Task ArchiveAsync()
     {

@@ -47,9 +47,11 @@ public sealed class WalFunctionsTests
             $"""
             cd {host.DirectoryOf(1)}.rescue && rmdir rescue-closed && mkdir -p rescue-1/rows/shop && cd rescue-1
             echo text | tee log merge.loser.sql rows/shop/merge.loser.sql rows/shop/public.t.loser.jsonl
+            echo text >rows/shop/merge.loser.data
             """
         );
         Assert.Equal("shop", Assert.Single(await files.ListAsync(".rescue/rescue-1/rows")).Key);
+        Assert.NotEmpty(await files.ReadAsync(".rescue/rescue-1/rows/shop/merge.loser.data", 0));
         Assert.NotEmpty(await files.ReadAsync(".rescue/rescue-1/rows/shop/merge.loser.sql", 0));
         foreach (var path in (string[])["log", "rows/../merge.loser.sql", "rows/shop/public.t.loser.jsonl"])
             Assert.Empty(await files.ReadAsync($".rescue/rescue-1/{path}", 0));

@@ -89,7 +89,8 @@ public sealed class TransactionFileTests : IDisposable
     {
         var table = Assert.IsType<TablePart>(
             ScriptStatement.Parse(
-                @"CALL stage('merge_rows_2', E'it''s \\', 7, ARRAY['a'', ''b', 'E', E'\\n']::name[], ARRAY['E']::name[]);"
+                @"CALL stage('merge_rows_2', E'it''s \\', 7, ARRAY['a'', ''b', 'E', E'\\n']::name[], "
+ + "ARRAY['E']::name[]);"
             )
         );
         var rows = Assert.IsType<RowsPart>(
