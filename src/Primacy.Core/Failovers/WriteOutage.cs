@@ -29,8 +29,7 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
         var measured = parts.Where(one => one.Bound is not OutageBound.AtLeast).SelectMany(one => one.Periods).ToList();
         foreach (var outage in group.Outages)
         {
-            var isOver = outage is { ResolvedAt: not null } or { Phase: IncidentPhase.Firing, ObservedFor.Ticks: > 0 };
-            var period = new Period(outage.Since, isOver ? outage.LastSeen : now);
+            var period = new Period(outage.Since, FindEnd(outage, now));
             if (!measured.Exists(one => Includes(one, period, outage)))
                 parts.Add(AtLeast(period, observed));
         }
@@ -38,6 +37,18 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
             ? null
             : new(Period.Unite(parts.SelectMany(one => one.Periods)), parts.Max(one => one.Bound));
     }
+
+    /// <summary>
+    /// An incident that has not fired stays open while its condition cannot be ruled out, as for a minute after an
+    /// address has failed for two seconds. Only the time in which it was observed is an outage.
+    /// </summary>
+    static DateTimeOffset FindEnd(Incident outage, DateTimeOffset now) =>
+        outage switch
+        {
+            { FiredAt: null } => outage.Since + outage.ObservedFor,
+            { ResolvedAt: not null } or { ObservedFor.Ticks: > 0 } => outage.LastSeen,
+            _ => now,
+        };
 
     /// <summary>A primary that Primacy cannot reach may serve clients. A commit that waits is in the WAL.</summary>
     static bool Includes(Period measured, Period alert, Incident outage) =>

@@ -43,6 +43,21 @@ public sealed class WriteOutageTests
     public void CommitsThatWaitOnTheNewPrimary_AddALowerBound() =>
         Assert.Equal((92, "AtLeast"), Measure(Observed(99, 131), Of(VerdictCode.WritesBlocked, 140, 200)));
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AddressThatFailedBriefly_AddsOnlyThatTime(bool hasEnded)
+    {
+        var withdrawn = Of(VerdictCode.WritesBlocked, 140, 200) with
+        {
+            FiredAt = null,
+            ObservedFor = TimeSpan.FromSeconds(2),
+        };
+        var alert = hasEnded ? withdrawn : withdrawn with { Phase = IncidentPhase.Pending, ResolvedAt = null };
+
+        Assert.Equal((34, "AtLeast"), Measure(Observed(99, 131), alert));
+    }
+
     [Fact]
     public void WarningAboutAnUnusedPrimary_DoesNotProlongTheOutage()
     {
