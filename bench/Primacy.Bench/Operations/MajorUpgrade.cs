@@ -24,6 +24,9 @@ internal static class MajorUpgrade
                 await site.Backups.BackUpAsync();
             }
         );
+        // 'init' would rightly report a standby that Patroni is restarting.
+        if (site.Manager.KeepsLogicalSlots)
+            await site.Subscriber.WaitForSlotCopiesAsync();
         await site.Judge.CheckHooksAreMissedAsync(site.Stack.Nodes);
         foreach (var node in site.Stack.Nodes)
             await site.Installation.InstallHooksAsync(node);
