@@ -11,6 +11,7 @@ internal static class RemovedOptions
         ("--server", "--url", "use --url"),
         ("--reason", "--comment", "use --comment"),
         ("--comment", "--reason", "use --reason"),
+        ("--add", "--export", "use 'primacy recover --decisions FILE', with the line 'add TABLE.COLUMN' in FILE"),
     ];
 
     /// <summary>Returns the error for the first such option of a command line; null if it has none.</summary>

@@ -4,7 +4,7 @@ using Primacy.Postgres;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy rescue</c> writes the merge scripts of a stopped server, before it is rewound.</summary>
+/// <summary><c>primacy rescue</c> exports the lost transactions of a stopped server, before it is rewound.</summary>
 internal static class RescueCommand
 {
     static readonly Option<string> Primary = new("--primary")
@@ -16,7 +16,7 @@ internal static class RescueCommand
 
     static readonly Option<string> Export = new("--export")
     {
-        Description = "Write the rows and merge scripts to this new directory.",
+        Description = "Write the rows and transactions to this new directory.",
         HelpName = "OUT",
         Required = true,
     };

@@ -2,6 +2,7 @@ using System.Globalization;
 using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Recovery;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
@@ -318,7 +319,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
 
     (string Id, string Time)[] ListCommits(string database) =>
         [
-            .. from commit in MergeScriptReader.ReadCommits(Lab.FindExport(database))
+            .. from commit in TransactionFile.ReadCommits(Lab.FindExport(database))
             let words = commit.Split(' ', 2)
             let time = DateTimeOffset.Parse(words[1], CultureInfo.InvariantCulture).UtcDateTime
             orderby time

@@ -4,6 +4,7 @@ using Primacy.Lab;
 using Primacy.Lab.Binaries;
 using Primacy.Peers;
 using Primacy.Recovery;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;
@@ -191,7 +192,7 @@ public sealed class RandomDeploymentTests : IDisposable
     {
         var primary = WalEvidenceLab.Settings(lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
         var runner = new MergeRunner(primary, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
-        var script = MergeScript.FindAll(new(Path.Combine(export, deployment.Database))).Single();
+        var script = TransactionFile.FindAll(new(Path.Combine(export, deployment.Database))).Single();
         var result = await runner.ApplyAsync(new(script.FullName, deployment.Database), options, _ => true);
         Assert.True(result.Committed, $"Seed {deployment.Seed}: {result.Error}");
         return result;

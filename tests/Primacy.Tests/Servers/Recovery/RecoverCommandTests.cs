@@ -234,7 +234,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         await servers.KillAsync(Lost, TestContext.Current.CancellationToken);
         string[] options = ["--yes", "--primary", Address(Kept), "--decisions", Decide("add products.stock"), "--from"];
 
-        Expect(await _terminal.RecoverAsync([.. options, _home.Path]), 1, "no merge script and no saved WAL");
+        Expect(await _terminal.RecoverAsync([.. options, _home.Path]), 1, "no transactions to merge and no saved WAL");
         Expect(await _terminal.RecoverAsync([.. options, WalOf(Kept)]), 1, "no rows to merge");
         Expect(await _terminal.RecoverAsync([.. options, WalOf(Lost)]), 3, "may be incomplete", "is back");
 

@@ -1,5 +1,6 @@
 using Primacy.Lab;
 using Primacy.Peers;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Xunit;
@@ -222,7 +223,7 @@ public sealed class LostMigrationTests
         {
             await lab.RunAsync(Kept, answer, Seeding);
             await lab.MergeAsync(answer, Plain);
-            var commit = MergeScriptReader.ReadCommits(lab.FindExport(answer)).ElementAt(1);
+            var commit = TransactionFile.ReadCommits(lab.FindExport(answer)).ElementAt(1);
             var (id, time) = (commit.Split(' ')[0], commit.Split(' ', 2)[1]);
             var at = await lab.RunAsync(Kept, answer, $"SELECT to_char('{time}'::timestamp, 'YYYYMMDDHH24MISS.US')");
             var output = await lab.MergeAsync(answer, $"{Plain}\nkept t.n\n{answer} {id} at {at}");

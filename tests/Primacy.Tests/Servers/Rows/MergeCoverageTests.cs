@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Primacy.Peers;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
@@ -290,11 +291,11 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     {
         using var state = new TemporaryDirectory();
         new ReleaseSample("57a2366").ExtractState(state);
-        var script = MergeScript
+        var script = TransactionFile
             .FindAll(new(state.Path))
             .First(one => one.Name.Contains("36001", StringComparison.Ordinal))
             .FullName;
-        var database = MergeStatements.DatabaseOf(script);
+        var database = TransactionFile.ReadSource(script).Database;
         if (database is not Held)
             await _lab.RunAsync(Kept, Held, $"CREATE DATABASE {database}");
         await _lab.RunAsync(Kept, database, "CREATE TABLE orders (id int PRIMARY KEY, what text)");
@@ -313,7 +314,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         const string Result = "SELECT (SELECT count(*) FROM t WHERE mark = 'lost'), n FROM stock";
         using var state = new TemporaryDirectory();
         new ReleaseSample("9a9e75f/merge").ExtractState(state);
-        var script = MergeScript.FindAll(new(state.Path)).Single().FullName;
+        var script = TransactionFile.FindAll(new(state.Path)).Single().FullName;
         await _lab.RunAsync(
             Kept,
             Database,

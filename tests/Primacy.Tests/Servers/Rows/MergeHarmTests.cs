@@ -1,5 +1,6 @@
 using System.Text;
 using Primacy.Recovery;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Tidy;
@@ -93,7 +94,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
     public async Task Merge_OldScriptOfAnotherCluster_NeedsAnOptionAndCanBeUndone()
     {
         var path = Path.Combine(Repository.Root, "tests/Primacy.Tests/Servers/Rows/merge-57a2366.sql");
-        var (database, servers) = (MergeStatements.DatabaseOf(path), Lab.Servers.Lab);
+        var (database, servers) = (TransactionFile.ReadSource(path).Database, Lab.Servers.Lab);
 
         (await RecoverRun.TryAsync(servers, Kept, path)).AssertFailed("belongs to another cluster");
         var output = await RecoverRun.MergeAsync(servers, Kept, path, "", "--other-cluster");

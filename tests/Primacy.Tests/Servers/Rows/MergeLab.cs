@@ -38,7 +38,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
         _directory[$"{export}/{database}/{name}"];
 
     /// <summary>Returns the name of the file with the transactions of a side, in the directory of a database.</summary>
-    public static string NameExport(string side) => $"merge.{side}.sql";
+    public static string NameExport(string side) => TransactionFile.NameOf(side);
 
     public string FindExport(string database, string export = "rows", int side = Lost) =>
         FindFile(database, NameExport($"node-{side}"), export);

@@ -244,7 +244,7 @@ public sealed class MergeRightsTests
 
         await lab.ExportAsync();
 
-        var script = Assert.Single(MergeScript.FindAll(new DirectoryInfo(lab.FindFile("", ""))));
+        var script = Assert.Single(TransactionFile.FindAll(new DirectoryInfo(lab.FindFile("", ""))));
         Assert.Equal(Name, Uri.UnescapeDataString(script.Directory?.Name ?? ""));
         Assert.Contains("cache", ExportDirectory.FindGap(lab.FindFile("", "")), StringComparison.Ordinal);
     }
@@ -265,7 +265,7 @@ public sealed class MergeRightsTests
 
         await lab.ExportAsync();
 
-        Assert.Single(MergeScript.FindAll(new DirectoryInfo(lab.FindFile("", ""))));
+        Assert.Single(TransactionFile.FindAll(new DirectoryInfo(lab.FindFile("", ""))));
         Assert.Null(ExportDirectory.FindGap(lab.FindFile("", "")));
     }
 

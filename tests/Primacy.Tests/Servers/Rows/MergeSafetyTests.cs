@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Primacy.Lab;
 using Primacy.Losses;
+using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
@@ -196,7 +197,7 @@ public sealed partial class MergeSafetyTests
         await SplitAsync(lab, Shop, [Ann, Order], Bob);
         using var files = new TemporaryDirectory();
         var (current, released) = (lab.FindExport(Database), files["merge.node-1.sql"]);
-        var commits = new Queue<string[]>(MergeScriptReader.ReadCommits(current).Select(one => one.Split(' ', 2)));
+        var commits = new Queue<string[]>(TransactionFile.ReadCommits(current).Select(one => one.Split(' ', 2)));
         var script = await File.ReadAllTextAsync(
             Path.Combine(Repository.Root, "tests/Primacy.Tests/Servers/Rows/merge-57a2366.sql"),
             Cancellation

@@ -3,6 +3,7 @@ using System.Text.Json;
 using Npgsql;
 using Primacy.Lab;
 using Primacy.RowComparison;
+using Primacy.Rows;
 using Primacy.Rows.Exporting;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
@@ -221,6 +222,45 @@ public sealed class RowExportTests
             Assert.Single(Directory.GetFiles(temporary["rows/postgres"], "*.jsonl"));
             return await File.ReadAllLinesAsync(temporary["rows/postgres/public.t.node-1.jsonl"], Cancellation);
         }
+    }
+
+    [Fact]
+    public async Task Export_WithTooManyTransactionsForAMerge_HasItsRowsAsCsv()
+    {
+        await using var servers = await WalEvidenceLab.StartAsync();
+        await servers.RunAsync(
+            1,
+            "CREATE TABLE stock (id int PRIMARY KEY, count int, note text)",
+            "INSERT INTO stock VALUES (1, 100, '=1+1'), (2, 5, 'a, \"b\"')"
+        );
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "DELETE FROM stock WHERE id = 2");
+        await servers.RunAsync(1, [.. Enumerable.Repeat("UPDATE stock SET count = count - 1", 30)]);
+        using var temporary = new TemporaryDirectory();
+        var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout, sizeMax: 20);
+
+        var result = await reader.ReadAsync(
+            [.. Enumerable.Range(1, 2).Select(one => (WalEvidenceLab.Id(one), WalEvidenceLab.Settings(servers.Lab, one)))],
+            ExportDirectory.Create(temporary["rows"]),
+            Cancellation
+        );
+
+        Assert.Contains(result.NotCovered, gap => gap.Contains("in the tables' .csv files", StringComparison.Ordinal));
+        Assert.False(File.Exists(FindExport(temporary)));
+        await using var session = await servers.ConnectAsync(2, "postgres");
+        await servers.RunAsync(2, "CREATE TABLE lost (change text, id int8, at timestamptz, before json, after json)");
+        await using (var copy = await session.BeginTextImportAsync("COPY lost FROM STDIN CSV HEADER", Cancellation))
+            await copy.WriteAsync(
+                await File.ReadAllTextAsync(temporary["rows/postgres/public.stock.node-1.csv"], Cancellation)
+            );
+        Assert.Equal(
+            "delete 5 a, \"b\"; update 100 =1+1 70",
+            await servers.QueryAsync(
+                2,
+                "SELECT string_agg(concat_ws(' ', change, before ->> 'count', before ->> 'note', after ->> 'count'), "
+                    + "'; ' ORDER BY change) FROM lost"
+            )
+        );
     }
 
     [Fact]

@@ -20,15 +20,12 @@ internal static class ScriptConverter
     /// <summary>Follows the source. The merge makes this check itself.</summary>
     const string Check = "CALL check_target();";
 
-    public static bool IsScript(string path) => Path.GetExtension(path) is $".{Extension}";
+    public static bool IsScript(string path) =>
+        File.ReadLines(path).FirstOrDefault("").StartsWith(Title, StringComparison.Ordinal);
 
     /// <summary>Returns the scripts below a directory. The files of a schema "merge" had similar names.</summary>
     public static IEnumerable<FileInfo> FindAll(DirectoryInfo directory) =>
-        FileTree
-            .Find(directory.FullName, $"merge.*.{Extension}")
-            .Where(file =>
-                File.ReadLines(file.FullName).FirstOrDefault("").StartsWith(Title, StringComparison.Ordinal)
-            );
+        FileTree.Find(directory.FullName, $"merge.*.{Extension}").Where(file => IsScript(file.FullName));
 
     public static IEnumerable<FilePart> Read(string path)
     {
