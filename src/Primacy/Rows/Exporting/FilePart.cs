@@ -89,7 +89,7 @@ internal abstract record LinesPart(string[] Columns) : FilePart
 /// <summary>Changes of a table's rows. The procedure "stage" in Input.sql explains the fields.</summary>
 internal sealed record RowsPart(string Staged, string[] Columns) : LinesPart(Columns);
 
-internal sealed record FactsPart(Fact Fact, string[] Columns) : LinesPart(Columns);
+internal sealed record FactsPart(FactKind Fact, string[] Columns) : LinesPart(Columns);
 
 /// <summary>The last part, without which the file is cut off.</summary>
 /// <param name="IsComplete">False if the export of the database has failed.</param>
@@ -105,5 +105,5 @@ internal sealed record EndPart(bool IsComplete) : FilePart;
 internal sealed partial class FilePartJson : JsonSerializerContext
 {
     sealed class FactConverter()
-        : JsonStringEnumConverter<Fact>(System.Text.Json.JsonNamingPolicy.SnakeCaseLower, allowIntegerValues: false);
+        : JsonStringEnumConverter<FactKind>(System.Text.Json.JsonNamingPolicy.SnakeCaseLower, allowIntegerValues: false);
 }

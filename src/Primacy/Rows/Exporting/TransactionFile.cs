@@ -90,11 +90,11 @@ internal static class TransactionFile
         try
         {
             foreach (
-                var facts in Read(path).OfType<FactsPart>().Where(one => one.Fact is Fact.Transactions or Fact.Held)
+                var facts in Read(path).OfType<FactsPart>().Where(one => one.Fact is FactKind.Transactions or FactKind.Held)
             )
             foreach (var group in facts.Lines.Select(line => line.Split('\t')[0]))
             {
-                if (facts.Fact is Fact.Transactions)
+                if (facts.Fact is FactKind.Transactions)
                     groups[group] = groups.GetValueOrDefault(group) + 1;
                 else
                     groups.Remove(group);
@@ -150,7 +150,7 @@ internal static class TransactionFile
 
     static IEnumerable<(string Group, string Commit)> ReadTransactions(string path) =>
         from facts in Read(path).OfType<FactsPart>()
-        where facts.Fact is Fact.Transactions
+        where facts.Fact is FactKind.Transactions
         from line in facts.Lines
         select line.Split('\t') is [var number, var id, var committed, ..]
             ? (number, $"{id} {committed}")

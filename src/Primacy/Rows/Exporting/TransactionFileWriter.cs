@@ -120,7 +120,7 @@ internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedS
             .ToHashSet();
         WriteTies(database, merges);
         Write(
-            Fact.Transactions,
+            FactKind.Transactions,
             from.Log.Transactions.Index()
                 .Where(one => one.Item.Database == database.Oid)
                 .Select(one =>
@@ -137,30 +137,30 @@ internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedS
                 )
         );
         Write(
-            Fact.Spans,
+            FactKind.Spans,
             from.Log.Transactions.Where(one => one.Database == database.Oid && one.Span is not null)
                 .Select(one => Line(one.Id, one.Span?.First.Value, one.Span?.Last.Value))
         );
         WriteLostMerges(merges);
         WriteMigrations();
-        Write(Fact.Branch, [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
-        Write(Fact.Fork, [Line(from.Wal.Changes.LastBeforeFork)]);
-        Write(Fact.Draws, ListDraws(database, sequences));
-        Write(Fact.BranchEnd, [Line(from.Wal.CoveredTo)]);
+        Write(FactKind.Branch, [Line(from.Wal.Changes.Fork, from.Wal.Changes.Commits)]);
+        Write(FactKind.Fork, [Line(from.Wal.Changes.LastBeforeFork)]);
+        Write(FactKind.Draws, ListDraws(database, sequences));
+        Write(FactKind.BranchEnd, [Line(from.Wal.CoveredTo)]);
         if (listed > 0)
-            Write(Fact.ListedCommits, [Line(listed)]);
+            Write(FactKind.ListedCommits, [Line(listed)]);
         Write(
-            Fact.Incomplete,
+            FactKind.Incomplete,
             _incomplete.Select(table => Line(table.Name, table.Keys?.Column, table.Keys?.Low, table.Keys?.High))
         );
-        Write(Fact.Unapplied, unapplied.Concat(catalogs.Managed).Select(Describe));
+        Write(FactKind.Unapplied, unapplied.Concat(catalogs.Managed).Select(Describe));
         Write(
-            Fact.Held,
+            FactKind.Held,
             _held
                 .OrderByDescending(held => from.Log.Transactions[held.Key].HasUnknownStart)
                 .GroupBy(held => from.Log.FindGroup(held.Key), (group, held) => Line(group, held.First().Value))
         );
-        Write(Fact.Sequences, ListSequences(database, sequences));
+        Write(FactKind.Sequences, ListSequences(database, sequences));
         _isFinished = true;
     }
 
@@ -213,7 +213,7 @@ internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedS
         Line(
             change.Description,
             change.Transaction,
-            Facts.CodeOf(change.Kind.Action),
+            FactKinds.CodeOf(change.Kind.Action),
             change.Kind.ObjectType,
             change.Kind.Table,
             change.Kind.IsManaged
@@ -251,23 +251,23 @@ internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedS
 
     void WriteMigrations()
     {
-        Write(Fact.Layouts, Migrations.ListLayouts().Select(Line));
+        Write(FactKind.Layouts, Migrations.ListLayouts().Select(Line));
         var catalog = Migrations.Catalog;
         if (!catalog.Redefined.Any() && catalog.Labels is [] && !Migrations.HasWaiting)
             return;
-        Write(Fact.Labels, catalog.Labels.Select(label => Line(label.Oid, label.Name)));
-        Write(Fact.Redefined, Migrations.ListColumns().Select(Line));
-        Write(Fact.Namesakes, Migrations.ListNamesakes().Select(Line));
-        Write(Fact.Creations, Migrations.ListCreations().Select(Line));
-        Write(Fact.Waiting, Migrations.ListWaiting().Select(Line));
-        Write(Fact.Generations, Migrations.ListGenerations().Select(Line));
+        Write(FactKind.Labels, catalog.Labels.Select(label => Line(label.Oid, label.Name)));
+        Write(FactKind.Redefined, Migrations.ListColumns().Select(Line));
+        Write(FactKind.Namesakes, Migrations.ListNamesakes().Select(Line));
+        Write(FactKind.Creations, Migrations.ListCreations().Select(Line));
+        Write(FactKind.Waiting, Migrations.ListWaiting().Select(Line));
+        Write(FactKind.Generations, Migrations.ListGenerations().Select(Line));
     }
 
     void WriteLostMerges(LostMerges merges)
     {
-        Write(Fact.Originals, merges.Originals.SelectMany(merge => List(merge.Key, merge.Value)));
-        Write(Fact.Origins, merges.Origins.Select(merge => Line(merge.Key, merge.Value)));
-        Write(Fact.Undos, merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
+        Write(FactKind.Originals, merges.Originals.SelectMany(merge => List(merge.Key, merge.Value)));
+        Write(FactKind.Origins, merges.Origins.Select(merge => Line(merge.Key, merge.Value)));
+        Write(FactKind.Undos, merges.Undos.SelectMany(undo => List(undo.Key, undo.Value.Commits, undo.Value.Merge)));
 
         static IEnumerable<string> List(uint transaction, List<RecordedCommit> commits, params object[] more) =>
             commits.Select(one => Line([transaction, one.Transaction, TimePrinter.PrintTimestamp(one.At), .. more]));
@@ -295,13 +295,13 @@ internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedS
                 log.Join(first, second);
         }
         var tied = own.Where(one => log.FindGroup(one) != one);
-        Write(Fact.Ties, tied.Select(one => Line(one, log.FindGroup(one))));
-        Write(Fact.Log, [Line(isComplete && !tied.Any())]);
+        Write(FactKind.Ties, tied.Select(one => Line(one, log.FindGroup(one))));
+        Write(FactKind.Log, [Line(isComplete && !tied.Any())]);
     }
 
-    void Write(Fact fact, IEnumerable<string> lines)
+    void Write(FactKind fact, IEnumerable<string> lines)
     {
-        Write(new FactsPart(fact, Facts.ColumnsOf(fact)));
+        Write(new FactsPart(fact, FactKinds.ColumnsOf(fact)));
         foreach (var line in lines)
             _file.WriteLine(line);
         EndLines();

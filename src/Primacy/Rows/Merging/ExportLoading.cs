@@ -28,7 +28,7 @@ internal static class ExportLoading
         part switch
         {
             TablePart { Assigned: not null } => new("OldScripts", "convert_old_rows"),
-            FactsPart { Fact: Fact.Increments } => new("OldSums", "convert_old_sums"),
+            FactsPart { Fact: FactKind.Increments } => new("OldSums", "convert_old_sums"),
             _ => null,
         };
 
@@ -41,7 +41,7 @@ internal static class ExportLoading
             TablePart table =>
                 $"CALL stage({Literals(table.Staged, table.Name)}, {table.Oid}, {Names(table.Columns, table.Key)})",
             RowsPart rows => Copy(rows.Staged, rows.Columns),
-            FactsPart facts => Copy(Facts.TableOf(facts.Fact), facts.Columns),
+            FactsPart facts => Copy(FactKinds.TableOf(facts.Fact), facts.Columns),
             _ => throw new ArgumentOutOfRangeException(nameof(part)),
         };
 

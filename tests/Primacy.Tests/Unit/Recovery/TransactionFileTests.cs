@@ -1,5 +1,6 @@
 using Primacy.Rows.Exporting;
 using Primacy.Rows.Exporting.Released;
+using Xunit;
 
 namespace Primacy.Tests.Recovery;
 

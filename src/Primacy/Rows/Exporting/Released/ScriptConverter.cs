@@ -56,10 +56,10 @@ internal static class ScriptConverter
     /// </summary>
     static FactsPart Convert(FactsPart facts)
     {
-        var all = Facts.ColumnsOf(facts.Fact);
+        var all = FactKinds.ColumnsOf(facts.Fact);
         return facts switch
         {
-            { Fact: Fact.Unapplied } => new(facts.Fact, all) { Lines = facts.Lines.Select(ScriptDdl.AddCodes) },
+            { Fact: FactKind.Unapplied } => new(facts.Fact, all) { Lines = facts.Lines.Select(ScriptDdl.AddCodes) },
             { Columns: [] } => new(facts.Fact, all) { Lines = facts.Lines.Select(Fill) },
             _ => facts,
         };

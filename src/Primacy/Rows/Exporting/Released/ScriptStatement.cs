@@ -70,9 +70,9 @@ internal static partial class ScriptStatement
     {
         var table = copy.Groups["table"].Value;
         string[] columns = [.. copy.Groups["column"].Captures.Select(one => Unquote(one.Value))];
-        foreach (var fact in Enum.GetValues<Fact>())
+        foreach (var fact in Enum.GetValues<FactKind>())
         {
-            if (table == Facts.TableOf(fact))
+            if (table == FactKinds.TableOf(fact))
                 return new FactsPart(fact, columns);
         }
         return new RowsPart(table, columns);
