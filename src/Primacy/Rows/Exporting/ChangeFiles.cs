@@ -18,19 +18,8 @@ internal sealed class ChangeFiles(ExportDirectory directory, string name, Export
     readonly RowSource _source = from.Rows!;
     ExportFile? _csv;
 
-    public void Insert(RowHistory? history, string?[] row) => Write(history, "insert", null, row);
-
-    public void Update(RowHistory? history, ForkRow? old, string?[] row) => Write(history, "update", old, row);
-
-    public void Delete(RowHistory? history, ForkRow? old) => Write(history, "delete", old, null);
-
-    public void Dispose()
-    {
-        using var csv = _csv;
-        _json.Dispose();
-    }
-
-    void Write(RowHistory? history, string change, ForkRow? old, string?[]? row)
+    /// <param name="change">insert, update or delete; write if it is unknown whether the row is new.</param>
+    public void Write(RowHistory? history, string change, ForkRow? old, string?[]? row)
     {
         var transaction = from.FindTransaction(history);
         _json.WriteLine(RowJson.Change(change, _source, old, row, transaction));
@@ -50,6 +39,12 @@ internal sealed class ChangeFiles(ExportDirectory directory, string name, Export
             CsvCells.Json(row is null ? null : RowJson.ToText(_source, new(row))),
         ];
         _csv.WriteLine(string.Join(',', cells));
+    }
+
+    public void Dispose()
+    {
+        using var csv = _csv;
+        _json.Dispose();
     }
 }
 

@@ -237,8 +237,8 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
                     _hasHistory
                         ? $"{side.Name} cannot be merged, because it has committed more than "
                             + $"{side.Log.Transactions.Count} transactions. Its rows are in the tables' .csv files."
-                        : $"The export of {side.Name} has only new values, as JSON. Deleted rows, old values "
-                            + "and a merge need all of its WAL since the fork."
+                        : $"The export of {side.Name} has only new values, as CSV and JSON. Deleted rows, old "
+                            + "values and a merge need all of its WAL since the fork."
                 )
             );
             return null;

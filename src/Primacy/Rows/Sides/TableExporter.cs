@@ -75,7 +75,7 @@ internal sealed class TableExporter(
             if (old is { })
                 merge?.Delete(history, old);
             if (!conflicts.Rows.Contains(origin))
-                files.Delete(history, old);
+                files.Write(history, "delete", old, null);
         }
         var present = changes
             ?.Present.Where(row => row.Origin is { })
@@ -94,7 +94,7 @@ internal sealed class TableExporter(
     /// <summary>Exports only the rows that the side has written. Its WAL may not show whether they are new.</summary>
     public async Task ExportNewValuesAsync()
     {
-        using var file = new ExportFile(directory, FileName, "jsonl");
+        using var files = new ChangeFiles(directory, FileName, _own, withCsv: true);
         var isComplete = _own.Side.Wal.IsComplete;
         await foreach (var (changed, row, _) in ReadPresentAsync(_own.Changes.Rows?.Present))
         {
@@ -106,7 +106,7 @@ internal sealed class TableExporter(
             if (table.Rows.IsTooLarge(changed.At))
                 _tooLarge.Add(changed.At);
             else
-                file.WriteLine(RowJson.Change(change, table.Rows, null, row, _own.FindTransaction(history)));
+                files.Write(history, change, null, row);
         }
     }
 
@@ -116,9 +116,9 @@ internal sealed class TableExporter(
         var history = _own.History?.Find(changed.At);
         var old = AddToScript(merge, history, changed, row, others);
         if (changed.Origin is not { } origin)
-            files.Insert(history, row);
+            files.Write(history, "insert", null, row);
         else if (!conflicts.Rows.Contains(origin) && !conflicts.Clashes.Contains(changed.At))
-            files.Update(history, old, row);
+            files.Write(history, "update", old, row);
     }
 
     /// <summary>Holds back a row's transaction. The script still gets the row, to find references to it.</summary>

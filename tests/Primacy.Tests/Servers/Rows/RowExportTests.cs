@@ -225,19 +225,16 @@ public sealed class RowExportTests
     }
 
     [Fact]
-    public async Task Export_WithTooManyTransactionsForAMerge_HasItsRowsAsCsv()
+    public async Task Export_TooLargeForAMerge_HasItsRowsAsCsv()
     {
+        const string Note = "=1+1; \"a\",\nb";
         await using var servers = await WalEvidenceLab.StartAsync();
-        await servers.RunAsync(
-            1,
-            "CREATE TABLE stock (id int PRIMARY KEY, count int, note text)",
-            "INSERT INTO stock VALUES (1, 100, '=1+1'), (2, 5, 'a, \"b\"')"
-        );
+        await servers.RunAsync(1, "CREATE TABLE notes (id serial PRIMARY KEY, note text)");
         await servers.SplitAsync(2);
-        await servers.RunAsync(1, "DELETE FROM stock WHERE id = 2");
-        await servers.RunAsync(1, [.. Enumerable.Repeat("UPDATE stock SET count = count - 1", 30)]);
+        var hundredRows = $"INSERT INTO notes (note) SELECT '{Note}' FROM generate_series(1, 100)";
+        await servers.RunAsync(1, [.. Enumerable.Repeat(hundredRows, 30)]);
         using var temporary = new TemporaryDirectory();
-        var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout, sizeMax: 20);
+        var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout, sizeMax: 2_050);
 
         var result = await reader.ReadAsync(
             [.. Enumerable.Range(1, 2).Select(one => (WalEvidenceLab.Id(one), WalEvidenceLab.Settings(servers.Lab, one)))],
@@ -245,21 +242,17 @@ public sealed class RowExportTests
             Cancellation
         );
 
-        Assert.Contains(result.NotCovered, gap => gap.Contains("in the tables' .csv files", StringComparison.Ordinal));
+        Assert.Contains(result.NotCovered, gap => gap.Contains("as CSV and JSON", StringComparison.Ordinal));
         Assert.False(File.Exists(FindExport(temporary)));
         await using var session = await servers.ConnectAsync(2, "postgres");
         await servers.RunAsync(2, "CREATE TABLE lost (change text, id int8, at timestamptz, before json, after json)");
         await using (var copy = await session.BeginTextImportAsync("COPY lost FROM STDIN CSV HEADER", Cancellation))
             await copy.WriteAsync(
-                await File.ReadAllTextAsync(temporary["rows/postgres/public.stock.node-1.csv"], Cancellation)
+                await File.ReadAllTextAsync(temporary["rows/postgres/public.notes.node-1.csv"], Cancellation)
             );
         Assert.Equal(
-            "delete 5 a, \"b\"; update 100 =1+1 70",
-            await servers.QueryAsync(
-                2,
-                "SELECT string_agg(concat_ws(' ', change, before ->> 'count', before ->> 'note', after ->> 'count'), "
-                    + "'; ' ORDER BY change) FROM lost"
-            )
+            $"2000 {Note}",
+            await servers.QueryAsync(2, "SELECT count(*) || ' ' || min(after ->> 'note') FROM lost")
         );
     }
 
