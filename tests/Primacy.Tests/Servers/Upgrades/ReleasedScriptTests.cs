@@ -43,10 +43,10 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
 
         await RunAsync("status", "orders");
         await RunAsync("incidents --all --output json", "lost-commits");
-        await RunAsync("silence add cluster=orders --for 2h --comment 'the switch is replaced'");
-        await RunAsync("silence list", "the switch is replaced");
+        await RunAsync("silence add orders --for 2h --comment 'network switch is being replaced'");
+        await RunAsync("silence list", "network switch is being replaced");
         await RunAsync("silence expire orders -m 'done'");
-        Assert.DoesNotContain("the switch", await RunAsync("silence list"), StringComparison.Ordinal);
+        Assert.DoesNotContain("network switch", await RunAsync("silence list"), StringComparison.Ordinal);
         await RunAsync("maintenance add orders --for 2h --comment 'minor upgrade'");
         await RunAsync("maintenance list", "minor upgrade");
         await RunAsync("maintenance end orders");
