@@ -7,6 +7,7 @@ using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Rows;
+using Primacy.Rows.Exporting;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;
@@ -159,12 +160,8 @@ public sealed class SplitRecorderTests : IDisposable
 
         foreach (var side in (int[])[1, 2])
         {
-            var script = Path.Combine(Find("rows-*Z")!, "postgres", MergeLab.NameExport($"node-{side}"));
-            Assert.Contains(
-                "may lack what was committed after",
-                await File.ReadAllTextAsync(script, Cancellation),
-                StringComparison.Ordinal
-            );
+            var export = Path.Combine(Find("rows-*Z")!, "postgres", TransactionFile.NameOf($"node-{side}"));
+            Assert.NotEmpty(TransactionFile.ReadCommits(export));
             var file = Path.Combine(Find("rows-*Z")!, "postgres", $"public.t.node-{side}.jsonl");
             Assert.Contains(
                 $"\"x\":{side}00",
