@@ -122,7 +122,8 @@ internal sealed class CampaignLab(LabCluster servers, string[] rejoinCommand) : 
             case SplitMechanism.Lagging:
                 await PointAsync(other, "");
                 await PointAsync(one, "");
-                const string Alone = "SELECT count(*) = 0 FROM pg_stat_replication";
+                // Primacy streams the WAL that the standbys lack.
+                const string Alone = "SELECT count(*) = 0 FROM pg_stat_replication WHERE usename NOT LIKE 'primacy%'";
                 await UntilAsync(() => servers.QueryScalarAsync<bool>(old, Alone), "the standbys are disconnected");
                 beforeSplit(one, old);
                 await UntilAsync(

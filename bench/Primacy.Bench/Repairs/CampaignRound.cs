@@ -174,7 +174,9 @@ internal sealed class CampaignRound(CampaignLab lab, int number)
         var rows = (string[])
             (await CampaignClient.ExecuteAsync(lab.Servers, _keep, "SELECT array_agg(mark) FROM marks"))!;
         var audit = (await lab.Service.GetAuditAsync())!.Where(entry => entry.At > _splitAt).ToArray();
-        var fencedAt = audit.Where(entry => Contains(entry.Why, "fence (sql), is done")).Min(entry => entry.At);
+        var fencedAt = audit
+            .Where(entry => Contains(entry.Why, "fence (sql), is done") || Contains(entry.Why, "Primacy has fenced"))
+            .Min(entry => entry.At);
         string[] branch = [.. onLoser.Select(commit => commit.Mark).Except(rows)];
         return new RoundResult
         {

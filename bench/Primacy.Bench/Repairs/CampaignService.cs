@@ -15,6 +15,7 @@ internal sealed class CampaignService : IDisposable
 
     public const string QuickResolution = "keepFiringFor: 1s";
     public const string NoVeto = "vetoTime: 0s";
+    public const string NoRouterTime = "routerTime: 0s";
 
     readonly ConcurrentQueue<string> _log = new();
     readonly HttpClient _http;
@@ -38,11 +39,13 @@ internal sealed class CampaignService : IDisposable
                 user: {{LabCluster.MonitorRole}}
                 passFile: {{lab.PasswordFile}}
                 {{QuickResolution}}
+                managers: none
                 repair:
-                  mode: rejoin
+                  mode: protect
                   user: {{LabCluster.RepairRole}}
                   passwordFile: {{LabInit.PasswordFileOf(lab)}}
                   {{NoVeto}}
+                  {{NoRouterTime}}
                   rejoinCommand: {{JsonSerializer.Serialize(rejoinCommand)}}
             """
         );

@@ -15,7 +15,9 @@ internal static class RepairCampaign
                 (settings.Number("--runs", 200), settings.Number("--first", 0), settings.Number("--jobs", 8, least: 1))
         );
         BenchSettings.PrintLimit("no commit after the fence, no lost branch, and no stop of the wrong side");
-        BenchSettings.PrintDeviation($"{CampaignService.QuickResolution}, {CampaignService.NoVeto}");
+        BenchSettings.PrintDeviation(
+            $"{CampaignService.QuickResolution}, {CampaignService.NoVeto}, {CampaignService.NoRouterTime}"
+        );
         var waiting = new ConcurrentQueue<int>(Enumerable.Range(first, runs));
         var results = new ConcurrentQueue<RoundResult>();
         await Task.WhenAll(Enumerable.Range(0, jobs).Select(job => WorkAsync(job, waiting, results)));

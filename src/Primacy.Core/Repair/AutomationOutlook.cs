@@ -23,9 +23,9 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
 
     SplitOutlook Describe(string name, SplitKind kind)
     {
-        if (!context.Rules.IsAutomatic)
+        if (!context.IsAutomatic)
             return new(name, false, "Primacy alerts, and waits for you. To let it act, set 'repair: protect'.");
-        var action = context.Rules.FenceFor(HasQuorum ? SplitKind.PassedOver : kind);
+        var action = (HasQuorum ? SplitKind.PassedOver : kind).FindFence();
         if (FindObjection(action ?? RepairAction.Fence) is { } objection)
             return new(name, false, objection.Reason);
         if (Lacking("fence", isUnknown: false) is [_, ..] open)
@@ -45,7 +45,7 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 true,
                 $"{Stops} at once.{UrgentCondition} {DescribeRejoin()}"
             ),
-            _ => new(name, true, $"{Stops} after {HumanReadable.Elapsed(FenceDelay)}{DescribeRest(kind)}"),
+            _ => new(name, true, $"{Stops} after {HumanReadable.Elapsed(FenceDelay)}. {DescribeUnusedPrimary()}"),
         };
     }
 
@@ -54,23 +54,10 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             .Check(action, RepairAuthority.Automation, context, view, isLossless)
             .FirstOrDefault(one => !one.IsTransient);
 
-    string DescribeRest(SplitKind kind)
-    {
-        var options = context.Options;
-        if (HasQuorum)
-            return $"{(options.FencesOverLimit ? "" : $" {Limit}")}. {DescribeRejoin()}";
-        if (kind is SplitKind.Returned)
-            return $", only if it has no client transaction. {DescribeRejoin()}";
-        var wait =
-            context.Rules.FencesFirst || context.Managers.Listed is not HaManagers.None
-                ? " If that is the new primary, clients must first stay with the old one for "
-                    + $"{HumanReadable.Elapsed(options.RouterTime)}."
-                : "";
-        return $".{wait} {DescribeIncumbent()} "
-            + (
-                context.Managers.InPods ? DescribeRejoin() : "If a standby follows it, you have to complete the repair."
-            );
-    }
+    string DescribeUnusedPrimary() =>
+        "If that is the new primary, clients must first stay with the old one for "
+        + $"{HumanReadable.Elapsed(context.Options.RouterTime)}. {DescribeIncumbent()} "
+        + (context.Managers.InPods ? DescribeRejoin() : "If a standby follows it, you have to complete the repair.");
 
     /// <summary>A promotion beside a running primary may be a drill. One of two members is never a majority.</summary>
     string DescribeIncumbent()
@@ -94,8 +81,7 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             : " Clients must have reached the new primary first.";
 
     TimeSpan FenceDelay =>
-        context.Rules.FencesFirst
-        && view.Evidence.ManagerReports.Any(report => report.IsRouter && (context.Managers.InPods || report.CanBeMoved))
+        view.Evidence.ManagerReports.Any(report => report.IsRouter && (context.Managers.InPods || report.CanBeMoved))
             ? AutomationCountdown.SteadyTime
             : context.Options.VetoTime;
 
@@ -108,12 +94,9 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
     {
         if (context.Options.RejoinCommand.Count == 0 && view.FindLockManager() is { } manager)
             return $"{manager} makes it a standby.";
-        if (
-            context is { Rules.FencesFirst: true, Options.RejoinCommand.Count: 0 }
-            && ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni)
-        )
+        if (context.Options.RejoinCommand.Count == 0 && ManagerStatement.FindEvident(view).HasFlag(HaManagers.Patroni))
             return "Patroni makes it a standby.";
-        if (!context.Rules.Rejoins || Lacking("rejoin").Length > 0)
+        if (Lacking("rejoin").Length > 0)
             return "You make it a standby.";
         if (FindObjection(RepairAction.Rejoin, isLossless: true) is { } brake)
             return $"You make it a standby. {brake.Reason}";

@@ -17,12 +17,10 @@ internal sealed class AutomationPolicy(
     /// <summary>Transactions are counted every second, unless the WAL cannot be read.</summary>
     static readonly TimeSpan CountAgeMax = TimeSpan.FromSeconds(15);
 
-    bool FencesFirst => context.Rules.FencesFirst;
-
     /// <summary>The client transactions that a rejoin may discard: none, if it follows a recent repair.</summary>
     long LossLimit => RepairGate.CheckHistory(context, view.At) is null ? context.Options.MaxLostTransactions : 0;
 
-    public AutomationDecision Decide() => (FencesFirst ? DecideFence() : null) ?? DecidePlan();
+    public AutomationDecision Decide() => DecideFence() ?? DecidePlan();
 
     /// <summary>
     /// Keeps the least invasive fence that leaves the data as it is, or the reasons why there is none.
@@ -54,7 +52,7 @@ internal sealed class AutomationPolicy(
             let evidence = new LoserEvidence(context, view, split, keep, member.Id)
             let action = evidence.HasLostFence
                 ? RepairAction.UrgentFence
-                : context.Rules.FenceFor(evidence.Kind) ?? RepairAction.Fence
+                : evidence.Kind.FindFence() ?? RepairAction.Fence
             select DecideFence(
                 new(action, RepairAuthority.Automation, loser, kept) { Reason = SplitDescription.Recommendation(keep) },
                 evidence
@@ -98,7 +96,7 @@ internal sealed class AutomationPolicy(
             .Prepend(evidence)
             .Select(one => one.CheckCopy(repairCase.Fork))
             .FirstOrDefault(one => one is not null);
-        return FencesFirst && repairCase.LoserSide.IsLeaking
+        return repairCase.LoserSide.IsLeaking
             ? DecideStop(repairCase, actions)
             : DecideRejoin(repairCase, actions, copy);
     }
@@ -122,9 +120,9 @@ internal sealed class AutomationPolicy(
         var (options, side) = (context.Options, repairCase.LoserSide);
         var comparison = view.WalComparisonOf(view[side.Instance]!, view[repairCase.Keep.Instance]!);
         var isRecent = comparison is not null && (view.At - comparison.At).Duration() <= CountAgeMax;
-        var fencesOverLimit = FencesFirst ? side.AcceptsWrites && !context.Managers.InPods : options.FencesOverLimit;
+        var fencesOverLimit = side.AcceptsWrites && !context.Managers.InPods;
         // A stop keeps the data, and a branch whose start is gone will never have a count or a complete export.
-        if (FencesFirst && side.IsLeaking && comparison?.OneWrote?.From > repairCase.Fork)
+        if (side.IsLeaking && comparison?.OneWrote?.From > repairCase.Fork)
             return null;
         if (side.ClientCommits is not { } lost || !(isRecent || side.NothingLost))
             return new(ObjectionCodes.NotCounted, $"The transactions of {side.Instance} are not counted.")
@@ -161,15 +159,13 @@ internal sealed class AutomationPolicy(
     {
         var (lost, isFenced) = (repairCase.LoserSide.ClientCommits, repairCase.LoserSide.IsFenced);
         actions = actions.LeftTo(repairCase.LockManager);
-        if (FencesFirst)
-            actions = actions with { Rejoins = [.. actions.Rejoins.Where(way => !way.IsManagersOwn)] };
+        actions = actions with { Rejoins = [.. actions.Rejoins.Where(way => !way.IsManagersOwn)] };
         var selected = SelectedActions.From(actions, lost == 0);
         var blocksFirst = repairCase.Pods is not null && selected.Fences is [{ Effect: FenceEffect.BlocksWrites }, ..];
         var canRejoin =
-            context.Rules.Rejoins
-            && lost <= context.Options.MaxLostTransactions
+            lost <= context.Options.MaxLostTransactions
             // Without a fence that leaves the server running, its rows cannot be saved first.
-            && (!FencesFirst || lost == 0 || isFenced || blocksFirst)
+            && (lost == 0 || isFenced || blocksFirst)
             && (isFenced || actions.SavingObstacle is null)
             && selected.Rejoin is not null;
         var waitReason = FindWaitReason(selected, isFenced);
@@ -177,17 +173,14 @@ internal sealed class AutomationPolicy(
             return waitReason is not null && !PartitionWait.IsHarmful(repairCase, view, context.Options)
                 ? Decline([Objection.Waiting(ObjectionCodes.RejoinWaits, waitReason)])
                 : Plan(repairCase, actions);
-        return (FencesFirst && isFenced) || (canRejoin && copy is { IsTransient: true })
+        return isFenced || (canRejoin && copy is { IsTransient: true })
             ? Decline([copy ?? NoRejoin(repairCase, actions)])
             : Plan(repairCase, OnlyFence(actions));
     }
 
-    /// <summary>
-    /// In the other modes, the fence is part of the plan, which then waits before it restarts the loser. So is a stop
-    /// by command, which lasts and must not wait while clients can write.
-    /// </summary>
-    string? FindWaitReason(SelectedActions selected, bool isFenced) =>
-        FencesFirst && (isFenced || selected.Rejoin is { ReplacesPods: true }) ? selected.Rejoin?.WaitReason : null;
+    /// <summary>A plan that begins with a stop by command must not wait, because clients can still write.</summary>
+    static string? FindWaitReason(SelectedActions selected, bool isFenced) =>
+        isFenced || selected.Rejoin is { ReplacesPods: true } ? selected.Rejoin?.WaitReason : null;
 
     AutomationDecision Plan(RepairCase repairCase, AvailableActions actions)
     {
@@ -195,7 +188,7 @@ internal sealed class AutomationPolicy(
         if (result is not PlanResult.Ready { Plan: var plan })
             return Decline(((PlanResult.Refused)result).Refusals.Select(Objection.Of));
         if (plan.Rejoins)
-            plan = plan with { LossLimit = plan.LossLimit ?? LossLimit, NeedsRows = FencesFirst };
+            plan = plan with { LossLimit = plan.LossLimit ?? LossLimit, NeedsRows = true };
         return new(RepairEffect.Of(plan, stops: actions.Fences is not [{ Effect: FenceEffect.BlocksWrites }]), []);
     }
 

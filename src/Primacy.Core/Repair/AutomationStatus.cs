@@ -41,7 +41,7 @@ internal sealed record AutomationStatus(
         )
             return new(
                 block.Code is ObjectionCodes.Disarmed ? AutomationState.Disarmed : AutomationState.Blocked,
-                context.Rules.FencesFirst ? $"{block.Reason} Until then it fences, {rejoins}." : block.Reason,
+                $"{block.Reason} Until then it fences, {rejoins}.",
                 [block]
             );
         return countdown.Decision switch

@@ -74,8 +74,7 @@ internal sealed class LoserEvidence(
     /// <summary>Returns why the evidence does not allow the next action yet, or not at all; null if it does.</summary>
     public Objection? Check()
     {
-        var fencesFirst = context.Rules.FencesFirst;
-        if (HasQuorum || (fencesFirst && (keep.Basis is RecommendationBasis.Fenced || IsStalled)))
+        if (HasQuorum || keep.Basis is RecommendationBasis.Fenced || IsStalled)
             return null;
         if (keep.Basis is RecommendationBasis.IdleIncumbent && Kind is not SplitKind.Returned)
             return HasClientWork ? AwaitDeparture() : AwaitClients();
@@ -91,8 +90,6 @@ internal sealed class LoserEvidence(
                     ""
                 )
             );
-        if (!fencesFirst)
-            return CheckForPlan();
         return Kind switch
         {
             // Clients that have all stayed behind would lose their only server. Sessions justify a fence, but the
@@ -144,14 +141,6 @@ internal sealed class LoserEvidence(
         return switches is null && IsNew
             ? Objection.Waiting(ObjectionCodes.Checking, $"The timeline history of {loser} is being read.")
             : null;
-    }
-
-    /// <summary>A manager that has just promoted the loser expects clients to follow.</summary>
-    Objection? CheckForPlan()
-    {
-        if (!keep.LosesNothing)
-            return Inconclusive();
-        return context.Managers.Listed is HaManagers.None ? null : AwaitRouter();
     }
 
     Objection? CheckRouter(ManagerReport report)

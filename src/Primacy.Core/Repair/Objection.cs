@@ -34,7 +34,6 @@ internal static class ObjectionCodes
     public const string Incumbent = "incumbent";
     public const string RecoveredCopy = "recovered-copy";
     public const string Leaking = "leaking";
-    public const string TooFewMembers = "too-few-members";
     public const string MorePrimaries = "more-primaries";
     public const string NewPrimary = "new-primary";
     public const string NoClientWork = "no-client-work";

@@ -17,7 +17,7 @@ internal static class PlanRetry
     public static DateTimeOffset? FindTime(RepairContext context)
     {
         var attempts = Math.Max(1, context.Memory.Plans);
-        if (!context.Rules.FencesFirst || context.LastRun?.Incident != context.Incident || attempts >= AttemptsMax)
+        if (context.LastRun?.Incident != context.Incident || attempts >= AttemptsMax)
             return null;
         return context.LastRun?.GaveUpAt + (FirstPause * Math.Pow(PauseFactor, attempts - 1));
     }

@@ -296,7 +296,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
 
     IEnumerable<ProtectionGap> OfPatroni() =>
         from member in View.Members
-        where facts.Context.Rules.IsAutomatic && member.State is not null
+        where facts.Context.IsAutomatic && member.State is not null
         let silence = DescribeSilentPatroni(View, member)
         where silence is not null
         select new ProtectionGap("manager", silence, ManagerDelay, View.At);
@@ -320,10 +320,11 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     /// <summary>Asks the gate that would allow the fence.</summary>
     IEnumerable<ProtectionGap> OfAutomation()
     {
-        if (!facts.Context.Rules.IsAutomatic)
+        if (!facts.Context.IsAutomatic)
             return [new("mode", "A fence waits for an approval. To fence at once, set 'repair: protect'.")];
-        var fence = facts.Context.Rules.FenceFor(SplitKind.PassedOver) ?? RepairAction.Fence;
-        return RepairGate.Check(fence, RepairAuthority.Automation, facts.Context, View).Select(ToGap);
+        return RepairGate
+            .Check(RepairAction.UrgentFence, RepairAuthority.Automation, facts.Context, View)
+            .Select(ToGap);
     }
 
     ProtectionGap ToGap(Objection objection) =>
@@ -337,7 +338,6 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
                 ManagerDelay,
                 View.At
             ),
-            ObjectionCodes.TooFewMembers => new(objection.Code, objection.Reason, CheckDelay, View.At),
             _ => new(objection.Code, objection.Reason),
         };
 

@@ -78,7 +78,7 @@ internal sealed record ProtectionTracker(EquatableArray<string> MetBefore)
             "services",
             .. requirements.Select(one => one.Name),
         ];
-        if (facts.Context.Rules.IsAutomatic && !state.Gaps.Any(gap => gap.Name is ProtectionGaps.Unverified))
+        if (facts.Context.IsAutomatic && !state.Gaps.Any(gap => gap.Name is ProtectionGaps.Unverified))
             tried.Add("manager");
         if (facts.View.Evidence.ManagerReports.Any(report => report.IsRouter && report.IsFresh(facts.View.At)))
             tried.Add(ProtectionGaps.Attached);

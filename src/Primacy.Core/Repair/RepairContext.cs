@@ -5,7 +5,8 @@ namespace Primacy.Repair;
 /// <summary>The circumstances of a repair that a view of the cluster does not show.</summary>
 internal sealed record RepairContext(RepairMode Mode, RepairOptions Options)
 {
-    public AutomationRules Rules => AutomationRules.Of(Mode);
+    /// <summary>True if a split is repaired without an approval.</summary>
+    public bool IsAutomatic => Mode is RepairMode.Protect;
 
     public ManagerStatement Managers { get; init; }
 

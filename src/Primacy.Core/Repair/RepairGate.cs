@@ -74,7 +74,7 @@ internal static class RepairGate
                 ObjectionCodes.RecentRepair,
                 "An automatic repair was already started for this incident."
             ),
-            { } last when isLossless && context.Rules.FencesFirst && !IsLoop(last, now) => null,
+            { } last when isLossless && !IsLoop(last, now) => null,
             { } last when now - last.StartedAt < BlockTime => new(
                 ObjectionCodes.RecentRepair,
                 $"After its last repair, automation is blocked until {last.StartedAt + BlockTime:HH:mm:ss} UTC, unless it is re-armed."
@@ -118,9 +118,11 @@ internal static class RepairGate
     static bool IsDecision(RepairAction action) =>
         action is RepairAction.UrgentFence or RepairAction.Fence or RepairAction.Stop or RepairAction.Rejoin;
 
-    /// <summary>Brakes are for what cannot be undone, and for plans.</summary>
-    static bool HasBrakes(RepairAction action, RepairContext context) =>
-        action is RepairAction.Stop or RepairAction.Rejoin || !context.Rules.FencesFirst;
+    /// <summary>
+    /// Checks for an action that cannot be undone. An earlier repair or a split of another cluster prevents only
+    /// these, and never a fence by SQL.
+    /// </summary>
+    static bool HasBrakes(RepairAction action) => action is RepairAction.Stop or RepairAction.Rejoin;
 
     static IEnumerable<Objection> CheckAlways(
         RepairAction action,
@@ -147,14 +149,14 @@ internal static class RepairGate
             yield return new(ObjectionCodes.Maintenance, "A maintenance window is active.");
         if (!IsDecision(action))
             yield break;
-        if (!context.Rules.IsAutomatic || (action is RepairAction.Rejoin && !context.Rules.Rejoins))
+        if (!context.IsAutomatic)
             yield return new(ObjectionCodes.NotConfigured, "Automatic repair is not configured.");
         if (
             context.Approved is { } approved
             && !(action is RepairAction.UrgentFence && approved.IsBeforeAnotherPrimary(view))
         )
             yield return new(ObjectionCodes.NotAllowed, $"{approved.By} has approved a repair of this incident.");
-        if (context.OtherCluster is { } other && HasBrakes(action, context))
+        if (context.OtherCluster is { } other && HasBrakes(action))
             yield return new(
                 ObjectionCodes.OtherCluster,
                 $"{other} is split or being repaired too, so the network may be at fault."
@@ -179,14 +181,8 @@ internal static class RepairGate
                 ObjectionCodes.NotAllowed,
                 "This replica was not allowed to act during a part of the incident."
             );
-        if (HasBrakes(action, context) && CheckHistory(context, view.At, isLossless) is { } history)
+        if (HasBrakes(action) && CheckHistory(context, view.At, isLossless) is { } history)
             yield return history;
-        var (least, all) = (context.Rules.MembersMin, view.Members.Count);
-        var seen = view.Primaries.Concat(view.Standbys).Count(one => RepairCaseFinder.HasRecentAnswer(view, one));
-        if (all < least)
-            yield return new(ObjectionCodes.TooFewMembers, $"The cluster has fewer than {least} members.");
-        else if (least > 0 && seen * 2 <= all)
-            yield return new(ObjectionCodes.TooFewMembers, $"Only {seen} of {all} members answer.");
     }
 
     static IEnumerable<Objection> CheckManagers(RepairContext context, ClusterView view)
@@ -215,21 +211,10 @@ internal static class RepairGate
         var server = effect.Server.Instance;
         if (effect.Authority is RepairAuthority.StandingOrder && context.Order?.Loser != server)
             yield return new(ObjectionCodes.NotAllowed, "The order was withdrawn.");
-        if (
-            (effect.Plan is { } plan ? CheckLimit(plan, context, view) : CheckFence(effect, context, view)) is { } found
-        )
+        // PlanValidator checks the servers of a plan before each of its steps.
+        if (effect.Plan is null && CheckFence(effect, context, view) is { } found)
             yield return found;
     }
-
-    /// <summary><see cref="PlanValidator"/> checks the servers of a plan before each of its steps.</summary>
-    static Objection? CheckLimit(RepairPlan plan, RepairContext context, ClusterView view) =>
-        context is { Rules.FencesFirst: false, Options.FencesOverLimit: false }
-        && PlanValidator.CountLoss(plan.Case, view, plan.Case.Fork) > context.Options.MaxLostTransactions
-            ? new(
-                ObjectionCodes.OverLimit,
-                $"Clients have committed more than 'maxLostTransactions' on {plan.Case.Loser.Instance} in the meantime."
-            )
-            : null;
 
     static bool HasRecoveredRouter(RepairEffect effect, RepairContext context, ClusterView view) =>
         context.Pods.Routers.Any(pod => effect.Pods.Contains(pod.Name) && !RouterReplacement.IsSuspect(view, pod));

@@ -108,10 +108,9 @@ internal static class RepairMessages
     )
     {
         var options = context.Options;
-        var sequel =
-            context.Rules.Rejoins && decision.Effect is { Action: RepairAction.Fence }
-                ? " A rejoin may follow without another announcement."
-                : "";
+        var sequel = decision.Effect is { Action: RepairAction.Fence }
+            ? " A rejoin may follow without another announcement."
+            : "";
         var when = $"in {options.VetoTime.TotalSeconds:F0} s";
         if (decision.IsPrompt)
             (when, sequel) = ("now", $" A rejoin may follow {when} without another announcement.");

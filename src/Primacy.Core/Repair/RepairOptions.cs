@@ -51,9 +51,6 @@ internal sealed record RepairOptions
     /// <summary>The most client transactions that an automatic repair may discard.</summary>
     public long MaxLostTransactions { get; init; }
 
-    /// <summary>A primary with more transactions is fenced automatically, but not rejoined.</summary>
-    public bool FencesOverLimit { get; init; }
-
     /// <summary>An HA manager may replace data that clients have written, although it keeps no copy.</summary>
     public bool RejoinsWithoutCopy { get; init; }
 

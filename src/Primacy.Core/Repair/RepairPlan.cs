@@ -105,12 +105,6 @@ internal enum RepairMode
     /// <summary>Plans are carried out after approval by an operator.</summary>
     Propose,
 
-    /// <summary>The losing primary is fenced automatically if the evidence is conclusive.</summary>
-    Fence,
-
-    /// <summary>The losing primary is fenced and made a standby automatically if the evidence is conclusive.</summary>
-    Rejoin,
-
     /// <summary>
     /// A primary that has returned or was passed over is fenced at once. Its rows are saved, and it is made a standby
     /// if little is lost.

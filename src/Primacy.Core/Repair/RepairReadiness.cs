@@ -33,7 +33,7 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
     {
         actions = actions.LeftTo(lockManager);
         yield return RepairRequirement.Of("record", actions.BranchRecording);
-        var usable = mode is RepairMode.Fence or RepairMode.Protect ? AutomationPolicy.OnlyFence(actions) : actions;
+        var usable = mode is RepairMode.Protect ? AutomationPolicy.OnlyFence(actions) : actions;
         var fences = SelectedActions.From(usable, isLossless: true).Fences;
         var ways = string.Join(" and ", fences.Select(one => DescribeWay(one.Name)));
         yield return fences.Count > 0
@@ -46,7 +46,7 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
             : Missing("rejoin", [.. actions.RejoinRequirements], "rejoinCommand");
         yield return rejoin with
         {
-            IsOptional = mode is not RepairMode.Rejoin,
+            IsOptional = true,
         };
     }
 

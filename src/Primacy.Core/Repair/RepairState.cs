@@ -22,7 +22,7 @@ internal sealed record RepairState(FollowedSplit? Split, EquatableArray<ServerRe
     /// <summary>Checks for a standby that is to be attached in pgpool, or was in the last step.</summary>
     public bool FollowsDetachedStandby(ClusterView view, RepairMode mode) =>
         Servers.Any(one => one.DetachedSince is not null)
-        || (AutomationRules.Of(mode).FencesFirst && DetachedStandby.FindAll(view).Any(one => one.Router.CanBeMoved));
+        || (mode is RepairMode.Protect && DetachedStandby.FindAll(view).Any(one => one.Router.CanBeMoved));
 
     /// <summary>Checks for a gap in sequences that has failed, and is tried again.</summary>
     public bool RetriesGap(ClusterView view, RepairOptions options) =>

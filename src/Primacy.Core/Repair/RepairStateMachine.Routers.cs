@@ -26,8 +26,7 @@ internal sealed partial class RepairStateMachine
                     && reports.Any(one => RouterCorrection.UsesFencedSide(View, one, member, keep.Instance)) =>
                 $"pgpool may still send clients to the fenced {member.Id} or its standbys.",
             false when Context.Running is { IsVerifying: false } => null,
-            _ when Context.Rules.FencesFirst
-                    && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
+            _ when Context.IsAutomatic && reports.Any(one => RouterCorrection.HasMissedFailover(View, one, member)) =>
                 "pgpool has not reported the new primary.",
             _ => null,
         };
@@ -46,9 +45,7 @@ internal sealed partial class RepairStateMachine
     {
         var detached = DetachedStandby
             .FindAll(View)
-            .Where(one =>
-                one.Router.CanBeMoved && Context is { Rules.FencesFirst: true, Incident: null, Running: null }
-            )
+            .Where(one => one.Router.CanBeMoved && Context is { IsAutomatic: true, Incident: null, Running: null })
             .Select(one => one.Member.Id)
             // Only a ready pod is sure to keep its name in DNS.
             .Where(id => !Context.Managers.InPods || Context.Pods.Members.Any(pod => pod.Id == id))
@@ -85,7 +82,7 @@ internal sealed partial class RepairStateMachine
         var keep = primary is null ? null : RepairCaseFinder.Target(View, primary);
         _routers = _routers.Next(View, Context.Pods, keep, _now);
         var fenced = View.Primaries.FirstOrDefault(one => one.State!.IsFenced && FenceRelease.IsOwned(one.State));
-        if (keep is null || _routers.IsIdle || (fenced is null && !Context.Rules.FencesFirst))
+        if (keep is null || _routers.IsIdle || (fenced is null && !Context.IsAutomatic))
             return;
         var authority = fenced is null ? RepairAuthority.Automation : RouterAuthorityOver(fenced);
         var server = RepairCaseFinder.TargetOnAnyTimeline(View, primary!);

@@ -199,7 +199,7 @@ internal sealed partial class RepairStateMachine
     /// <summary>Exports the rows of a fenced primary at once, since its manager may rewind it at any moment.</summary>
     void SaveRows(Member member, RepairTarget server)
     {
-        if (!Context.Rules.FencesFirst || FindSideWithRows(member) is not { } side || FindOpenPrimary() is not { } keep)
+        if (!Context.IsAutomatic || FindSideWithRows(member) is not { } side || FindOpenPrimary() is not { } keep)
             return;
         RepairEffect export = new(RepairAction.Export, RepairAuthority.Automation, server, keep)
         {
@@ -230,7 +230,7 @@ internal sealed partial class RepairStateMachine
 
     void FollowSplit()
     {
-        if (!Context.Rules.IsAutomatic || Context.Incident is not { } incident)
+        if (!Context.IsAutomatic || Context.Incident is not { } incident)
         {
             _split = null;
             return;
@@ -282,7 +282,7 @@ internal sealed partial class RepairStateMachine
                 Plans = split.Plans,
                 BeyondSql = [.. _servers.Where(IsBeyondSql).Select(one => one.Server)],
                 MissingRows =
-                    Context.Rules.FencesFirst && !split.IsShadow && !isForbidden
+                    !split.IsShadow && !isForbidden
                         ? View.Primaries.Select(FindMissingRows).FirstOrDefault(one => one is not null)
                         : null,
             },
@@ -294,7 +294,7 @@ internal sealed partial class RepairStateMachine
 
     bool HasPlanGivenUp(FollowedSplit split) =>
         !split.IsShadow
-        && Context is { Rules.FencesFirst: true, LastRun: { GaveUpAt: not null } run }
+        && Context.LastRun is { GaveUpAt: not null } run
         && run.Incident == split.Incident
         && !_pending.Exists(effect => effect.Plan is not null);
 

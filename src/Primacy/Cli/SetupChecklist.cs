@@ -104,7 +104,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         foreach (var address in AddressStatus.OfAll(view).Where(_ => view.Primaries.Count > 0))
             Write(Describe(address));
         CheckHooks(cluster, view, readiness);
-        if (cluster.Repair >= RepairMode.Fence && _isReady)
+        if (cluster.Repair is RepairMode.Protect && _isReady)
             RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
     }
 

@@ -127,7 +127,7 @@ internal sealed partial class ClusterWatcher(
         change is { Kind: IncidentEventKind.Changed, Incident.IsFiringSplit: true }
         && (
             change.Incident.Verdict.Recommendation is { IsPending: true }
-            || cluster is { Repair: >= RepairMode.Fence, RepairOptions.IsShadow: false }
+            || cluster is { Repair: RepairMode.Protect, RepairOptions.IsShadow: false }
         )
             ? change with
             {

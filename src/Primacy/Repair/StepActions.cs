@@ -220,13 +220,13 @@ internal sealed class StepActions(
     }
 
     /// <summary>
-    /// Repeats the rejoin of <c>protect</c> or of a person while it cannot reach the primary. The loser is already
+    /// Repeats the rejoin while it cannot reach the primary. The loser is already
     /// stopped, so no later plan could do that.
     /// </summary>
     async Task<StepResult> RejoinWithRetriesAsync(PlanStep step, RejoinRequest request, CancellationToken stop)
     {
         var result = await tools.RejoinerOf(step).RejoinAsync(request, stop);
-        if (!result.IsPassing || (Run.IsAutomatic && !Plan.NeedsRows))
+        if (!result.IsPassing)
             return result;
         var entry = new RepairLogEntry(
             "repair.step",

@@ -138,14 +138,15 @@ public sealed class CurrentAdviceTests
             "orders",
             new(fence, []),
             _report.Incident.Verdict,
-            new(RepairMode.Fence, RepairOptions.Default),
+            new(RepairMode.Protect, RepairOptions.Default),
             null
         );
         var fenced = RepairMessages.Outcome(new(fence, EffectStatus.Done, "Done."), null, view, null)!;
 
         Assert.Equal(
             (
-                "Primacy will fence a in 30 s. The fence comes sooner if new evidence makes it urgent.",
+                "Primacy will fence a in 30 s. A rejoin may follow without another announcement. "
+                    + "The fence comes sooner if new evidence makes it urgent.",
                 RepairPhase.Announced
             ),
             (announced.Report, announced.Phase)

@@ -12,8 +12,15 @@ public sealed class AutomationPolicyTests
     static readonly AvailableFence Stop = new("command", FenceEffect.EndsServer, Yes);
     static readonly AvailableFence Pod = new("pod", FenceEffect.RestartsServer, Yes);
     static readonly AvailableActions All = new(Yes, [Sql, Stop, Pod]) { Rejoins = [new("command", null, Yes)] };
-    static readonly RepairContext Armed = new(RepairMode.Rejoin, RepairOptions.Default) { Incident = Incident };
     static readonly SplitCluster Idle = new();
+
+    /// <summary>A fence by SQL alone has not closed a, so that automation needs a plan.</summary>
+    static readonly RepairContext Armed = ProtectedSplits.Protect with
+    {
+        Incident = Incident,
+        Memory = new() { BeyondSql = [RepairCaseFinder.Target(Idle.View, Idle.Members[0])!] },
+    };
+
     static readonly SplitCluster Used = Idle.With(Primary("a", 3, 0x5040)) with
     {
         Comparisons = [Forked("a", "b", 0x5000, 2, 0x40)],
@@ -25,11 +32,10 @@ public sealed class AutomationPolicyTests
     };
 
     [Fact]
-    public void Decide_NothingLost_GoesAsFarAsModeAndActionsAllow()
+    public void Decide_NothingLost_GoesAsFarAsActionsAllow()
     {
         Assert.Equal("fence sql, fence command, rejoin command", Outcome(Idle));
         Assert.Equal(0, Decide(Idle).Plan!.LossLimit);
-        Assert.Equal("fence sql", Outcome(Idle, Armed with { Mode = RepairMode.Fence }));
         Assert.Equal("fence sql", Outcome(Idle, actions: All with { Rejoins = [] }));
         Assert.Equal("fence sql, rejoin command", Outcome(Idle, actions: All with { Fences = [Sql, Pod] }));
         Assert.Equal(
@@ -38,7 +44,7 @@ public sealed class AutomationPolicyTests
         );
         Assert.Equal(
             "Primacy has no way to stop a.",
-            Outcome(Idle, Armed with { Mode = RepairMode.Fence }, All with { Fences = [Pod] })
+            Outcome(Idle, actions: All with { Fences = [Pod], Rejoins = [] })
         );
     }
 
@@ -54,6 +60,7 @@ public sealed class AutomationPolicyTests
     public void Decide_ClientsWroteOnLoser_NeedsQuorumAndLimit()
     {
         var elected = Used with { Claims = [Quorum] };
+        var fenced = elected.With(ProtectedSplits.Fenced(elected.View[new("a")]!));
         var generous = Armed with { Options = new() { MaxLostTransactions = 2 } };
         var withoutCopy = All with { Rejoins = [new("patroni", "sql", Yes) { IsLosslessOnly = true }] };
 
@@ -61,11 +68,12 @@ public sealed class AutomationPolicyTests
             "No HA manager with a quorum decides, and a may hold client transactions.",
             Outcome(Used, generous)
         );
-        Assert.Equal("Client transactions on a: 2, but 'maxLostTransactions' is 0.", Outcome(elected));
-        Assert.Equal("fence sql", Outcome(elected, Armed with { Options = new() { FencesOverLimit = true } }));
-        Assert.Equal("fence sql, fence command, rejoin command", Outcome(elected, generous));
-        Assert.Equal(2, Decide(elected, generous).Plan!.LossLimit);
-        Assert.Equal("fence sql", Outcome(elected, generous, withoutCopy));
+        Assert.Equal("fence sql", Outcome(elected));
+        // The rows can only be saved while the server runs, so its rejoin waits until it is fenced.
+        Assert.Equal("fence sql", Outcome(elected, generous));
+        Assert.True(Decide(fenced, generous).Plan is { Rejoins: true, LossLimit: 2 });
+        Assert.Equal("Client transactions on a: 2, but 'maxLostTransactions' is 0.", Outcome(fenced));
+        Assert.Null(Decide(fenced, generous, withoutCopy).Plan);
         Assert.Equal(0, Decide(Idle, generous, withoutCopy).Plan!.LossLimit);
         Assert.Equal(
             "The transactions of a are not counted.",
@@ -76,14 +84,6 @@ public sealed class AutomationPolicyTests
     [Fact]
     public void Decide_WeakEvidence_Declines()
     {
-        Assert.Equal(
-            "The cluster has fewer than 3 members.",
-            Outcome(Idle with { Members = [.. Idle.Members.Take(2)], Claims = [Quorum] })
-        );
-        Assert.Equal(
-            "Only 2 of 4 members answer.",
-            Outcome(Idle.With(Silent("c"), Silent("d")) with { Claims = [Quorum] })
-        );
         Assert.Equal("c follows a, which is not b, the primary to keep.", Outcome(Idle.With(Standby("c", "a", 3))));
         Assert.Equal(
             "There may be more than two primaries.",
@@ -113,9 +113,13 @@ public sealed class AutomationPolicyTests
             (
                 Armed with
                 {
-                    LastRun = earlier with { StartedAt = Noon.AddMinutes(-59) },
+                    LastRun = earlier with
+                    {
+                        StartedAt = Noon.AddMinutes(-57),
+                        EarlierRepairs = [Noon.AddMinutes(-59), Noon.AddMinutes(-58)],
+                    },
                 },
-                "After its last repair, automation is blocked until 12:01:00"
+                "After its last repair, automation is blocked until 12:03:00"
             ),
         ];
 

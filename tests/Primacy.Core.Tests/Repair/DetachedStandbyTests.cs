@@ -51,10 +51,6 @@ public sealed class DetachedStandbyTests
                 },
                 Protect with
                 {
-                    Mode = RepairMode.Rejoin,
-                },
-                Protect with
-                {
                     IsInMaintenance = true,
                 },
                 Protect with

@@ -364,11 +364,6 @@ public sealed class ProtectModeTests
 
         Assert.Equal("manager-unstated", Outcome(Returned, Protect with { Managers = default }));
         Assert.Equal("manager-unlisted", Outcome(underPatroni));
-        Assert.Contains(
-            "manager-unlisted",
-            Outcome(underPatroni, Protect with { Mode = RepairMode.Fence }),
-            StringComparison.Ordinal
-        );
         Assert.Equal("manager-paused", Outcome(Returned with { Claims = [Quorum with { IsPaused = true }] }));
         Assert.Equal("maintenance", Outcome(Returned, Protect with { IsInMaintenance = true }));
         Assert.Equal("fence a now", Outcome(Returned, Protect with { OtherCluster = "stock" }));

@@ -63,25 +63,12 @@ public sealed class RepairGateTests
         Assert.Equal(ObjectionCodes.NotAllowed, Recheck(fence, Protect, Returned));
     }
 
-    [Theory]
-    [InlineData(nameof(RepairMode.Rejoin), 1, false, ObjectionCodes.OverLimit)]
-    [InlineData(nameof(RepairMode.Rejoin), 2, false, null)]
-    [InlineData(nameof(RepairMode.Rejoin), 1, true, null)]
-    [InlineData(nameof(RepairMode.Protect), 1, false, null)]
-    public void TwoCommitsSinceThePlan_StopItsFenceIfTheLimitAppliesToFences(
-        string mode,
-        int limit,
-        bool fencesOverLimit,
-        string? code
-    )
+    [Fact]
+    public void CommitsOverTheLimitSinceThePlan_DoNotStopItsFence()
     {
         var plan = RepairEffect.Of(PlannerTests.Plan(new SplitCluster().Case()), stops: false);
-        RepairContext context = new(
-            Enum.Parse<RepairMode>(mode),
-            new() { MaxLostTransactions = limit, FencesOverLimit = fencesOverLimit }
-        );
 
-        Assert.Equal(code, Recheck(plan, context, Both));
+        Assert.Null(Recheck(plan, Protect with { Options = new() { MaxLostTransactions = 1 } }, Both));
     }
 
     [Fact]

@@ -50,8 +50,6 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
             Labels = [.. reader.TakePairs("labels").Select(label => new ClusterLabel(label.Name, label.Value))],
             Policy = template.Policy with { Analysis = analysis },
         };
-        if (cluster is { Repair: RepairMode.Rejoin, RepairOptions.RejoinCommand.Count: 0, Managers.Patroni: null })
-            problems.Warn(reader.At, "the mode 'rejoin' cannot rejoin a server: set 'rejoinCommand' under 'repair'");
         if (name is not null)
             clusters.Add(cluster, name.At);
     }

@@ -8,6 +8,10 @@ internal static class RemovedSettings
     {
         var remedy = (key, value) switch
         {
+            ("repair" or "mode", "fence" or "rejoin") =>
+                "use 'protect', which fences and rejoins automatically, or 'propose', which waits for your approval",
+            ("fenceOverLimit", null) =>
+                "delete it, because the mode 'protect' fences whatever the number of transactions",
             ("may", "act") => "use 'may: approve'",
             _ => null,
         };

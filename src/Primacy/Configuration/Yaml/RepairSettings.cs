@@ -41,21 +41,12 @@ internal static class RepairSettings
         return false;
     }
 
-    /// <summary>The modes of earlier releases are accepted, but not offered.</summary>
     static RepairMode? ReadMode(MappingReader reader, string key) =>
-        reader.TakeValue<RepairMode>(
+        reader.TakeChoice(
             key,
-            "observe, propose or protect",
-            text =>
-                text switch
-                {
-                    "observe" => RepairMode.Observe,
-                    "propose" => RepairMode.Propose,
-                    "protect" => RepairMode.Protect,
-                    "fence" => RepairMode.Fence,
-                    "rejoin" => RepairMode.Rejoin,
-                    _ => null,
-                }
+            ("observe", RepairMode.Observe),
+            ("propose", RepairMode.Propose),
+            ("protect", RepairMode.Protect)
         );
 
     static RepairOptions ReadOptions(MappingReader keys, RepairOptions defaults)
@@ -70,7 +61,6 @@ internal static class RepairSettings
             HasRouterTime = keys.Has("routerTime") || defaults.HasRouterTime,
             Bookkeeping = ReadTables(keys, "bookkeeping") ?? defaults.Bookkeeping,
             MaxLostTransactions = ReadLossLimit(keys) ?? defaults.MaxLostTransactions,
-            FencesOverLimit = keys.TakeFlag("fenceOverLimit") ?? defaults.FencesOverLimit,
             RejoinsWithoutCopy = keys.TakeFlag("rejoinWithoutCopy") ?? defaults.RejoinsWithoutCopy,
             MovesSequences = keys.TakeFlag("moveSequences") ?? defaults.MovesSequences,
             AllowsCatchUp = keys.TakeFlag("catchUp") ?? defaults.AllowsCatchUp,

@@ -73,7 +73,7 @@ internal sealed class RepairControls(
             return await ReopenAsync(snapshot, request);
         if (control == RepairControl.Withdraw)
             return Withdraw(snapshot, request);
-        if (policy.GetMode(request.Cluster) < RepairMode.Fence)
+        if (policy.GetMode(request.Cluster) is not RepairMode.Protect)
             return Reject($"Automatic repair is not configured for {request.Cluster}.");
         return control == RepairControl.Veto ? Veto(snapshot, request) : Rearm(snapshot, request);
     }

@@ -65,7 +65,7 @@ internal sealed partial class RepairWorkers(
     /// <summary>Returns the state of automation for a cluster; null if it is not configured.</summary>
     public AutomationStatus? GetStatus(ClusterOptions cluster)
     {
-        if (!AutomationRules.Of(cluster.Repair).IsAutomatic)
+        if (cluster.Repair is not RepairMode.Protect)
             return null;
         if (feed.Newest.GetValueOrDefault(cluster.Name) is not { } snapshot)
             return new(AutomationState.Waiting, $"{cluster.Name} has not been checked yet.");
@@ -128,7 +128,7 @@ internal sealed partial class RepairWorkers(
         (snapshot.JournalError, log.Reserve) switch
         {
             ({ } error, ReserveState.Spent) => $"No reserve of disk space is left. {error}",
-            ({ } error, ReserveState.Unused) when !AutomationRules.Of(cluster.Repair).IsAutomatic => error,
+            ({ } error, ReserveState.Unused) when cluster.Repair is not RepairMode.Protect => error,
             _ => null,
         };
 

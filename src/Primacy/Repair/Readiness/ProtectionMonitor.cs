@@ -130,7 +130,7 @@ internal sealed partial class ProtectionMonitor(
         var configured = policy.ReadContext(cluster.Name);
         try
         {
-            return configured.Rules.IsAutomatic ? contexts.ReadRuns(cluster.Name) : configured;
+            return configured.IsAutomatic ? contexts.ReadRuns(cluster.Name) : configured;
         }
         catch (JournalException)
         {

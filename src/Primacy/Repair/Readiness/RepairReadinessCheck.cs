@@ -143,7 +143,6 @@ internal sealed class RepairReadinessCheck(
         var rows = RowAccessCheck.RunAsync(lookup.FindConnection(target), timeouts.Catalog, time, cancellation);
         var sequences = login is [] ? CheckGapAsync(target, cancellation) : Task.FromResult<RepairRequirement[]>([]);
         var ways = MemberRepairReadiness.Judge(await available, mode, view.FindLockManager()).ToArray();
-        var isRejoinOptional = ways.Any(one => one is { Name: "rejoin", IsOptional: true });
         // Only there does a repair wait for the rows of its loser.
         var awaitsRows = mode is RepairMode.Protect;
         var hooks = await _hooks.RunAsync(target, cancellation);
@@ -156,7 +155,7 @@ internal sealed class RepairReadinessCheck(
                 .. CheckName(target),
                 .. ways,
                 .. await gaps,
-                .. dryRun.Select(one => one with { IsOptional = one.IsOptional || isRejoinOptional }),
+                .. dryRun.Select(one => one with { IsOptional = true }),
                 .. (await rows).Select(one => one with { IsOptional = one.IsOptional || !awaitsRows }),
                 .. await sequences,
                 .. await routing,
@@ -165,7 +164,6 @@ internal sealed class RepairReadinessCheck(
                 .. CheckRescue(view, target, hooks, [.. ways, .. await rows, .. await settings]),
                 .. host,
                 .. CheckSpace(view.Cluster),
-                .. CheckMembers(view, mode),
                 .. CheckDeclaration(view, member),
             ]
         )
@@ -228,11 +226,6 @@ internal sealed class RepairReadinessCheck(
     RepairRequirement[] CheckSpace(string cluster) =>
         actions.Tools.Saved?.FindShortage(cluster) is { } shortage ? [new("space", false, shortage)] : [];
 
-    static RepairRequirement[] CheckMembers(ClusterView view, RepairMode mode) =>
-        AutomationRules.Of(mode).MembersMin is var least && view.Members.Count < least
-            ? [new("members", false, $"Automatic repair needs {least} members.")]
-            : [];
-
     IEnumerable<RepairRequirement> CheckDeclaration(ClusterView view, Member member) =>
         from fault in ConfigurationFaults.Find(view, lookup.FindCluster(view.Cluster)?.Policy.Analysis ?? new())
         where fault.Instance == member.Id
@@ -243,7 +236,7 @@ internal sealed class RepairReadinessCheck(
         var obstacle =
             lookup.ManagersOf(view.Cluster).Check(view, mode)?.Reason
             ?? ProtectionGaps.DescribeSilentPatroni(view, member);
-        return mode >= RepairMode.Fence && obstacle is not null ? [new("manager", false, obstacle)] : [];
+        return mode is RepairMode.Protect && obstacle is not null ? [new("manager", false, obstacle)] : [];
     }
 
     async Task<RepairRequirement[]> CheckRouterAsync(ClusterView view, CancellationToken cancellation)

@@ -12,7 +12,7 @@ internal sealed record PlanReport
     /// <summary>The time of the observation that the plan rests on.</summary>
     public required DateTimeOffset At { get; init; }
 
-    /// <summary>observe, propose, protect, fence or rejoin.</summary>
+    /// <summary>observe, propose or protect.</summary>
     public required string Mode { get; init; }
 
     /// <summary>The hash by which the plan is approved; null without a plan.</summary>

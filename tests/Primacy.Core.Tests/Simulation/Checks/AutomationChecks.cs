@@ -5,7 +5,7 @@ using Primacy.Simulation.Monitoring;
 namespace Primacy.Simulation.Checks;
 
 /// <summary>
-/// Automation never discards a client transaction, and fences a primary that has one only against a quorum. Its plans
+/// Automation fences a primary with client transactions only if it has returned, or against a quorum. Its decisions
 /// are compared with the actual state in every poll in which they are due, and not carried out.
 /// </summary>
 sealed class AutomationChecks
@@ -17,11 +17,11 @@ sealed class AutomationChecks
         Rejoins = [new("command", null, Possible)],
     };
 
-    static readonly RepairContext Context = new(RepairMode.Rejoin, new() { FencesOverLimit = true });
+    static readonly RepairContext Context = new(RepairMode.Protect, RepairOptions.Default);
 
     AutomationCountdown _countdown = new();
 
-    /// <summary>True if a plan was due.</summary>
+    /// <summary>True if a fence was due.</summary>
     public bool HasActed { get; private set; }
 
     public void Restarted() => _countdown = new();
@@ -31,7 +31,10 @@ sealed class AutomationChecks
         if (!step.State.Incidents.Any(incident => incident.Code is VerdictCode.MultiplePrimaries))
             return;
         var decision = new AutomationPolicy(
-            Context,
+            Context with
+            {
+                Managers = new(true, ManagerStatement.FindEvident(step.View)),
+            },
             step.View,
             step.Assessment,
             step.State.Incidents,
@@ -40,15 +43,17 @@ sealed class AutomationChecks
         _countdown = _countdown.Next(decision, step.View.At, isDelivered: true);
         if (_countdown.NeedsAnnouncement)
             _countdown = _countdown.AfterAnnouncement();
-        if (_countdown.FindDue(TimeSpan.Zero) is not { Plan: { } plan })
+        if (_countdown.FindDue(TimeSpan.Zero) is not { } effect)
             return;
         HasActed = true;
-        var (keep, loser) = (plan.Case.Keep.Instance, plan.Case.Loser.Instance);
+        var (keep, loser) = (effect.Keep!.Instance, effect.Server.Instance);
         var split = ((Detection.Present)step.Assessment.Of(VerdictCode.MultiplePrimaries)).Verdict;
         var lost = seen.Samples[loser.Name].ClientCommitsNotIn(seen.Samples[keep.Name]);
         Invariant.Require(
-            lost == 0 || (!plan.Rejoins && RecommendationChecks.IsElected(keep, split, seen)),
-            $"automation would stop {loser}, which has {lost} client transactions: {plan.Case.Decision}"
+            lost == 0
+                || split.Recommendation is PrimaryRecommendation.Keep { Basis: RecommendationBasis.Returned }
+                || RecommendationChecks.IsElected(keep, split, seen),
+            $"automation would stop {loser}, which has {lost} client transactions: {effect.Reason}"
         );
     }
 }

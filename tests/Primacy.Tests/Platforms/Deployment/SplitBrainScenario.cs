@@ -142,7 +142,8 @@ public sealed class SplitBrainScenario : IAsyncLifetime
                 instances: [{string.Join(", ", instances)}]
                 user: {LabCluster.MonitorRole}
                 writeAddresses: ["{lab.Instances[0].Host}:{lab.Instances[0].Port}"]
-                repair: {"{ mode: fence, shadow: true }"}
+                repair: {"{ mode: protect, shadow: true }"}
+                managers: none
             exporter:
             {CustomMetrics}
 

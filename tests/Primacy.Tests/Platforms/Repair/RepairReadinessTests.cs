@@ -54,10 +54,11 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         );
         Assert.Equal(before, await ReadStartsAsync());
 
-        service.Configure($"mode: rejoin, rejoinCommand: {command.Replace("user=postgres", "user=other")}");
+        service.Configure($"mode: propose, rejoinCommand: {command.Replace("user=postgres", "user=other")}");
         await service.PlanShowsAsync("with --dry-run failed", "--readiness");
         var failed = await service.PlanAsync("--readiness");
-        Assert.Equal(2, failed.Exit);
+        // A failed dry run is only advice, because a fence works without a rejoin.
+        Assert.Equal(0, failed.Exit);
         Assert.Equal(3, failed.Out.Split("with --dry-run failed").Length - 1);
     }
 

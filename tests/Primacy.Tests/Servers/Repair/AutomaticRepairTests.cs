@@ -12,6 +12,9 @@ namespace Primacy.Tests.Repair;
 /// <summary>Readiness, automation and standing orders on real servers.</summary>
 public sealed class AutomaticRepairTests : IAsyncLifetime
 {
+    const string Protect = "mode: protect, routerTime: 1s";
+    const string NoManager = "managers: none";
+
     readonly ServiceLab _servers = new();
 
     LabCluster Lab => _servers.Lab;
@@ -37,32 +40,25 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
             await LabRejoinCommand.FindObstacleAsync(Lab, program, Cancellation) is not null,
             "'primacy rejoin' cannot run here"
         );
-        var rejoin = $"mode: rejoin, rejoinCommand: {JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program))}";
-        await using var service = await ConfiguredRepairService.StartAsync(
-            Lab,
-            $"{rejoin}, shadow: true, vetoTime: 0s"
-        );
+        var rejoin = $"{Protect}, rejoinCommand: {JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program))}";
+        await using var service = await ProtectAsync($"{rejoin}, shadow: true, vetoTime: 0s");
         await Lab.PromoteAsync(2, Cancellation);
-        await WriteAsync(1);
 
-        await service.PageShowsAsync("/api/v1/audit", "Primacy would now fence and rejoin node-2.");
-        Assert.DoesNotContain(
-            service.Receiver.Bodies,
-            body => body.Contains("rejoin node-2", StringComparison.Ordinal)
-        );
+        await WriteUntilAsync(() => service.GetAsync("/api/v1/audit"), "Primacy would now fence node-2.");
+        Assert.DoesNotContain(service.Receiver.Bodies, body => body.Contains("fence node-2", StringComparison.Ordinal));
 
-        service.Configure($"{rejoin}, vetoTime: 1h");
-        await service.NotifiedAsync("Primacy will fence and rejoin node-2 in 3600 s.");
+        service.Configure($"{rejoin}, vetoTime: 1h", NoManager);
+        await WriteUntilNotifiedAsync(service, "Primacy will fence node-2 in 3600 s.");
         await service.PageShowsAsync("/clusters/orders", "/repair/veto?cluster=orders");
         await service.SubmitAsync("/repair/veto?cluster=orders", "a restore test");
-        service.Configure($"{rejoin}, vetoTime: 1s");
+        service.Configure($"{rejoin}, vetoTime: 1s", NoManager);
         await service.RestartAsync();
         await service.PlanShowsAsync("anna vetoed it.");
         await service.PageShowsAsync("/api/v1/clusters", "anna vetoed it.");
         Assert.Null(service.Run);
 
         await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "the test is over");
-        await service.NotifiedAsync("node-2 is fenced. No more writes are lost.");
+        await WriteUntilNotifiedAsync(service, "Primacy will fence node-2 in 1 s.");
         await service.NotifiedAsync("One primary again. Nothing was lost with node-2.");
         await service.PlanShowsAsync("approved by Primacy: keep node-1, stop node-2 verified:");
         await service.PageShowsAsync("/clusters/orders", "One primary again. Nothing was lost with node-2.");
@@ -87,11 +83,9 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
         });
     }
 
-    [Theory]
-    [InlineData("mode: rejoin, vetoTime: 0s")]
-    [InlineData("mode: protect, vetoTime: 1s, routerTime: 1s")]
+    [Fact]
     [Trait("Category", "Long")]
-    public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome(string settings)
+    public async Task Automation_Rejoin_NotifiesAtMostFourTimes_AndLastOfTheOutcome()
     {
         string[] program = [TestedProgram.Path];
         Assert.SkipWhen(
@@ -99,18 +93,9 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
             "'primacy rejoin' cannot run here"
         );
         var command = JsonSerializer.Serialize(LabRejoinCommand.Create(Lab, program));
-        await using var service = await ConfiguredRepairService.StartAsync(
-            Lab.Instances.Select(one => one.Port),
-            Lab.Password,
-            $"{settings}, rejoinCommand: {command}",
-            "managers: none"
-        );
+        await using var service = await ProtectAsync($"{Protect}, vetoTime: 1s, rejoinCommand: {command}");
         await Lab.PromoteAsync(2, Cancellation);
-        await LabPolling.UntilAsync(async () =>
-        {
-            await WriteAsync(1);
-            return service.Receiver.Bodies.Any(body => body.Contains("Primacy will", StringComparison.Ordinal));
-        });
+        await WriteUntilNotifiedAsync(service, "Primacy will");
 
         await service.NotifiedAsync("One primary again.");
         await service.PlanShowsAsync("verified:");
@@ -128,42 +113,25 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Automation_RejoinFails_StaysDisarmedAndLoserClosed()
+    public async Task Automation_RejoinFails_KeepsLoserClosedAndTriesAgainAfterARestart()
     {
-        await using var service = await ConfiguredRepairService.StartAsync(
-            Lab,
-            "mode: rejoin, vetoTime: 0s, rejoinCommand: [sh, -c, 'echo no route to {instance} >&2; exit 255']"
+        await using var service = await ProtectAsync(
+            Protect + ", vetoTime: 0s, rejoinCommand: [sh, -c, 'echo no route to {instance} >&2; exit 255']"
         );
         await Lab.PromoteAsync(2, Cancellation);
-        await WriteAsync(1);
 
-        await service.NotifiedAsync("exit code 255: no route to node-2.");
+        await WriteUntilNotifiedAsync(service, "exit code 255: no route to node-2.");
+        var failed = service.Run!;
         await service.RestartAsync();
 
-        await service.PlanShowsAsync("Automation: disarmed");
         await service.PageShowsAsync("/clusters/orders", "node-2 is fenced. Rejoin failed.");
-        await service.PageShowsAsync("/metrics", "primacy_repair_disarmed{cluster=\"orders\"} 1");
+        await service.PageShowsAsync("/metrics", "primacy_repair_disarmed{cluster=\"orders\"} 0");
+        await LabPolling.UntilAsync(async () =>
+        {
+            await WriteAsync(1);
+            return service.Run!.StartedAt > failed.StartedAt;
+        });
         await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(2));
-    }
-
-    [Fact]
-    public async Task Automation_ModeFence_ClosesLoserAndRunsNoCommand()
-    {
-        await using var service = await ConfiguredRepairService.StartAsync(
-            Lab,
-            "mode: fence, vetoTime: 0s, stopCommand: [echo, '{host}'], rejoinCommand: [echo, '{host}']"
-        );
-        await Lab.PromoteAsync(2, Cancellation);
-        await WriteAsync(1);
-
-        await service.NotifiedAsync("node-2 is fenced. node-2 is read-only");
-
-        Assert.Equal(
-            ["keep-branch", "fence (sql)", "count-rows", "complete-branch", "verify"],
-            service.Run!.Steps.Select(step => step.Title)
-        );
-        await Assert.ThrowsAsync<PostgresException>(() => WriteAsync(2));
-        Assert.False(await Lab.QueryScalarAsync<bool>(2, "SELECT pg_is_in_recovery()", Cancellation));
     }
 
     [Fact]
@@ -228,6 +196,20 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
 
         Task<CliRun> CheckAsync() => CliRun.Of(["config", "check", "--connect", service.ConfigFile]);
     }
+
+    Task<ConfiguredRepairService> ProtectAsync(string repair) =>
+        ConfiguredRepairService.StartAsync(Lab.Instances.Select(one => one.Port), Lab.Password, repair, NoManager);
+
+    Task WriteUntilNotifiedAsync(ConfiguredRepairService service, string text) =>
+        WriteUntilAsync(() => Task.FromResult(string.Concat(service.Receiver.Bodies)), text);
+
+    /// <summary>A new primary is fenced only if clients keep committing on the old one.</summary>
+    Task WriteUntilAsync(Func<Task<string>> read, string text) =>
+        LabPolling.UntilAsync(async () =>
+        {
+            await WriteAsync(1);
+            return (await read()).Contains(text, StringComparison.Ordinal);
+        });
 
     async Task WriteAsync(int number)
     {

@@ -145,6 +145,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await service.NotifiedAsync("Primacy will not fence any server");
         await service.NotifiedAsync("Send all clients to node-2. To fence node-1 by hand");
         await service.PlanShowsAsync("Automation: disarmed");
+        await service.PageShowsAsync("/metrics", "primacy_repair_disarmed{cluster=\"orders\"} 1");
         await service.PlanShowsAsync("To fence node-1 by hand");
         await RunAsync(1, "SET synchronous_commit = local; INSERT INTO sold VALUES ('unfenced')");
         Assert.DoesNotContain(

@@ -44,7 +44,9 @@ public sealed class HabitTests
     [InlineData("", "host: a, dbname: shop", 1, "Did you mean 'database'?")]
     [InlineData("", "host: a, username: me", 1, "Did you mean 'user'?")]
     [InlineData("", "host: [a, b]", 1, "'instances: [db1, db2]'")]
-    [InlineData("", "host: a, repair: rejoin", 0, "set 'rejoinCommand'")]
+    [InlineData("", "host: a, repair: rejoin", 1, "'repair: rejoin' was removed: use 'protect'")]
+    [InlineData("defaults: {repair: {mode: fence}}", "host: a", 1, "'mode: fence' was removed: use 'protect'")]
+    [InlineData("", "host: a, repair: {fenceOverLimit: true}", 1, "'fenceOverLimit' was removed: delete it")]
     public async Task ConfigCheck_CommonMistake_IsNamed(string top, string keys, int exit, string message)
     {
         using var files = new TemporaryDirectory();

@@ -29,7 +29,7 @@ public sealed class EnumNamesTests
         AssertWords<MutePhase>("pending active expired");
         AssertWords<ReadinessStatus>("ready at-risk not-ready unknown");
         AssertWords<ProtectionLevel>("protected partly watched");
-        AssertWords<RepairMode>("observe propose protect fence rejoin");
+        AssertWords<RepairMode>("observe propose protect");
         AssertWords<RepairRunState>("running verified not-verified stopped interrupted");
         AssertWords<RepairStepState>("waiting begun done failed");
         AssertWords<AutomationState>("armed shadow waiting pending running declined blocked disarmed");

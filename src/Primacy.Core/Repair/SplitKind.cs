@@ -1,0 +1,29 @@
+namespace Primacy.Repair;
+
+/// <summary>The kinds of splits, by the evidence against the losing primary.</summary>
+internal enum SplitKind
+{
+    /// <summary>An HA manager with a quorum names another primary.</summary>
+    PassedOver,
+
+    /// <summary>It was down while its successor was promoted.</summary>
+    Returned,
+
+    /// <summary>It has no client work.</summary>
+    UnusedPrimary,
+
+    WritesOnBoth,
+}
+
+/// <summary>The reaction of automation to each kind of split.</summary>
+internal static class SplitKinds
+{
+    /// <summary>Returns the fence that a kind of split gets; null if a person decides.</summary>
+    public static RepairAction? FindFence(this SplitKind kind) =>
+        kind switch
+        {
+            SplitKind.PassedOver or SplitKind.Returned => RepairAction.UrgentFence,
+            SplitKind.UnusedPrimary => RepairAction.Fence,
+            _ => null,
+        };
+}
