@@ -37,46 +37,6 @@ internal static partial class Manual
 
     static readonly ConcurrentDictionary<string, ManualPage> s_pages = new();
 
-    /// <summary>Pages of earlier versions. Links to them are in alerts, tickets and chats.</summary>
-    static readonly FrozenDictionary<string, string> s_moved = new Dictionary<string, string>
-    {
-        ["branches"] = "design/rows#the-wal-that-a-repair-saves",
-        ["compatibility"] = "reference/releases#data-of-earlier-releases",
-        ["configuration"] = "reference/settings",
-        ["design/access"] = "guides/access",
-        ["design/connections"] = "design/detection#probing",
-        ["design/delivery"] = "design/notifications",
-        ["design/discovery"] = "design/kubernetes",
-        ["design/exporter"] = "reference/metrics#scrapes-of-postgresql",
-        ["design/forks"] = "design/detection#forks",
-        ["design/libraries"] = "",
-        ["design/metrics"] = "reference/metrics#scrapes-of-postgresql",
-        ["design/packages"] = "server",
-        ["design/plans"] = "design/repair",
-        ["design/probing"] = "design/detection#probing",
-        ["design/wal"] = "design/decoding#damage-and-holes",
-        ["design/web"] = "guides/access",
-        ["fences"] = "design/fences#how-a-primary-is-stopped",
-        ["guides/by-hand"] = "reference/recover#recover-by-hand",
-        ["guides/lost-commits"] = "reference/recover#lost-commits",
-        ["guides/migrations"] = "reference/recover#migrations",
-        ["guides/planned-work"] = "server",
-        ["guides/prometheus"] = "prometheus",
-        ["guides/protection"] = "server",
-        ["guides/review"] = "merge#write-the-report",
-        ["kubernetes-install"] = "guides/kubernetes#install",
-        ["metrics"] = "reference/metrics",
-        ["migration"] = "guides/exporter",
-        ["postgres-exporter"] = "reference/metrics#collectors",
-        ["receivers"] = "reference/receivers",
-        ["reference"] = "reference/settings",
-        ["reference-codes"] = "reference/codes",
-        ["reference-metrics"] = "reference/metrics",
-        ["reference-receivers"] = "reference/receivers",
-        ["releases"] = "reference/releases",
-        ["verdicts"] = "paged",
-    }.ToFrozenDictionary();
-
     /// <summary>Paths of all files, relative to the root of the repository.</summary>
     public static IReadOnlyCollection<string> Files => s_files;
 
@@ -90,17 +50,6 @@ internal static partial class Manual
             : new[] { $"docs/{address}.md", $"docs/{address}", $"{address}.md", address }.FirstOrDefault(
                 s_files.Contains
             );
-
-    /// <summary>Returns the new address of a page of an earlier version; null if it never existed.</summary>
-    public static string? FindMoved(string address)
-    {
-        var name = address.EndsWith(".md", StringComparison.Ordinal) ? address[..^3] : address;
-        var verdict = name.StartsWith("verdicts/", StringComparison.Ordinal) ? VerdictCodes.FromSlug(name[9..]) : null;
-        return verdict is { } code ? SectionOf(code)
-            : (s_moved.GetValueOrDefault(name) ?? s_moved.GetValueOrDefault($"guides/{name}")) is { } page ? Root + page
-            : FindFile($"guides/{name}") is { } guide ? AddressOf(guide)
-            : null;
-    }
 
     /// <summary>Returns a rendered page. The files do not change, so each is rendered once.</summary>
     public static ManualPage Page(string file) => s_pages.GetOrAdd(file, Render);

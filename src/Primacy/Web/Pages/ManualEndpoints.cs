@@ -23,9 +23,7 @@ internal sealed class ManualEndpoints : IEndpoints
                 ".svg" => TypedResults.Stream(Manual.Open(file), "image/svg+xml"),
                 _ => TypedResults.Text(ReadFor(context.Request, file), "text/plain"),
             };
-        return Manual.FindMoved(address) is { } moved
-            ? TypedResults.Redirect(moved)
-            : throw new RequestException(404, $"There is no page '{address}'. {Manual.Root} lists all pages.");
+        throw new RequestException(404, $"There is no page '{address}'. {Manual.Root} lists all pages.");
     }
 
     /// <summary>Returns a file whose links lead to this service, as the reader reaches it.</summary>

@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Primacy.Analysis;
 using Primacy.Tests.Deployment;
 using Primacy.Tests.Tidy;
+using Primacy.Tests.Upgrades;
 using Primacy.Web.Docs;
 using Xunit;
 
@@ -70,54 +71,12 @@ public sealed partial class ManualTests
             select $"{file}: {written} leads to {served ?? "no page"}"
         );
 
-    [Theory]
-    [InlineData("verdicts/multiple-primaries", "/docs/paged#multiple-primaries")]
-    [InlineData("verdicts/blind.md", "/docs/paged#blind")]
-    [InlineData("verdicts", "/docs/paged")]
-    [InlineData("design/access", "/docs/guides/access")]
-    [InlineData("design/connections", "/docs/design/detection#probing")]
-    [InlineData("design/delivery", "/docs/design/notifications")]
-    [InlineData("design/discovery", "/docs/design/kubernetes")]
-    [InlineData("design/exporter", "/docs/reference/metrics#scrapes-of-postgresql")]
-    [InlineData("design/forks", "/docs/design/detection#forks")]
-    [InlineData("design/libraries", "/docs/")]
-    [InlineData("design/metrics", "/docs/reference/metrics#scrapes-of-postgresql")]
-    [InlineData("design/packages", "/docs/server")]
-    [InlineData("design/plans", "/docs/design/repair")]
-    [InlineData("design/probing", "/docs/design/detection#probing")]
-    [InlineData("design/wal", "/docs/design/decoding#damage-and-holes")]
-    [InlineData("design/web", "/docs/guides/access")]
-    [InlineData("guides/review", "/docs/merge#write-the-report")]
-    [InlineData("guides/planned-work.md", "/docs/server")]
-    [InlineData("receivers", "/docs/reference/receivers")]
-    [InlineData("branches.md", "/docs/design/rows#the-wal-that-a-repair-saves")]
-    [InlineData("fences", "/docs/design/fences#how-a-primary-is-stopped")]
-    [InlineData("metrics", "/docs/reference/metrics")]
-    [InlineData("migration", "/docs/guides/exporter")]
-    [InlineData("postgres-exporter", "/docs/reference/metrics#collectors")]
-    public void FindMoved_PageOfEarlierVersion_ReturnsItsSection(string address, string expected)
-    {
-        var moved = Manual.FindMoved(address);
-
-        Assert.Equal(expected, moved);
-        Assert.True(IsServed(moved!, ""), moved);
-    }
-
     [Fact]
-    public void Pages_OfVersion06_AreServedOrRedirected()
-    {
-        const string Addresses = """
-            README access bitnami by-hand catch-up compatibility concepts exporter failover hooks integrations
-            kubernetes kubernetes-install lost-commits merge notifications paged planned-work prometheus protection
-            reference reference-codes reference-metrics reference-receivers rejoin releases repair restore sequences
-            server sites split start troubleshooting try
-            """;
-
+    public void Links_InTheAlertsOfLastRelease_AreServed() =>
         Assert.All(
-            Addresses.Split(' ', '\n'),
-            address => Assert.True(IsServed(Manual.FindMoved(address) ?? Manual.Root + address, ""))
+            File.ReadLines(ReleaseSample.Baseline["links.txt"]),
+            address => Assert.True(IsServed(address, ""), address)
         );
-    }
 
     [Theory]
     [MemberData(nameof(Slugs))]
