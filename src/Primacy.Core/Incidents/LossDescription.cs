@@ -193,7 +193,7 @@ internal static class LossDescription
             yield return $"Do not clone or rewind {HumanReadable.List(copies.Holders)} until the rows are back: "
                 + "the missing commits are still there.";
         if (copies.IsFetchRefused)
-            yield return DescribeRefusedFetch(loss.Platform is ClusterPlatform.Pods);
+            yield return DescribeRefusedFetch(loss.Platform.IsPods());
         if (loss is { State: LossState.UnknownEnd, IsCutOff: true })
             yield return "Its WAL went on after the saved part.";
         if (loss.State is LossState.UnknownEnd && !isReverted && (copies.AwaitsHook || loss.UnmergedHolders.Count > 0))

@@ -137,7 +137,7 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
                     Split is null && end is { } at && Synchronous?.Covers(at, Instance, view, primary) is true,
                 WaitingSessions = Synchronous?.Waiting ?? 0,
             },
-            Platform = view.Platform.ToStorable(),
+            Platform = view.Platform,
             Copies = new() { Holders = FindHolders(view, primary, revert, fork) },
         };
         return Split?.AddTo(loss) ?? loss;

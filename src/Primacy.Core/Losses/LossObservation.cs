@@ -33,7 +33,7 @@ internal static class LossObservation
         {
             Fork = loss.Fork ?? FindFork(loss, view),
             // An HA manager shows only on servers that answer.
-            Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform.ToStorable() : loss.Platform,
+            Platform = loss.Platform is ClusterPlatform.Hosts ? view.Platform : loss.Platform,
             Security = view.Members is [{ Instance.Security: { Count: > 0 } checks }, ..]
                 ? string.Join(' ', checks)
                 : null,

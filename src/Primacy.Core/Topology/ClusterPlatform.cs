@@ -18,8 +18,4 @@ internal static class ClusterPlatforms
 {
     public static bool IsPods(this ClusterPlatform platform) =>
         platform is ClusterPlatform.Pods or ClusterPlatform.PatroniPods;
-
-    /// <summary>Returns a value that version 0.5 can read, as another replica or after a rollback.</summary>
-    public static ClusterPlatform ToStorable(this ClusterPlatform platform) =>
-        platform.IsPods() ? ClusterPlatform.Pods : platform;
 }

@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace Primacy.CatchUp;
 
 /// <summary>The request of a member that is about to be promoted.</summary>
@@ -11,8 +9,7 @@ internal sealed record CatchUpRequest(string? System, string? Marker, int WaitMi
     /// <summary>The multiple of the wait that the calling member gets, because a catch-up needs its answer.</summary>
     public const int WaitsForCaller = 5;
 
-    /// <summary>True to catch up a standby that has not streamed since its start. Version 0.4 rejects it.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    /// <summary>True to catch up a standby that has not streamed since its start.</summary>
     public bool? Restarted { get; init; }
 }
 
@@ -44,7 +41,7 @@ internal sealed record CatchUpOffer(
     /// <summary>True if its archive_command may fail for a file that is already archived.</summary>
     public bool StrictArchive { get; init; }
 
-    /// <summary>False for a service of version 0.4, which does not report the replay.</summary>
+    /// <summary>Always true. A member that still runs 0.8 waits for the replay only if this is set.</summary>
     public bool ReportsReplay { get; init; }
 }
 

@@ -9,8 +9,7 @@ namespace Primacy.CatchUp;
 internal delegate IAsyncEnumerable<ReadOnlyMemory<byte>> WalDownload(int source, Lsn from);
 
 /// <summary>Extends the WAL of the standby on this host from the sources of an offer.</summary>
-/// <param name="replay">Null if the service does not report the replay.</param>
-internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDownload download, StandbyReplay? replay)
+internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDownload download, StandbyReplay replay)
 {
     const ulong BatchBytes = 1 << 20;
 
@@ -55,7 +54,7 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
         }
         try
         {
-            if (replay is { IsPending: true } && !_hasReplayFailed)
+            if (replay.IsPending && !_hasReplayFailed)
                 await replay.WaitAsync();
         }
         catch (CatchUpException fault)
@@ -80,7 +79,7 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
             ? $"{done}, and lacks at least {HumanReadable.Bytes(_knownEnd.BytesSince(_reach))}: "
                 + $"{_fault?.TrimEnd('.') ?? "Primacy has no valid copy of it"}."
             : $"{done}, and is not known to lack any.";
-        if (replay is { IsPending: true })
+        if (replay.IsPending)
             result += " Its replay may not have finished.";
         // After a sudden crash, a recording has commits beyond the last position that the service has observed.
         return IsIncomplete || _fault is null ? result : $"{result} It may lack some: {_fault.TrimEnd('.')}.";
@@ -101,11 +100,11 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
                 extension.Add(data.Span, wal.Read(tail, extension.Position, extension.CountOverlap(data.Length)));
                 if (extension.HasEnded)
                     break;
-                if ((ulong)extension.ReleasedBytes < Math.Min(BatchBytes, replay?.Room ?? BatchBytes))
+                if ((ulong)extension.ReleasedBytes < Math.Min(BatchBytes, replay.Room))
                     continue;
                 Append();
-                if (replay is { Room: 0 })
-                    await MakeRoomAsync(replay);
+                if (replay.Room == 0)
+                    await MakeRoomAsync();
             }
         }
         catch (HttpRequestException broken)
@@ -125,17 +124,17 @@ internal sealed class StandbyCatchUp(StandbyWal wal, CatchUpOffer offer, WalDown
             wal.Append(tail, at, bytes, Lsn.Parse(offer.ArchivedTo));
             (End, Transactions) = (extension.Tail.End, before + extension.Transactions);
             (_reach, _bytes) = (Lsn.Max(_reach, End), _bytes + (ulong)bytes.Length);
-            replay?.Add((ulong)bytes.Length, extension.Tail.LastRecord);
+            replay.Add((ulong)bytes.Length, extension.Tail.LastRecord);
         }
     }
 
     /// <exception cref="CatchUpException">No more WAL could be replayed in time.</exception>
-    async Task MakeRoomAsync(StandbyReplay pending)
+    async Task MakeRoomAsync()
     {
         _hasReplayFailed = true;
-        await pending.WaitAsync();
+        await replay.WaitAsync();
         _hasReplayFailed = false;
-        if (pending.Room == 0)
+        if (replay.Room == 0)
             throw new CatchUpException("there is no time left to replay more");
     }
 }

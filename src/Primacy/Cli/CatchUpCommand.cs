@@ -169,7 +169,7 @@ internal static class CatchUpCommand
             wal,
             offer,
             (source, from) => client.DownloadAsync(offer, source, from, transfers),
-            offer.ReportsReplay ? replay : null
+            replay
         );
         await catchUp.RunAsync();
         var isRefused = catchUp.IsIncomplete && call.GetValue(RefuseIncomplete);

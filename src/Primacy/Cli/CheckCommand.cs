@@ -167,7 +167,7 @@ internal sealed class CheckOutput(ConsoleOutput screen)
     void WriteState(ClusterReport report, string performanceData) =>
         screen.Headline(
             ExitCodes.StatusWord(ExitCodes.ForCheck(report)),
-            $" - {report.Cluster}: {VerdictOf(report)}: {WithoutBars(report.State!.Headline)}{performanceData}"
+            $" - {report.Cluster}: {VerdictOf(report)}: {WithoutBars(report.State.Headline)}{performanceData}"
         );
 
     static string VerdictOf(ClusterReport report) =>
@@ -185,9 +185,9 @@ internal sealed class CheckOutput(ConsoleOutput screen)
                 )
                 .Append($"Why {keep}: {report.KeepReason}.")
             : report.Evidence.Concat(report.Split is null ? [] : [$"Undecided: {report.KeepReason}."]);
-        foreach (var fact in facts.Concat(report.Failover?.ArchivingProblems() ?? []))
+        foreach (var fact in facts.Concat(report.Failover.ArchivingProblems()))
             screen.Paragraph(WithoutBars(fact));
-        screen.Next(report.State!.Next is { } next ? WithoutBars(next) : null, report.State.Command);
+        screen.Next(report.State.Next is { } next ? WithoutBars(next) : null, report.State.Command);
     }
 
     static string[] Row(InstanceReport instance) =>

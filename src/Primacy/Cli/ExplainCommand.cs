@@ -90,10 +90,10 @@ internal static class ExplainCommand
 
     static void Write(ConsoleOutput screen, ExplanationReport report)
     {
-        screen.Paragraph($"{report.Cluster}: {report.State?.Headline ?? report.Summary}");
+        screen.Paragraph($"{report.Cluster}: {report.State.Headline}");
         screen.Headline(
-            report.State?.Severity ?? report.Severity,
-            $" - {report.State?.Verdict ?? report.Verdict} at {Utc(report.At)}"
+            report.State.Severity ?? report.Severity,
+            $" - {report.State.Verdict ?? report.Verdict} at {Utc(report.At)}"
         );
         if (report.AskedFor - report.At is { } age && age > AgeShownFrom)
             screen.Paragraph(

@@ -7,7 +7,7 @@ namespace Primacy.Cli;
 internal static class FailoverReadinessOutput
 {
     public static int ExitCodeOf(ClusterReport report) =>
-        report.Failover?.Status switch
+        report.Failover.Status switch
         {
             "ready" => ExitCodes.Success,
             "at-risk" => ExitCodes.CheckWarning,
@@ -20,7 +20,7 @@ internal static class FailoverReadinessOutput
         var worst = ExitCodes.Worst(reports.Select(ExitCodeOf));
         foreach (var report in reports.OrderByDescending(report => ExitCodeOf(report) == worst))
         {
-            var readiness = report.Failover!;
+            var readiness = report.Failover;
             var codes = string.Join(", ", readiness.Obstacles.Select(obstacle => obstacle.Code).Distinct());
             var data =
                 reports.Count == 1 && readiness.Candidates is [var best, ..] ? $" | loss={best.LossBytes}B;;;0" : "";

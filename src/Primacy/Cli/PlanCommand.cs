@@ -242,7 +242,7 @@ internal static class PlanOutput
     public static void Write(ConsoleOutput screen, PlanReport report, string? keep)
     {
         var plan = report.Plan;
-        screen.Paragraph($"{report.Cluster}: {report.State?.Headline}");
+        screen.Paragraph($"{report.Cluster}: {report.State.Headline}");
         screen.Paragraph(plan is null ? "There is no plan." : $"Plan: keep {plan.Keep}, stop {plan.Stop}");
         screen.Section("First", plan?.Preparation is { } preparation ? [preparation] : []);
         screen.Section(

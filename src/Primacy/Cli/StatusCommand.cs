@@ -31,7 +31,7 @@ internal static class StatusCommand
         var code = await ClusterSelection.ShowAsync(call, Write);
         if (code != ExitCodes.Success || call.IsJson)
             return code;
-        // Earlier versions do not have this route. Other errors were already reported for the first request.
+        // The clusters are shown, so an error of this addition is not reported.
         var request = new ServiceRequest(HttpMethod.Get, "/api/v1/leadership") { Errors = TextWriter.Null };
         if (await call.Api.RequestAsync(request, ApiJson.Compact.LeadershipReport) is { Sentence: { } sentence })
             call.Screen.Line(sentence);
@@ -57,7 +57,7 @@ internal static class StatusCommand
         var steps =
             from cluster in clusters
             let state = cluster.State
-            where state?.Next is not null
+            where state.Next is not null
             group cluster.Cluster by (state.Detail, state.Next, state.Command, state.DeferredLoss);
         foreach (var same in steps)
         {
@@ -89,7 +89,7 @@ internal static class StatusCommand
 
     static IEnumerable<string> DescribeStoppedManagers(IReadOnlyList<ClusterReport> clusters) =>
         from cluster in clusters
-        from obstacle in cluster.Failover?.Obstacles ?? []
+        from obstacle in cluster.Failover.Obstacles
         where obstacle.Code is FailoverObstacles.ManagerStopped
         select $"{cluster.Cluster}: {obstacle.Problem} {obstacle.Fix}";
 
@@ -117,10 +117,10 @@ internal static class StatusCommand
     static string[] Row(ClusterReport cluster) =>
         [
             cluster.Cluster,
-            cluster.State?.Verdict ?? cluster.Verdict,
+            cluster.State.Verdict ?? cluster.Verdict,
             cluster.Primaries.Count == 0 ? "none" : string.Join(", ", cluster.Primaries),
             $"{cluster.Instances.Count(i => i.Role is { })}/{cluster.Instances.Count}",
             cluster.Protection?.Level ?? "unknown",
-            cluster.State?.Headline ?? cluster.Summary,
+            cluster.State.Headline,
         ];
 }

@@ -226,11 +226,11 @@ internal static class TopLayout
         var age = cluster.Split is { } split
             ? $" for {HumanReadable.Elapsed(TimeSpan.FromSeconds(split.Seconds))}"
             : "";
-        var state = cluster.State ?? new(cluster.Summary, null, null, null);
+        var state = cluster.State;
         List<TopLine> lines = [new(title + age, cluster.Severity), new($"  {ConsoleOutput.Sanitize(state.Headline)}")];
         var nameWidth = cluster.Instances.Select(one => Name(one.Name).Length).DefaultIfEmpty().Max();
         lines.AddRange(cluster.Instances.Select(one => Instance(cluster, one, nameWidth)));
-        foreach (var obstacle in cluster.Failover?.Obstacles ?? [])
+        foreach (var obstacle in cluster.Failover.Obstacles)
             lines.Add(new($"  {Name(obstacle.Code)}: {ConsoleOutput.Sanitize(obstacle.Problem)}", "warning"));
         string?[] advice =
         [

@@ -69,13 +69,13 @@ internal sealed record ClusterReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<AddressView>? Addresses { get; init; }
 
-    /// <summary>The readiness for a failover; null in the response of an older service.</summary>
-    public FailoverReadinessReport? Failover { get; init; }
+    /// <summary>The readiness for a failover.</summary>
+    public required FailoverReadinessReport Failover { get; init; }
 
-    /// <summary>The state and the next action; null in the response of an older service.</summary>
-    public StateReport? State { get; init; }
+    /// <summary>The state and the next action.</summary>
+    public required StateReport State { get; init; }
 
-    /// <summary>The protection; null without a service, in its first second, and from an older one.</summary>
+    /// <summary>The protection; null without a service, and in its first second.</summary>
     public ProtectionReport? Protection { get; init; }
 
     /// <summary>The clusters that are other sites of the same database; missing if there are none.</summary>

@@ -28,8 +28,8 @@ internal sealed record ExplanationReport
 
     public required string Summary { get; init; }
 
-    /// <summary>The state and the next action; null in the response of an older service.</summary>
-    public StateReport? State { get; init; }
+    /// <summary>The state and the next action.</summary>
+    public required StateReport State { get; init; }
 
     /// <summary>The observed facts.</summary>
     public required IReadOnlyList<StatementReport> Seen { get; init; }

@@ -38,12 +38,13 @@ internal sealed record PlanReport
     /// <summary>The order to close an unreachable server, as a sentence; null if there is none.</summary>
     public string? StandingOrder { get; init; }
 
-    /// <summary>The state and the next action; null in the response of an older service.</summary>
-    public StateReport? State { get; init; }
+    /// <summary>The state and the next action.</summary>
+    public required StateReport State { get; init; }
 
-    public static PlanReport From(RepairStatus shown, RowComparisonReport? divergence) =>
+    public static PlanReport From(RepairStatus shown, StateReport state, RowComparisonReport? divergence) =>
         new()
         {
+            State = state,
             Divergence = divergence,
             Cluster = shown.Cluster,
             At = shown.At,

@@ -52,10 +52,10 @@ internal sealed class PlanRoutes(
         var status =
             await repairs.GetStatusAsync(name, request.Query("keep"), request.Aborted) ?? throw clusters.NotFound(name);
         var cluster = lookup.FindCluster(name);
-        return PlanReport.From(automation.WithSuspension(status), rows) with
+        var state = StateReport.From(states.Read(clusters.Get(name)).Status);
+        return PlanReport.From(automation.WithSuspension(status), state, rows) with
         {
             Automation = cluster is null ? null : AutomationReport.From(automation.GetStatus(cluster)),
-            State = StateReport.From(states.Read(clusters.Get(name)).Status),
             StandingOrder = log.InstructionsFor(name).Order?.Description,
         };
     }

@@ -1,4 +1,3 @@
-using System.Text.Json.Serialization;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
@@ -105,12 +104,12 @@ internal sealed class PruneRoutes(
 /// <summary>A request to free space.</summary>
 /// <param name="Cluster">Null for all. It need not be monitored any more.</param>
 /// <param name="Force">True to delete unmerged data, too. That of open losses always stays.</param>
-/// <param name="OlderThanSeconds">The age below which data stays. Earlier releases reject this field.</param>
+/// <param name="OlderThanSeconds">The age below which data stays.</param>
 internal sealed record PruneBody(
     string? Cluster = null,
     bool Force = false,
     bool DryRun = false,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] long OlderThanSeconds = 0
+    long OlderThanSeconds = 0
 );
 
 /// <summary>The saved data, and how much of it was deleted.</summary>

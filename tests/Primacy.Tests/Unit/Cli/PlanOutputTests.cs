@@ -22,6 +22,7 @@ public sealed class PlanOutputTests
             Cluster = cluster,
             At = DateTimeOffset.UnixEpoch,
             Mode = "propose",
+            State = new("Two primaries.", null, null, null),
             Hash = "5d0c",
             Objection = null,
             Plan = new PlanContentReport
