@@ -127,12 +127,6 @@ internal enum RescueArm
     Alone,
     Service,
 
-    /// <summary>The service runs, but only the export of the stand-in is merged.</summary>
-    StandIn,
-
-    /// <summary>The export of the service is merged, and then that of the stand-in.</summary>
-    Both,
-
     /// <summary>Nothing is merged. It has its own cases and table: see <see cref="CatchUpRound"/>.</summary>
     CatchUp,
 
@@ -172,7 +166,7 @@ internal sealed record RescueOutcome(RescueCase Case, int Lost, int Missing, dou
         {
             _ when !IsBalanced => "the sums of pgbench differ",
             { Arm: RescueArm.Alone } => Lost == 0 ? "the fault has lost nothing" : null,
-            { Arm: RescueArm.StandIn or RescueArm.Both or RescueArm.Hook } when Missing > 0 => "commits are missing",
+            { Arm: RescueArm.Hook } when Missing > 0 => "commits are missing",
             { Arm: RescueArm.Archive, Fault: RescueFault.FarSide } when Missing > 0 && EndsInForkSegment =>
                 "commits in the segment of the fork are missing",
             { Fault: not RescueFault.FarSide } when MissingSeconds > MissingSecondsMax =>

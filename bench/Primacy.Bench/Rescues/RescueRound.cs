@@ -111,8 +111,6 @@ internal sealed partial class RescueRound : IAsyncDisposable
 
     async Task StartAsync()
     {
-        if (_case.Arm is RescueArm.StandIn or RescueArm.Both)
-            InstallStandIn();
         if (!EndsWithRecover)
             _hosts.Variables =
                 $"PRIMACY_URL={_service.Url} PRIMACY_TOKEN_FILE={_hosts.Home(StackHosts.Monitor)}/operator.token";
@@ -129,21 +127,6 @@ internal sealed partial class RescueRound : IAsyncDisposable
         await WaitForReplayAsync(New, Old);
         if (_case.Arm is not RescueArm.Alone)
             await _service.StartWithDefaultsAsync(_hosts);
-    }
-
-    /// <summary>Lays out the files of a package, and the directory of links that the manual describes.</summary>
-    void InstallStandIn()
-    {
-        var root = new DirectoryInfo(_hosts.Root);
-        var standIn = $"{root.CreateSubdirectory("share/primacy").FullName}/pg_rewind";
-        File.Copy("deploy/rescue/pg_rewind", standIn);
-        File.CreateSymbolicLink($"{root.CreateSubdirectory("bin").FullName}/primacy", Executable);
-        _hosts.ProgramDirectory = root.CreateSubdirectory("links").FullName;
-        foreach (var program in new DirectoryInfo(PeerPrograms.PostgresDirectory).GetFiles())
-            File.CreateSymbolicLink(
-                Path.Combine(_hosts.ProgramDirectory, program.Name),
-                program.Name is "pg_rewind" ? standIn : program.FullName
-            );
     }
 
     async Task FailAsync()
@@ -217,13 +200,8 @@ internal sealed partial class RescueRound : IAsyncDisposable
     async Task MergeAsync()
     {
         Note("the merge begins");
-        if (_case.Arm is RescueArm.Service or RescueArm.Both)
-        {
-            await _hosts.WithinAsync(_stack.Options.ReactionSeconds, FetchAsync);
-            await ApplyAsync(FindExport("fetched", Old));
-        }
-        await _hosts.RunAsync(Old, "cat data.rescue/*/log >rescue.log || true");
-        await ApplyAsync(FindExport("data.rescue", "loser"));
+        await _hosts.WithinAsync(_stack.Options.ReactionSeconds, FetchAsync);
+        await ApplyAsync(FindExport("fetched", Old));
     }
 
     async Task ApplyAsync(string? export)

@@ -76,7 +76,6 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             .. member.Manager is HaManagers.Patroni && FindFormer(member) is { } former
                 ? (HookChange[])[member.Write($"{directory}/{FormerCommand}", former, ManagedMember.Private)]
                 : [],
-            .. member.Forward(Script),
             .. directory == member.MarkerDirectory
                 ? []
                 : (HookChange[])[member.Delete($"{member.MarkerDirectory}/{Token}")],

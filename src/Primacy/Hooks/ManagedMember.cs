@@ -133,17 +133,6 @@ internal sealed record ManagedMember(
             };
     }
 
-    /// <summary>Replaces a part of a hook of version 0.4 by a link, because a template may still name it.</summary>
-    public IEnumerable<HookChange> Forward(string name, bool isNeeded = false)
-    {
-        var (path, target) = ($"{MarkerDirectory}/{name}", $"{HookDirectory}/{name}");
-        if (path == target || !(isNeeded || Path.Exists(path)))
-            yield break;
-        if (new FileInfo(path).LinkTarget is null)
-            yield return Delete(path);
-        yield return Link(path, target);
-    }
-
     /// <summary>Creates a directory that belongs to the server's user.</summary>
     public async Task<List<HookChange>> PlanCreateAsync(string path, CancellationToken cancellation)
     {

@@ -32,12 +32,7 @@ internal sealed class RewindHook : IHook
             Environment.ProcessPath is { } own && Path.GetFileName(own) is "primacy"
                 ? [member.Link($"{BinOf(member)}/primacy", own)]
                 : [];
-        // In the place of the real program, the wrapper finds primacy through that link.
-        HookChange[] last =
-        [
-            .. member.Forward("bin", isNeeded: true),
-            .. member.SetNote(HookNotes.Removed + Name, null),
-        ];
+        var last = member.SetNote(HookNotes.Removed + Name, null);
         if (member.Manager is HaManagers.Repmgr)
             return [.. changes, .. PlanForRepmgr(member), .. member.Mark(Name, BinSuffix), .. last];
         var replaced = new ReplacedProgram(member);
@@ -45,6 +40,7 @@ internal sealed class RewindHook : IHook
             ?
             [
                 .. changes,
+                .. PlanLinkToBin(member),
                 .. await replaced.PlanAsync(cancellation),
                 .. member.Mark(Name, RewindWrapper.Signature, replaced.Path),
                 .. last,
@@ -101,6 +97,17 @@ internal sealed class RewindHook : IHook
     }
 
     static string BinOf(ManagedMember member) => $"{member.HookDirectory}/bin";
+
+    /// <summary>In the place of the real program, the wrapper finds primacy beside the data directory.</summary>
+    static IEnumerable<HookChange> PlanLinkToBin(ManagedMember member)
+    {
+        var path = $"{member.MarkerDirectory}/bin";
+        if (path == BinOf(member))
+            yield break;
+        if (new FileInfo(path).LinkTarget is null)
+            yield return member.Delete(path);
+        yield return member.Link(path, BinOf(member));
+    }
 
     static bool IsOn(ManagedMember member, string setting) =>
         member.GetSetting(setting)?.ToUpperInvariant() is not (null or "FALSE" or "OFF" or "NO" or "0");

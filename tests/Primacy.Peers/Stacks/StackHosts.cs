@@ -79,7 +79,7 @@ internal sealed class StackHosts : IAsyncDisposable
     public string IpcEntrance => $"--ipc=/proc/{_cleanup.Id}/ns/ipc";
 
     /// <summary>The directory in which the managers find PostgreSQL's programs.</summary>
-    public string ProgramDirectory { get; set; } = PeerPrograms.PostgresDirectory;
+    public string ProgramDirectory { get; private set; } = PeerPrograms.PostgresDirectory;
 
     /// <summary>Environment variables of all hosts, as words of a shell. Set them before the hosts exist.</summary>
     public string Variables { get; set; } = "";

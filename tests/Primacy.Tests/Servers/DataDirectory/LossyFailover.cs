@@ -68,12 +68,13 @@ sealed class LossyFailover(LabCluster lab) : IAsyncDisposable
     public async Task<string> RewindAsync(string variables, string user = LabCluster.SuperuserRole, string options = "")
     {
         var script = await File.ReadAllTextAsync($"{Repository.Root}/deploy/rescue/pg_rewind", Cancellation);
-        ServerAccount.Choose().WriteFile($"{lab.Directory}/stand-in", script);
+        await Server.ShellAsync("mkdir -p hooks");
+        ServerAccount.Choose().WriteFile($"{lab.Directory}/hooks/wrap", script);
         return await Server.ShellAsync(
             $"""
             ln -sf {TestedProgram.Path} primacy
             set +e
-            PATH=$PWD:$PATH {variables} sh stand-in -D {Server.DirectoryOf(1)} --source-server '{Primary(
+            PATH=$PWD:$PATH {variables} sh hooks/wrap -D {Server.DirectoryOf(1)} --source-server '{Primary(
                 user
             )}' -N {options} 2>&1
             echo "exit code $?"

@@ -40,7 +40,7 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await HooksAsync("install --dry-run", 0, "bin_name: { pg_rewind:");
         await _host.ShellAsync($"cmp p.yml original.yml && [ ! -e {_host.DirectoryOf(1)}.rescue ]");
         await HooksAsync("install", 0, "The rewind hook works");
-        await _host.ShellAsync("linked.rescue/hooks/bin/pg_rewind --help");
+        await _host.ShellAsync("test -e linked.rescue/hooks/rewind && p.yml.hooks/bin/pg_rewind --help");
         await HooksAsync("install", 0, "Nothing needs to be changed");
 
         // The service must not see a hook whose files are gone.
@@ -91,7 +91,7 @@ public sealed class HooksCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Install_OverHooksOfVersion04_MovesBothWithTheirOptions_AndKeepsTheirPaths()
+    public async Task Install_OverHooksOfVersion04_MovesBothWithTheirOptions()
     {
         await UseNewVolumeAsync();
         await _host.ShellAsync(
@@ -110,8 +110,8 @@ public sealed class HooksCommandTests : IAsyncLifetime
             """
             if grep -e rescue -e frozen p.yml; then exit 1; fi
             cmp token p.yml.hooks/catch-up.token
-            grep -e '--refuse-incomplete --timeout 1m' volume/data.rescue/hooks/before-promotion
-            volume/data.rescue/hooks/bin/pg_rewind --help | grep -e --target-pgdata
+            grep -e '--refuse-incomplete --timeout 1m' p.yml.hooks/before-promotion
+            p.yml.hooks/bin/pg_rewind --help | grep -e --target-pgdata
             """
         );
         await HooksAsync("install", 0, "Nothing needs to be changed");
