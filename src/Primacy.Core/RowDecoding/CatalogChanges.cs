@@ -115,7 +115,11 @@ internal sealed partial class CatalogChanges
 
     /// <summary>Returns the steps with an action. The name of the object may have changed since.</summary>
     IEnumerable<CatalogChange> FindSteps(CatalogChange change, DdlAction action) =>
-        change.Steps.Where(step => Describe(step).Any(own => own.Kind.Action == action)).DefaultIfEmpty(change);
+        change.Steps.Where(step => Describe(step).Any(own => AreAlike(own.Kind.Action, action))).DefaultIfEmpty(change);
+
+    static bool AreAlike(DdlAction one, DdlAction other) => one == other || (MayTruncate(one) && MayTruncate(other));
+
+    static bool MayTruncate(DdlAction action) => action is DdlAction.Truncated or DdlAction.TruncatedOrRewrote;
 
     IEnumerable<(DdlKind Kind, string Text)> Describe(CatalogChange change) =>
         change switch

@@ -151,6 +151,10 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     static SavedCopy DescribeOldExport(string export, string side) =>
         new(CopyKind.Export, new(side), export, default) { IsUnidentified = true };
 
+    /// <summary>Returns the name of a side's file in each database. An export on another host has today's name.</summary>
+    public static string FindFileName(string export, string side) =>
+        Path.GetFileName(ListScripts(export, side).FirstOrDefault(TransactionFile.NameOf(side)));
+
     public static IEnumerable<string> ListScripts(SavedCopy export) => ListScripts(export.Path, export.Instance.Name);
 
     public static IEnumerable<string> ListScripts(string export, string side) =>

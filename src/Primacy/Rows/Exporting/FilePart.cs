@@ -27,15 +27,15 @@ namespace Primacy.Rows.Exporting;
 internal abstract partial record FilePart
 {
     /// <summary>
-    /// A file may come from a member's host, and a superuser loads it. So it can only name the tables that take an
-    /// export: the merge's other tables have its options, and text that it runs.
+    /// A file may come from a member's host, and a superuser loads it. So it can only name the tables and columns that take
+    /// an export: the others have the merge's options and decisions, and text that it runs.
     /// </summary>
     public bool IsValid() =>
         this switch
         {
             TablePart table => StagedName().IsMatch(table.Staged),
             RowsPart rows => StagedName().IsMatch(rows.Staged) && Array.TrueForAll(rows.Columns, IsName),
-            FactsPart facts => Enum.IsDefined(facts.Fact) && Array.TrueForAll(facts.Columns, IsName),
+            FactsPart facts => !facts.Columns.Except(FactKinds.ColumnsOf(facts.Fact)).Any(),
             _ => true,
         };
 
@@ -64,6 +64,9 @@ internal sealed record SourcePart(
     [JsonIgnore]
     public string[] Added { get; init; } = [];
 }
+
+/// <summary>The only field of the first line that all formats will have.</summary>
+internal sealed record FormatNumber(int Format);
 
 /// <summary>A changed table. It precedes its rows.</summary>
 /// <param name="Staged">The name by which other parts refer to it, and of the table that takes its rows.</param>
@@ -102,6 +105,7 @@ internal sealed record EndPart(bool IsComplete) : FilePart;
     RespectRequiredConstructorParameters = true
 )]
 [JsonSerializable(typeof(FilePart))]
+[JsonSerializable(typeof(FormatNumber))]
 internal sealed partial class FilePartJson : JsonSerializerContext
 {
     sealed class FactConverter()

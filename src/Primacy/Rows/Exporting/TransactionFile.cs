@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Primacy.Files;
 using Primacy.Rows.Exporting.Released;
 using Primacy.Topology;
@@ -159,22 +160,20 @@ internal static class TransactionFile
     static IEnumerable<FilePart> ReadParts(string path)
     {
         using var reader = new StreamReader(path);
-        yield return Parse(reader.ReadLine() ?? "") switch
-        {
-            SourcePart { Format: Format } source => source,
-            SourcePart later => throw new InvalidDataException(
-                $"{path} has the format {later.Format} of a later release. Merge it with that release."
-            ),
-            _ => throw CutOff(path),
-        };
+        var first = reader.ReadLine() ?? "";
+        if (Parse(first, FilePartJson.Default.FormatNumber) is { Format: not Format and var later })
+            throw new InvalidDataException(
+                $"{path} has the format {later} of a later release. Merge it with that release."
+            );
+        yield return Parse(first, FilePartJson.Default.FilePart) as SourcePart ?? throw CutOff(path);
         while (reader.ReadLine() is { } line)
         {
-            var part = Parse(line);
+            var part = Parse(line, FilePartJson.Default.FilePart);
             if (part is EndPart { IsComplete: true })
                 yield break;
             if (part is EndPart)
                 throw Failed();
-            if (part is null or SourcePart)
+            if (part is null or SourcePart || !part.IsValid())
                 throw reader.EndOfStream ? CutOff(path) : Changed(path, line);
             foreach (var complete in WithLines(part, reader, path))
                 yield return complete;
@@ -182,13 +181,12 @@ internal static class TransactionFile
         throw CutOff(path);
     }
 
-    static FilePart? Parse(string line)
+    static T? Parse<T>(string line, JsonTypeInfo<T> type)
+        where T : class
     {
         try
         {
-            return JsonSerializer.Deserialize(line, FilePartJson.Default.FilePart) is { } part && part.IsValid()
-                ? part
-                : null;
+            return JsonSerializer.Deserialize(line, type);
         }
         // The second is for an object that does not name its kind of part.
         catch (Exception fault) when (fault is JsonException or NotSupportedException)

@@ -236,7 +236,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
                     side.Name,
                     _hasHistory
                         ? $"{side.Name} cannot be merged, because it has committed more than "
-                            + $"{side.Log.Transactions.Count} transactions. Its rows are in the tables' .csv files."
+                            + $"{side.Log.Transactions.Count} transactions. Its rows are in the files of the tables."
                         : $"The export of {side.Name} has only new values, as CSV and JSON. Deleted rows, old "
                             + "values and a merge need all of its WAL since the fork."
                 )

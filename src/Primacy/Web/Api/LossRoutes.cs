@@ -144,10 +144,7 @@ internal sealed record DismissalBody(string Incident, string Comment, long? Tran
 /// <param name="Bytes">The WAL that was observed after the fork.</param>
 /// <param name="Holders">The members that still have the branch.</param>
 /// <param name="ExportHost">The host of the export; null if the service has it, or there is none.</param>
-/// <param name="Script">
-/// The name of the lost side's file of transactions in each database of the export; null if unknown. In an export of
-/// release 0.8 or earlier, it ends with .sql instead.
-/// </param>
+/// <param name="Script">The name of the lost side's file in each database of the export; null if unknown.</param>
 /// <param name="RecordingHost">The replica of Primacy that has its WAL; null for this one, or without WAL.</param>
 /// <param name="Merged">
 /// True if its known commits are back, or belong to another loss. An open loss is then a warning about later ones.
@@ -210,7 +207,7 @@ internal sealed record LossReport(
                 [.. loss.Count.Tables],
                 [.. loss.Merges],
                 StateReport.From(IncidentStatus.Of(incident)),
-                loss.Export?.Side is { } side ? TransactionFile.NameOf(side) : null,
+                loss.Export is { Side: { } side } export ? CopyCatalog.FindFileName(export.Path, side) : null,
                 loss.Copies.Recording?.Replica,
                 loss.Copies.Recording?.Path,
                 loss.IsMerged || (loss.IsUnknownRestOfAnother && LossDescription.StepOf(loss) is not LossStep.Merge),

@@ -55,6 +55,8 @@ public sealed class TransactionFileTests : IDisposable
 
     [Theory]
     [InlineData("\"format\":1", "\"format\":2", "has the format 2 of a later release")]
+    [InlineData("\"format\":1,\"database\":\"shop\"", "\"format\":2", "has the format 2 of a later release")]
+    [InlineData("[\"g\",\"reason\"]", "[\"g\",\"code\"]", "was changed after its export")]
     [InlineData("\"isComplete\":true", "\"isComplete\":false", "failed; see not-covered.txt")]
     [InlineData("\"fact\":\"held\"", "\"fact\":\"options\"", "was changed after its export")]
     [InlineData("\"fact\":\"held\"", "\"fact\":3", "was changed after its export")]
@@ -109,6 +111,9 @@ public sealed class TransactionFileTests : IDisposable
     [InlineData("renamed table public.a to public.b (transaction 7)\t7", "7|renamed|table|public.a|False")]
     [InlineData("dropped table public.go to (transaction 7)\t7", "7|dropped|table|public.go to|False")]
     [InlineData("renamed column a of public.t to b (transaction 7)\t7", "7|renamed|column|public.t|False")]
+    [InlineData("altered column date of birth of public.t\t7", "7|altered|column|public.t|False")]
+    [InlineData("altered column a of public.bill of lading\t7", "7|altered|column|public.bill of lading|False")]
+    [InlineData("altered default privileges of app", @"\N|\N|\N|\N|False")]
     [InlineData("created default value of public.t", @"\N|created|default value|\N|False")]
     [InlineData("altered role app", @"\N|\N|\N|\N|False")]
     [InlineData("dropped table _timescaledb_internal.c\t7", "7|dropped|table|_timescaledb_internal.c|True")]

@@ -18,7 +18,7 @@ internal static partial class ScriptDdl
     public const string Null = @"\N";
 
     /// <summary>
-    /// Completes a line of <see cref="Fact.Unapplied"/>, which has the words and, since release 0.7, their transaction.
+    /// Completes a line of <see cref="FactKind.Unapplied"/>, which has the words and, since release 0.7, their transaction.
     /// The words are escaped for COPY, and so is the name that is taken from them.
     /// </summary>
     public static string AddCodes(string line)
@@ -42,7 +42,7 @@ internal static partial class ScriptDdl
         """
             ^(?<action>truncated[ ]or[ ]rewrote|(?<renamed>renamed)|\w+)[ ]
             (?: (?<object>table)[ ](?<table>.*?)
-              | (?<object>column)[ ].*?[ ]of[ ](?<table>.*?)
+              | (?<object>column)[ ].*[ ]of[ ](?<table>[^.]*\..*?)
               | (?<object>default[ ]value|constraint|index|sequence|view)[ ].*? )
             (?(renamed)[ ]to[ ].*?)(?:[ ]\(transaction[ ][0-9]+\))?$
             """,
