@@ -1,7 +1,5 @@
-using System.Globalization;
-using System.Text.Json;
-using System.Text.RegularExpressions;
 using Primacy.Analysis;
+using Primacy.Merge.Decisions;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -13,7 +11,7 @@ namespace Primacy.Recovery;
 /// <param name="Applied">The transactions that were applied or undone.</param>
 /// <param name="FirstCommit">The time of the first lost commit, which tells losses with one fork apart.</param>
 /// <param name="Account">The user of the operating system, because all users of the local token have one name.</param>
-internal sealed partial record CommittedMerge(
+internal sealed record CommittedMerge(
     string Server,
     string Role,
     string Database,
@@ -27,7 +25,6 @@ internal sealed partial record CommittedMerge(
     string? Account = null
 )
 {
-    const string Review = "review";
     const int LinesMax = 200;
     const int LineLengthMax = 300;
 
@@ -36,20 +33,23 @@ internal sealed partial record CommittedMerge(
 
     public static CommittedMerge Of(string server, string role, MergeOptions options, MergeResult result)
     {
+        Entry[] stated = options.Skips is { Transactions: [_, ..] skipped }
+            ? [new(new TransactionDecision(Verb.Skip, [.. skipped], null), "")]
+            : [];
         var given = Parse(options.Decisions.Split('\n').Concat(options.KeptLines).Except(result.UnusedReviews), "")
-            .Where(one => one.Verb is not "skip" || options.Skips is not { Replaces: true })
+            .Where(one => one.Decision.Verb is not Verb.Skip || options.Skips is not { Replaces: true })
             .Concat(Parse(options.Answers, ""))
-            .Concat(Parse([$"skip {string.Join(' ', options.Skips?.Transactions ?? [])}"], ""))
+            .Concat(stated)
             .Concat(Parse(options.Proposals, " (proposed)"))
-            .Where(one => one.IsFor(result))
-            .SelectMany(one => one.Verb is Review ? ReadChoice(one) : [one])
-            .ToLookup(one => one.NamesTransactions);
-        var others = given[false].Select(one => one.Describe()).Distinct().ToList();
-        List<string> lines =
-        [
-            .. given[true].GroupBy(one => one.Verb + one.Origin).Select(DescribeTransactions),
-            .. others.Take(LinesMax),
-        ];
+            .Where(one => IsFor(one.Decision, result))
+            .Select(ReadChoice)
+            .ToList();
+        var others = given.Select(DescribeNames).OfType<string>().Distinct().ToList();
+        var transactions =
+            from one in given
+            from id in (one.Decision as TransactionDecision)?.Ids ?? []
+            group id by one.Decision.Verb.ToWord() + one.Origin;
+        List<string> lines = [.. transactions.Select(DescribeTransactions), .. others.Take(LinesMax)];
         if (others.Count > LinesMax)
             lines.Add($"and {others.Count - LinesMax} more");
         return new(
@@ -65,72 +65,53 @@ internal sealed partial record CommittedMerge(
         );
     }
 
-    static IEnumerable<Decision> Parse(IEnumerable<string> lines, string origin) =>
-        from line in lines
-        let words = Word().Matches(line).Select(one => one.Value).TakeWhile(word => word[0] != '#').ToArray()
-        where words.Length > 1
-        select new Decision(words[0].ToLowerInvariant(), words[1..], origin);
+    static IEnumerable<Entry> Parse(IEnumerable<string> lines, string origin) =>
+        lines
+            .Select(line => DecisionParser.Parse(line).Decision)
+            .OfType<Decision>()
+            .Select(one => new Entry(one, origin));
 
-    /// <summary>Reads "review CHOICE ID... at TIME 'FACTS'". The facts of an answer have an ordinary line.</summary>
-    static IEnumerable<Decision> ReadChoice(Decision review)
+    /// <summary>Kept answers also have the lines of other losses, which name another fork or time.</summary>
+    static bool IsFor(Decision decision, MergeResult result) =>
+        decision switch
+        {
+            NameDecision names => names.AppliesTo(result.Fork),
+            TransactionDecision { Time: { } time } when result is { FirstCommit: { } first, LastCommit: { } last } =>
+                string.CompareOrdinal(TransactionDecision.FormatTime(first), time) <= 0
+                    && string.CompareOrdinal(time, TransactionDecision.FormatTime(last)) <= 0,
+            _ => true,
+        };
+
+    /// <summary>Replaces a line "review" by the decision that its reader has chosen.</summary>
+    static Entry ReadChoice(Entry entry)
     {
         const string Origin = " (from the report)";
-        return review.Words is ["answer", .., var facts] && FindLine(facts) is { } line
-            ? Parse([line], Origin)
-            : [new(review.Words[0], review.Words[1..], Origin) { NamesTransactions = true }];
+        return entry.Decision switch
+        {
+            TransactionDecision { Choice.Answer: { } answer } => new(answer, Origin),
+            TransactionDecision { Choice.Verb: { } verb } review => new(review with { Verb = verb }, Origin),
+            _ => entry,
+        };
     }
 
-    static string? FindLine(string facts)
+    /// <summary>Names only the IDs, because twins and facts have the keys of rows.</summary>
+    static string DescribeTransactions(IGrouping<string, long> kind)
     {
-        try
-        {
-            var json = JsonElement.Parse(facts.Trim('\'').Replace("''", "'", StringComparison.Ordinal));
-            return json.ValueKind is JsonValueKind.Object && json.TryGetProperty("line", out var line)
-                ? $"{line}"
-                : null;
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
-
-    /// <summary>The words after the IDs can be the keys of rows.</summary>
-    static string DescribeTransactions(IGrouping<string, Decision> kind)
-    {
-        var ids = kind.SelectMany(one => one.Words.TakeWhile(word => word.All(char.IsAsciiDigit))).Distinct().ToList();
+        var ids = kind.Distinct().ToList();
         return $"{kind.Key} for {HumanReadable.Count(ids.Count, "transaction")}: {string.Join(' ', ids.Take(IdsMax))}"
             + (ids.Count > IdsMax ? $" and {ids.Count - IdsMax} more" : "");
     }
 
-    [GeneratedRegex(@"'(?:[^']|'')*'|\S+")]
-    private static partial Regex Word();
-
-    sealed record Decision(string Verb, string[] Words, string Origin)
+    /// <summary>Leaves out a condition and a prefix, which quote values. Returns null for transactions.</summary>
+    static string? DescribeNames(Entry entry)
     {
-        public bool NamesTransactions { get; init; } = Verb is Review || DecisionText.IsAboutTransactions(Verb);
-
-        /// <summary>Kept answers also have the lines of other losses, which name another fork or time.</summary>
-        public bool IsFor(MergeResult result)
-        {
-            var anchor = Words.SkipWhile(word => word.ToLowerInvariant() is not "at").ElementAtOrDefault(1)?.Trim('\'');
-            if (!NamesTransactions)
-                return anchor?.Equals(result.Fork, StringComparison.OrdinalIgnoreCase) ?? true;
-            return !DateTimeOffset.TryParseExact(
-                    anchor,
-                    "yyyyMMddHHmmss.FFFFFF",
-                    CultureInfo.InvariantCulture,
-                    DateTimeStyles.AssumeUniversal,
-                    out var at
-                ) || !(at < result.FirstCommit || at > result.LastCommit);
-        }
-
-        /// <summary>Leaves out a condition and a prefix, which quote values.</summary>
-        public string Describe()
-        {
-            var names = Words.TakeWhile(word => word.ToLowerInvariant() is not ("when" or "after" or "at"));
-            var scope = Words.Any(word => word.ToLowerInvariant() is "when" or "after") ? " for some rows" : "";
-            return $"{Verb} {string.Concat(string.Join(' ', names).Take(LineLengthMax))}{scope}{Origin}";
-        }
+        if (entry.Decision is not NameDecision decision)
+            return null;
+        var line = (decision with { Condition = null, Prefix = null, Fork = null }).Format();
+        var scope = decision is { Condition: null, Prefix: null } ? "" : " for some rows";
+        return $"{string.Concat(line.Take(LineLengthMax))}{scope}{entry.Origin}";
     }
+
+    /// <param name="Origin">Follows the decision in the audit log.</param>
+    sealed record Entry(Decision Decision, string Origin);
 }

@@ -1,3 +1,4 @@
+using Primacy.Merge.Decisions;
 using Primacy.Proposals;
 using Primacy.Rows.Merging;
 
@@ -72,11 +73,12 @@ internal sealed class DatabaseDecisions(DecisionKeeper keeper, string database, 
     /// <summary>Returns true if the answer changes which rows count as equal, so that the search is outdated.</summary>
     public bool Add(string answer)
     {
-        if (new DecisionText(answer).ListSkipped().ToArray() is [_, ..] skipped)
-            _leftOut.AddRange(skipped);
+        var first = new DecisionText(answer).Parse().First();
+        if (first.Transactions is { Verb: Verb.Skip } skip)
+            _leftOut.AddRange(skip.Ids);
         else
             _answers.Add(answer);
-        if (answer.Split(' ')[0].ToLowerInvariant() is not ("reference" or "add" or "sequence" or "omit" or "into"))
+        if (first.Parsed.Verb is not (Verb.Reference or Verb.Add or Verb.Sequence or Verb.Omit or Verb.Into))
             return false;
         _accepted.RemoveAll(one => one.Rule is Proposal.Unique);
         return true;

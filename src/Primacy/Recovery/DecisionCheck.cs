@@ -1,7 +1,4 @@
-using System.Globalization;
-using Primacy.Losses.Copies;
-using Primacy.Rows.Exporting;
-using Primacy.Rows.Merging;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Recovery;
 
@@ -9,9 +6,23 @@ namespace Primacy.Recovery;
 /// Finds a line that is meant for a copy, but does not name its transactions. The server ignores such a line like one
 /// of another loss, and sees only one database. So the transaction that a person wanted to skip would be applied.
 /// </summary>
+/// <remarks>
+/// <code>
+/// the time of the line          its IDs                  typed in a file   kept, or from a report
+/// that of a commit              all count                right             right
+/// that of a commit              one has no effect        wrong             wrong
+/// nearly that of one of its IDs                          wrong             wrong
+/// that of another known loss                             ignored           ignored
+/// any other                     the copy has one         wrong             ignored
+/// after the end of the copy     the copy has none        a warning         ignored
+/// any other                     the copy has none        wrong             ignored
+/// </code>
+/// </remarks>
+/// <param name="commits">Those of the copy, which are read only for a line about transactions.</param>
 /// <param name="cancelsSkips">True if the lines "skip" are void.</param>
 internal sealed class DecisionCheck(
-    IEnumerable<SavedScript> scripts,
+    IReadOnlyList<string> databases,
+    IEnumerable<LostCommit> commits,
     DecisionText kept,
     DecisionText given,
     bool cancelsSkips
@@ -19,125 +30,122 @@ internal sealed class DecisionCheck(
 {
     const string OwnLine = "needs its own line, with its own commit time";
 
-    /// <summary>Scripts can be large, so they are read only for a line about transactions.</summary>
-    ILookup<string, Commit> ById => field ??= scripts.SelectMany(ReadCommits).ToLookup(one => one.Id);
+    /// <summary>The commits of all losses of this run, if there are several. One file may decide them all.</summary>
+    public IReadOnlyList<LostCommit> OpenCommits { get; init; } = [];
 
-    ILookup<string, Commit> ByTime => field ??= ById.SelectMany(all => all).ToLookup(one => one.Time);
+    ILookup<long, LostCommit> ById => field ??= commits.ToLookup(one => one.Id);
+
+    ILookup<string, LostCommit> ByTime => field ??= ById.SelectMany(all => all).ToLookup(one => one.Time);
 
     /// <summary>The transactions for which a line has an effect, with its verb.</summary>
-    HashSet<(string Verb, string Id)> Decided =>
+    HashSet<(Verb Verb, long Id)> Decided =>
         field ??= [
             .. from line in Select(kept).Concat(Select(given))
             from commit in ListReached(line)
-            select (line.Verb, commit.Id),
+            select (line.Decision.Verb, commit.Id),
         ];
 
     /// <summary>Returns the number of the first wrong line, its fault and the remedy; null if all are right.</summary>
     public string? FindInFile()
     {
         // Primacy has written these lines, or has stored them when it merged their loss.
-        HashSet<string?> known = [.. kept.Parse().Where(line => line.IsSkip).Select(line => line.Anchor)];
+        HashSet<string?> keptTimes = [.. kept.Parse().Select(line => line.Transactions?.Time)];
+        HashSet<(long, string?)> open = [.. OpenCommits.Select(one => (one.Id, one.Time))];
         var isTyped = !given.IsFromReport();
         return Find(
             Select(given),
-            line => Judge(line) ?? (isTyped && line.IsSkip && !known.Contains(line.Anchor) ? JudgeTime(line) : null)
+            line => Judge(line) ?? (isTyped && !IsKnown(line.Decision) ? JudgeTime(line) : null)
         );
+
+        bool IsKnown(TransactionDecision one) =>
+            one.Verb is Verb.Review || keptTimes.Contains(one.Time) || one.Ids.Any(id => open.Contains((id, one.Time)));
     }
 
     /// <summary>The kept answers also have lines of other losses, whose transactions may have the same IDs.</summary>
     /// <param name="onlyLasting">True to check only the lines that also count beside a file.</param>
     public string? FindInKept(bool onlyLasting) =>
-        Find(Select(kept).Where(line => !onlyLasting || line.Verb is "skip" or "wait"), Judge);
+        Find(Select(kept).Where(line => !onlyLasting || line.Source.IsLasting), Judge);
 
-    /// <summary>Returns the file's lines "skip" that can only be meant for a longer copy or a later loss.</summary>
+    /// <summary>Returns the file's lines that can only be meant for a longer copy or a later loss.</summary>
     public IEnumerable<DecisionLine> ListLater() =>
-        Select(given).Where(line => line.IsSkip && IsLater(line) && !line.Ids.Any(ById.Contains));
+        from line in Select(given)
+        where line.Decision.Verb is not Verb.Review && IsLater(line) && !line.Decision.Ids.Any(ById.Contains)
+        select line.Source;
 
-    static string? Find(IEnumerable<DecisionLine> lines, Func<DecisionLine, string?> judge) =>
+    static string? Find(IEnumerable<Line> lines, Func<Line, string?> judge) =>
         lines
-            .Select(line => judge(line) is { } fault ? $"line {line.Number}: {fault}" : null)
+            .Select(line => judge(line) is { } fault ? $"line {line.Source.Number}: {fault}" : null)
             .FirstOrDefault(fault => fault is not null);
 
-    /// <summary>The server rejects malformed lines, and compares the choices from a report with their rows.</summary>
-    IEnumerable<DecisionLine> Select(DecisionText text) =>
-        text.Parse()
-            .Where(line => line is { IsAboutTransactions: true, IsReview: false, IsWellFormed: true })
-            .Where(line => !(cancelsSkips && line.IsSkip));
-
-    /// <summary>A line counts in a database if one of its transactions was committed there at its time.</summary>
-    IEnumerable<Commit> ListReached(DecisionLine line)
+    IEnumerable<Line> Select(DecisionText text)
     {
-        Commit[] named = [.. line.Ids.SelectMany(id => ById[id]).Where(one => line.AppliesTo(one.Database))];
-        HashSet<string> databases = [.. named.Where(one => one.Time == line.Anchor).Select(one => one.Database)];
-        return named.Where(one => databases.Contains(one.Database));
+        foreach (var line in text.Parse())
+        {
+            if (line.Transactions is { Time: { } time } decision && !(cancelsSkips && decision.Verb is Verb.Skip))
+                yield return new(line, decision, time);
+        }
     }
 
+    /// <summary>
+    /// A line counts in a database if one of its transactions was committed there at its time. For a choice from a
+    /// report, that must be the first one.
+    /// </summary>
+    IEnumerable<LostCommit> ListReached(Line line)
+    {
+        LostCommit[] named = [.. ListNamed(line).Where(one => line.Source.AppliesTo(one.Database))];
+        var anchors = named.Where(one =>
+            one.Time == line.Time && (line.Decision.Verb is not Verb.Review || one.Id == line.Decision.Ids[0])
+        );
+        HashSet<string> reached = [.. anchors.Select(one => one.Database)];
+        return named.Where(one => reached.Contains(one.Database));
+    }
+
+    IEnumerable<LostCommit> ListNamed(Line line) => line.Decision.Ids.SelectMany(id => ById[id]);
+
     /// <summary>Returns the commit whose time a line has, or whose time it has nearly, together with its ID.</summary>
-    Commit? FindAnchor(DecisionLine line) =>
-        ByTime[line.Anchor!].FirstOrDefault()
-        ?? line.Ids.SelectMany(id => ById[id]).FirstOrDefault(one => IsMistyped(line.Anchor!, one.Time));
+    LostCommit? FindAnchor(Line line) =>
+        ByTime[line.Time].FirstOrDefault() ?? ListNamed(line).FirstOrDefault(one => IsMistyped(line.Time, one.Time));
 
     /// <summary>The same ID in another loss hardly ever has the same second, or the same fraction of one.</summary>
     static bool IsMistyped(string typed, string time) =>
         typed.Split('.').Zip(time.Split('.')).Any(part => part.First == part.Second);
 
     /// <summary>A line with the time of one of the copy's commits is about this loss, so each ID must count.</summary>
-    string? Judge(DecisionLine line)
+    string? Judge(Line line)
     {
         if (FindAnchor(line) is not { } anchor || FindUndecided(line) is not { } id)
             return null;
+        if (line.Decision.Verb is Verb.Review)
+            return $"the choice from a report has no effect on transaction {id}. Decide it in a new report.";
         if (ById[id].FirstOrDefault() is { } commit)
             return Describe(line, commit);
-        return line.Ids.Contains(anchor.Id)
+        return line.Decision.Ids.Contains(anchor.Id)
             ? $"the copy has no transaction {id}. Correct the ID. A transaction that only a longer copy has {OwnLine}."
             : $"the copy has no transaction {id}. The one that was committed at {anchor.Time} is {anchor.Id}.";
     }
 
     /// <summary>Judges a typed line whose time is that of no commit.</summary>
-    string? JudgeTime(DecisionLine line)
+    string? JudgeTime(Line line)
     {
         const string Remedy = "If the line is about another loss, remove it for this run.";
-        if (ByTime.Contains(line.Anchor!) || FindUndecided(line) is not { } id)
+        if (ByTime.Contains(line.Time) || FindUndecided(line) is not { } id)
             return null;
-        if (line.Ids.SelectMany(one => ById[one]).FirstOrDefault() is { } commit)
+        if (ListNamed(line).FirstOrDefault() is { } commit)
             return $"{Describe(line, commit)} {Remedy}";
-        var isElsewhere = !scripts.Any(script => line.AppliesTo(script.Database));
+        var isElsewhere = !databases.Any(line.Source.AppliesTo);
         return IsLater(line) || isElsewhere
             ? null
-            : $"the copy has no transaction {id}, and none that was committed at {line.Anchor}. {Remedy}";
+            : $"the copy has no transaction {id}, and none that was committed at {line.Time}. {Remedy}";
     }
 
-    bool IsLater(DecisionLine line) => ByTime.All(commits => string.CompareOrdinal(commits.Key, line.Anchor) < 0);
+    bool IsLater(Line line) => ByTime.All(all => string.CompareOrdinal(all.Key, line.Time) < 0);
 
-    string? FindUndecided(DecisionLine line) => line.Ids.FirstOrDefault(id => !Decided.Contains((line.Verb, id)));
+    long? FindUndecided(Line line) =>
+        line.Decision.Ids.Where(id => !Decided.Contains((line.Decision.Verb, id))).Cast<long?>().FirstOrDefault();
 
-    static string Describe(DecisionLine line, Commit commit) =>
+    static string Describe(Line line, LostCommit commit) =>
         $"it has no effect on transaction {commit.Id}, which needs this line under [{commit.Database}]: "
-        + $"'{line.Verb} {commit.Id} at {commit.Time}'.";
+        + $"'{new TransactionDecision(line.Decision.Verb, [commit.Id], commit.Time).Format()}'.";
 
-    /// <summary>The merge of an unreadable script reports its error.</summary>
-    static Commit[] ReadCommits(SavedScript script)
-    {
-        try
-        {
-            return
-            [
-                .. from commit in TransactionFile.ReadCommits(script.Path)
-                let words = commit.Split(' ', 2)
-                select new Commit(script.Database, words[0], ToAnchor(words[1])),
-            ];
-        }
-        catch (InvalidDataException)
-        {
-            return [];
-        }
-    }
-
-    /// <summary>Returns an empty text if the export lacks the time.</summary>
-    static string ToAnchor(string committed) =>
-        DateTimeOffset.TryParse(committed, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
-            ? DecisionLine.FormatAnchor(time)
-            : "";
-
-    sealed record Commit(string Database, string Id, string Time);
+    sealed record Line(DecisionLine Source, TransactionDecision Decision, string Time);
 }

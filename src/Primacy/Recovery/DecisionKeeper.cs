@@ -22,6 +22,10 @@ internal sealed class DecisionKeeper(
     /// <summary>The name of the kept answers in an error about one of their lines.</summary>
     const string KeptName = "the kept answers";
 
+    const string KeptRemedy =
+        "--answers prints them, and --answers --decisions FILE replaces them. "
+        + "To remove a line 'wait', use --forget with its first ID.";
+
     const string Remedy =
         "Remove that cause, and repeat the command. Without a service, XDG_STATE_HOME can name another directory.";
 
@@ -40,6 +44,13 @@ internal sealed class DecisionKeeper(
 
     public string? File => file;
 
+    /// <summary>True if the file has typed lines about transactions, whose times must be those of a loss.</summary>
+    public bool HasTypedTransactions =>
+        !_given.IsFromReport() && _given.Parse().Any(line => line.Transactions is not null);
+
+    /// <inheritdoc cref="DecisionCheck.OpenCommits"/>
+    public IReadOnlyList<LostCommit> OpenCommits { get; set; } = [];
+
     /// <summary>Loads the decisions for a merge, and warns of those that no database would get.</summary>
     /// <param name="given">The content of the file; null if there is none.</param>
     public async Task LoadAsync(DecisionText? given, IReadOnlyList<string> databases)
@@ -53,18 +64,29 @@ internal sealed class DecisionKeeper(
 
     /// <summary>Compares the lines about transactions with all databases of the longest copy of a loss.</summary>
     /// <param name="cancelsSkips">True with "--skip none", which makes the lines "skip" void.</param>
-    public void Select(IEnumerable<SavedScript> scripts, bool cancelsSkips)
+    /// <exception cref="RecoveryException">A line is invalid, under any heading.</exception>
+    public void Select(IReadOnlyList<SavedScript> scripts, bool cancelsSkips)
     {
-        var check = new DecisionCheck(scripts, _kept, _given, cancelsSkips);
-        _mistake =
-            check.FindInFile() is { } typed ? $"{file}, {typed}"
-            : check.FindInKept(onlyLasting: file is not null && !Current.HasReviews()) is { } stored
-                ? $"{KeptName}, {stored} --answers prints them, and --answers --decisions FILE replaces them. "
-                    + "To remove a line 'wait', use --forget with its first ID."
-            : null;
+        var onlyLasting = file is not null && !Current.HasReviews();
+        if (Describe(_given.FindError(), _kept.FindError(onlyLasting)) is { } invalid)
+            throw new RecoveryException(invalid);
+        string[] databases = [.. scripts.Select(script => script.Database)];
+        var check = new DecisionCheck(databases, scripts.SelectMany(LostCommit.ReadAll), _kept, _given, cancelsSkips)
+        {
+            OpenCommits = OpenCommits,
+        };
+        _mistake = Describe(check.FindInFile(), check.FindInKept(onlyLasting));
         _isReported = false;
         foreach (var line in check.ListLater())
-            warn($"{file}, line {line.Number}: this copy ends before {line.Anchor}, so that line is not used for it");
+            warn(
+                $"{file}, line {line.Number}: this copy ends before {line.Transactions?.Time}, so that line is not "
+                    + "used for it"
+            );
+
+        string? Describe(string? inFile, string? inKept) =>
+            inFile is not null ? $"{file}, {inFile}"
+            : inKept is not null ? $"{KeptName}, {inKept.TrimEnd('.')}. {KeptRemedy}"
+            : null;
     }
 
     /// <summary>A wrong line may be meant for any transaction, so it allows only a run that applies none.</summary>
@@ -156,7 +178,7 @@ internal sealed class DecisionKeeper(
         KeepLinesAsync(
             result.Database,
             [
-                .. result.ReviewLines.Select(DecisionLine.ToSchemaAnswer).OfType<string>(),
+                .. result.ReviewLines.Select(line => new DecisionLine(line).ToSchemaAnswer()).OfType<string>(),
                 .. result.Applied == 0 ? result.ReviewLines : [],
             ]
         );
@@ -208,8 +230,8 @@ internal sealed class DecisionKeeper(
         const string Unchanged = "The kept answers are unchanged.";
         if (given.IsFromReport())
             throw new RecoveryException($"{file} has choices for one loss, so apply it without --answers. {Unchanged}");
-        if (given.FindUnknownVerb() is var (number, verb))
-            throw new RecoveryException($"{file}, line {number}: {verb} is not a decision. {Unchanged}");
+        if (given.FindError() is { } error)
+            throw new RecoveryException($"{Unchanged} {file}, {error}");
         if (runner is null)
             return given;
         var all = await runner.ListDatabasesAsync();
@@ -252,7 +274,7 @@ internal sealed class DecisionKeeper(
     {
         var given = _mistake is null ? _given.WithoutReviews().For(result.Database).Split('\n') : [];
         string[] lines = [.. given, .. proposed, .. result.LoggedLines, .. result.ReviewLines];
-        return [.. lines.Select(DecisionLine.ToCaution).OfType<string>()];
+        return [.. lines.Select(line => new DecisionLine(line).ToCaution()).OfType<string>()];
     }
 
     /// <summary>A full disk of the service must not keep lost rows from coming back.</summary>

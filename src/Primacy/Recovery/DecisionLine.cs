@@ -1,100 +1,77 @@
-using System.Globalization;
-using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
+using Primacy.Merge.Decisions;
 using Primacy.Rows.Exporting;
 
 namespace Primacy.Recovery;
 
-/// <summary>A line of a <see cref="DecisionText"/>, as far as it can be read without a server.</summary>
-/// <param name="Database">That of the heading above it; null if there is none.</param>
-internal sealed partial record DecisionLine(string Text, string? Database, bool IsHeading)
+/// <summary>A line of a <see cref="DecisionText"/>, with its place in that text.</summary>
+/// <param name="database">That of the heading above it; null if there is none.</param>
+internal sealed class DecisionLine(string text, string? database = null, bool isHeading = false)
 {
+    public string Text => text;
+
+    public string? Database => database;
+
+    public bool IsHeading => isHeading;
+
     /// <summary>Counts from 1; 0 for a line that was not read from a text.</summary>
     public int Number { get; init; }
 
-    public string[] Words => Text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+    /// <summary>Most uses of a text only select its lines, so these are parsed on demand.</summary>
+    public ParsedLine Parsed => field ??= DecisionParser.Parse(isHeading ? "" : text);
 
-    public string Verb => Words is [var verb, ..] ? verb.ToLowerInvariant() : "";
+    /// <summary>Null for any other line than a valid one about transactions.</summary>
+    public TransactionDecision? Transactions => Parsed.Decision as TransactionDecision;
 
-    public bool IsSkip => Verb is "skip" && Words.Length > 1;
+    /// <summary>Null for any other line than a valid one about tables, columns or slots.</summary>
+    public NameDecision? Names => Parsed.Decision as NameDecision;
 
-    public bool IsReview => Words is ["review", ..];
+    public EquatableArray<long> Ids => Transactions?.Ids ?? [];
 
-    public bool IsRefusal => Verb is "decline";
+    /// <summary>True if it counts beside any file: it skips transactions, or lets them wait.</summary>
+    public bool IsLasting => Parsed.Verb is Verb.Skip or Verb.Wait;
 
     /// <summary>True if it only makes a merge more careful: a waiting pair, or the refusal of a proposal.</summary>
-    public bool IsCaution => Verb is "wait" or "decline" || Words is ["review", "wait", ..];
-
-    public bool IsAboutTransactions => DecisionText.IsAboutTransactions(Verb);
-
-    /// <summary>True if it has IDs and the time of a commit.</summary>
-    public bool IsWellFormed => Ids is [_, ..] ids && ids.All(Id().IsMatch) && Time().IsMatch(Anchor ?? "");
-
-    /// <summary>The time or the fork by which a line names its loss.</summary>
-    public string? Anchor => Words.SkipWhile(IsNotAt).ElementAtOrDefault(1)?.Trim('\'');
-
-    /// <summary>The transactions that a line about transactions names.</summary>
-    public string[] Ids => [.. Words.Skip(1).TakeWhile(IsNotAt).Select(word => word.Trim('\''))];
-
-    /// <summary>Returns a time as the function exact_time does.</summary>
-    public static string FormatAnchor(DateTimeOffset committed) =>
-        committed.UtcDateTime.ToString("yyyyMMddHHmmss.ffffff", CultureInfo.InvariantCulture);
-
-    public static DecisionLine HeadingOf(string database) =>
-        new($"[{ExportDirectory.Escape(database)}]", database, IsHeading: true);
+    public bool IsCaution =>
+        Parsed.Decision is { Verb: Verb.Wait or Verb.Decline } or TransactionDecision { Choice.Verb: Verb.Wait };
 
     /// <summary>
     /// Returns the part of a decision that outlasts its merge; null if there is none. A pair that was skipped, or
     /// decided in a report, then waits again: its twin may have changed, so that the search no longer finds it.
     /// </summary>
-    public static string? ToCaution(string text) =>
-        new DecisionLine(text, null, IsHeading: false).IsCaution ? text
-        : PairChoice().IsMatch(text) ? PairChoice().Replace(text, "wait")
-        : null;
+    public string? ToCaution() =>
+        Transactions switch
+        {
+            { Verb: Verb.Same } pair => (pair with { Verb = Verb.Wait }).Format(),
+            { Choice: { Verb: Verb.Same or Verb.Distinct } choice } review => (
+                review with
+                {
+                    Choice = choice with { Verb = Verb.Wait },
+                }
+            ).Format(),
+            _ => IsCaution ? text : null,
+        };
 
     /// <summary>Returns the answer in a choice from a report if it states what a column is; otherwise null.</summary>
-    public static string? ToSchemaAnswer(string text) =>
-        text.StartsWith("review answer ", StringComparison.Ordinal)
-        && text.Split('\'') is [_, var facts, ..]
-        && (string?)JsonNode.Parse(facts)?["line"] is { } line
-        && IsSchemaAnswer(line)
-            ? line
-            : null;
+    public string? ToSchemaAnswer() =>
+        Transactions?.Choice?.Answer is NameDecision { IsSchemaAnswer: true } answer ? answer.Format() : null;
+
+    public bool IsSkipOf(MergeResult result) =>
+        Transactions is { Verb: Verb.Skip } skip && result.SkipAnchors.Contains(skip.Time);
+
+    public static DecisionLine HeadingOf(string database) =>
+        new($"[{ExportDirectory.Escape(database)}]", database, isHeading: true);
+
+    public bool AppliesTo(string name) => !isHeading && (database is null || database == name);
 
     /// <summary>
-    /// Checks whether an answer states what a column is, and so holds for later losses. One that ends with "otherwise"
-    /// is about the rows that a proposal has left open today, and must not cover those of tomorrow.
+    /// Compares the first name or ID. That also finds a line with an error, so that it can be removed.
     /// </summary>
-    public static bool IsSchemaAnswer(string line) =>
-        line.Split(' ')[0] is "reference" or "plain" or "add" or "sequence"
-        && !line.EndsWith(" otherwise", StringComparison.Ordinal);
-
-    public bool IsSkipOf(MergeResult result) => IsSkip && result.SkipAnchors.Contains(Anchor);
-
-    public bool AppliesTo(string database) => !IsHeading && (Database is null || Database == database);
-
-    /// <summary>Compares the word after the verb, which is in quotes if it has spaces.</summary>
     public bool IsAbout(string name, StringComparison comparison)
     {
-        if (IsReview)
-            return Words.ElementAtOrDefault(2) == name;
-        var verbAndRest = Text.Split([' ', '\t'], 2, StringSplitOptions.TrimEntries);
-        if (IsHeading || Text.StartsWith('#') || verbAndRest is not [_, var rest])
-            return false;
-        var subject = rest.StartsWith('\'') ? rest.Split('\'')[1] : rest.Split(' ', '\t')[0];
-        return $".{Bare(subject)}".EndsWith($".{Bare(name)}", comparison);
+        if (Parsed.Verb is Verb.Review)
+            return Parsed.Words.ElementAtOrDefault(2) == name;
+        return Parsed.Words is [_, var subject, ..] && $".{Bare(subject)}".EndsWith($".{Bare(name)}", comparison);
 
         static string Bare(string typed) => typed.TrimEnd(',', ';').Replace("\"", "", StringComparison.Ordinal);
     }
-
-    static bool IsNotAt(string word) => !word.Equals("at", StringComparison.OrdinalIgnoreCase);
-
-    [GeneratedRegex("^[1-9][0-9]*$")]
-    private static partial Regex Id();
-
-    [GeneratedRegex(@"^[0-9]{14}\.[0-9]{6}$")]
-    private static partial Regex Time();
-
-    [GeneratedRegex(@"^same(?=\s)|(?<=^review )(same|distinct)(?= )", RegexOptions.IgnoreCase)]
-    private static partial Regex PairChoice();
 }

@@ -1,22 +1,14 @@
-using System.Globalization;
 using System.Text.RegularExpressions;
-using Primacy.Rows.Merging;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Recovery;
 
 /// <summary>
 /// The decisions for a cluster. Lines after a heading such as [shop] apply to that database, and lines before the first
-/// heading apply to all. The server parses the lines themselves.
+/// heading apply to all. <see cref="DecisionParser"/> reads the lines themselves.
 /// </summary>
 internal sealed partial record DecisionText(string Text)
 {
-    /// <summary>The first words of decisions, each with the kind of its names.</summary>
-    static readonly Dictionary<string, string> Verbs = ListedVerb()
-        .Matches(MergeSql.Read("Verbs"))
-        .ToDictionary(row => row.Groups[1].Value, row => row.Groups[2].Value);
-
-    public static bool IsAboutTransactions(string verb) => Verbs.GetValueOrDefault(verb) is "transaction";
-
     /// <summary>Returns the text for one database. Other lines are emptied, so that line numbers stay.</summary>
     public string For(string database) =>
         string.Join('\n', Parse().Select(line => line.AppliesTo(database) ? line.Text : ""));
@@ -25,21 +17,27 @@ internal sealed partial record DecisionText(string Text)
     public bool IsFromReport() => ReportComment().IsMatch(Text);
 
     /// <summary>Checks for the choices from a report. Its reader may have left all cases open.</summary>
-    public bool HasReviews() => IsFromReport() || Parse().Any(line => line.IsReview);
+    public bool HasReviews() => IsFromReport() || Parse().Any(line => line.Parsed.Verb is Verb.Review);
 
     public DecisionText OnlyReviews(bool withRefusals) =>
-        Join(Parse().Where(line => line.IsHeading || line.IsReview || (withRefusals && line.IsRefusal)));
+        Join(
+            Parse()
+                .Where(line =>
+                    line.IsHeading
+                    || line.Parsed.Verb is Verb.Review
+                    || (withRefusals && line.Parsed.Verb is Verb.Decline)
+                )
+        );
 
     /// <summary>Empties these lines, so that line numbers stay.</summary>
     public DecisionText WithoutReviews() =>
-        Join(Parse().Select(line => line.IsReview ? line with { Text = "" } : line));
+        Join(Parse().Select(line => line.Parsed.Verb is Verb.Review ? new("") : line));
 
     /// <summary>Returns the decisions for one loss, without comments and those about transactions.</summary>
     public IReadOnlyList<string> List(string database, string fork) =>
         [
             .. Parse()
-                .Where(line => line.AppliesTo(database) && line is { Text: [not '#', ..], IsAboutTransactions: false })
-                .Where(line => line.Anchor?.Equals(fork, StringComparison.OrdinalIgnoreCase) ?? true)
+                .Where(line => line.AppliesTo(database) && line.Names?.AppliesTo(fork) is true)
                 .Select(line => line.Text),
         ];
 
@@ -62,26 +60,14 @@ internal sealed partial record DecisionText(string Text)
 
     public IEnumerable<string> ListHeadings() => Parse().Select(line => line.Database).OfType<string>().Distinct();
 
-    /// <summary>Returns the first line that does not begin with a decision.</summary>
-    public (int Number, string Verb)? FindUnknownVerb()
-    {
-        foreach (var line in Parse())
-        {
-            if (
-                line is { IsHeading: false, Words: [[not '#', ..] verb, ..] }
-                && !Verbs.ContainsKey(verb.ToLowerInvariant())
-            )
-                return (line.Number, verb);
-        }
-        return null;
-    }
-
-    /// <summary>Returns the transactions that the lines "skip" name.</summary>
-    public IEnumerable<long> ListSkipped() =>
-        Parse()
-            .Where(line => line.IsSkip)
-            .SelectMany(line => line.Ids)
-            .Select(id => long.Parse(id, CultureInfo.InvariantCulture));
+    /// <summary>
+    /// Returns the number of the first invalid line, its fault and the remedy; null if all are valid.
+    /// </summary>
+    /// <param name="onlyLasting">True to check only the lines that also count beside a file.</param>
+    public string? FindError(bool onlyLasting = false) =>
+        Parse().FirstOrDefault(line => line.Parsed.Error is not null && (line.IsLasting || !onlyLasting)) is { } wrong
+            ? $"line {wrong.Number}: {wrong.Parsed.Error}"
+            : null;
 
     /// <summary>Returns the lines "skip" of a dry run, except those whose transactions are all back.</summary>
     public string[] ListSkipLines(MergeResult result) =>
@@ -97,10 +83,7 @@ internal sealed partial record DecisionText(string Text)
         var lines = Parse().ToList();
         if (!lines.Exists(line => line.Database == database))
             lines.Add(DecisionLine.HeadingOf(database));
-        lines.Insert(
-            lines.FindLastIndex(line => line.Database == database) + 1,
-            new(decision, database, IsHeading: false)
-        );
+        lines.Insert(lines.FindLastIndex(line => line.Database == database) + 1, new(decision, database));
         return Join(lines);
     }
 
@@ -124,7 +107,7 @@ internal sealed partial record DecisionText(string Text)
     public DecisionText WithSkipsOf(DecisionText other, IReadOnlyList<string> databases) =>
         other
             .Parse()
-            .Where(line => line.IsSkip || line.Verb is "wait")
+            .Where(line => line.IsLasting)
             .SelectMany(line => databases.Where(line.AppliesTo), (line, database) => (database, line.Text))
             .GroupBy(one => one.database, one => one.Text)
             .Aggregate(this, (all, lines) => all.Add(lines.Key, string.Join('\n', lines)));
@@ -136,7 +119,7 @@ internal sealed partial record DecisionText(string Text)
     /// <param name="replaces">True to remove all earlier skips of this loss.</param>
     public DecisionText WithSkipsOf(MergeResult result, bool replaces)
     {
-        var skipped = new DecisionLine(result.SkipLine, result.Database, IsHeading: false).Ids;
+        var skipped = new DecisionLine(result.SkipLine).Ids;
         var rest = Join(Parse().Where(line => !line.IsSkipOf(result) || (!replaces && line.Ids.Except(skipped).Any())));
         return result.SkipLine is "" ? rest : rest.Add(result.Database, result.SkipLine);
     }
@@ -146,7 +129,7 @@ internal sealed partial record DecisionText(string Text)
     {
         var lines = Parse().ToList();
         var removed = lines.RemoveAll(line =>
-            line.Database == merge.Database && line.Anchor == merge.Fork && line.Words.Contains("otherwise")
+            line.Database == merge.Database && line.Names is { IsOtherwise: true } rule && rule.Fork == merge.Fork
         );
         return removed > 0 ? Join(lines) : null;
     }
@@ -179,9 +162,6 @@ internal sealed partial record DecisionText(string Text)
 
     [GeneratedRegex(@"^\[(.*?)\]\s*(?:#.*)?$")]
     private static partial Regex Heading();
-
-    [GeneratedRegex(@"^ +\('(\w+)', '([^']+)'", RegexOptions.Multiline)]
-    private static partial Regex ListedVerb();
 
     [GeneratedRegex("^# Decisions for .*, from the report of ", RegexOptions.Multiline)]
     private static partial Regex ReportComment();

@@ -38,7 +38,7 @@ internal sealed record MergeResult(string Database)
 
     /// <summary>The IDs in such decisions whose transactions an earlier merge has applied.</summary>
     [JsonIgnore]
-    public IReadOnlyList<string> AppliedSkips { get; init; } = [];
+    public IReadOnlyList<long> AppliedSkips { get; init; } = [];
 
     public bool Committed { get; init; }
 

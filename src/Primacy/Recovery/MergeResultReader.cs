@@ -40,7 +40,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         {
             ExpectedWaitSeconds = wait[0],
             LoggedLines = await session.ListTextsAsync(
-                "SELECT line FROM merge_further_lines WHERE origin = 'accepted' "
+                "SELECT line FROM merge_stored_lines WHERE origin = 'accepted' "
                     + "UNION SELECT name FROM merge_journal WHERE entry = 'proposal' ORDER BY 1"
             ),
             HeldBack =
@@ -124,7 +124,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
             ChangesChoice = choice.Flag("changes"),
             SkipLine = choice.Text("skip_line"),
             SkipAnchors = await session.ListTextsAsync("SELECT DISTINCT anchor FROM merge_kept_skips"),
-            AppliedSkips = await session.ListTextsAsync("TABLE merge_applied_skips"),
+            AppliedSkips = await session.ListAsync("TABLE merge_applied_skips", row => row.Number("id")),
         };
         // No answer gets a transaction back that stays out, or awaits the choice.
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })

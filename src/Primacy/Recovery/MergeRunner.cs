@@ -1,4 +1,5 @@
 using Primacy.Losses.Copies;
+using Primacy.Merge.Decisions;
 using Primacy.Postgres;
 using Primacy.Proposals;
 using Primacy.Rows.Merging;
@@ -304,7 +305,10 @@ internal sealed class MergeRunner(
         {
             var isCommitting = _open is { IsCommitting: true };
             await DisconnectAsync();
-            if (fault is not (InvalidDataException or RecoveryException) && !ConnectionErrors.IsExpected(fault))
+            if (
+                fault is not (InvalidDataException or RecoveryException or DecisionException)
+                && !ConnectionErrors.IsExpected(fault)
+            )
                 throw;
             cancellation.ThrowIfCancellationRequested();
             var reason = fault is ServerErrorException error ? MergeSession.Describe(error) : fault.Message;
@@ -315,7 +319,8 @@ internal sealed class MergeRunner(
                     : reason,
                 IsOwnBranch = fault is ServerErrorException { SqlState: SqlStates.DuplicateObject },
                 IsOvertaken = fault is ServerErrorException { SqlState: SqlStates.SerializationFailure },
-                HasInvalidDecision = fault is ServerErrorException { SqlState: SqlStates.ConfigFileError },
+                HasInvalidDecision =
+                    fault is DecisionException or ServerErrorException { SqlState: SqlStates.ConfigFileError },
             };
         }
     }

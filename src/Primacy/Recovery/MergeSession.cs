@@ -47,6 +47,12 @@ internal sealed class MergeSession(PostgresConnection connection) : IAsyncDispos
 
     public async Task RunAsync(MergeStatement statement)
     {
+        if (statement.Continue is { } listNext)
+        {
+            foreach (var next in listNext(await ListTextsAsync(statement.Sql)))
+                await RunAsync(next);
+            return;
+        }
         FrontendMessages.Query(connection.Output, statement.Sql);
         await connection.SendAsync();
         ServerErrorException? error = null;

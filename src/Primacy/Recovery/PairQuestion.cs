@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Primacy.Analysis;
+using Primacy.Merge.Decisions;
 using Primacy.Pairing;
 using Primacy.Proposals;
 
@@ -49,11 +50,11 @@ internal sealed class PairQuestion(
                 Proposal.Wait,
                 tables,
                 "newer rows have their content",
-                [.. pairs.Select(pair => $"{FormatLine("wait", pair)} '{FormatAllTwins(pair)}'")]
+                [.. pairs.Select(pair => FormatLine(Verb.Wait, pair, FormatAllTwins(pair)))]
             );
 
     public string FormatSame(WorkPair pair) =>
-        FormatLine("same", pair) + (pair.NeededRows is [] ? "" : $" '{ListNeededTwins(pair).ToJsonString()}'");
+        FormatLine(Verb.Same, pair, pair.NeededRows is [] ? null : ListNeededTwins(pair).ToJsonString());
 
     public static string DescribeChance(int pairs, double chance)
     {
@@ -77,7 +78,6 @@ internal sealed class PairQuestion(
             IsAboutPairs = true,
         };
 
-    /// <summary>JSON escapes single quotes and control characters, so the twins are one word.</summary>
     JsonObject ListNeededTwins(WorkPair pair) =>
         new() { ["timeline"] = timeline, ["twins"] = ToJson(pair, pair.NeededRows) };
 
@@ -114,7 +114,7 @@ internal sealed class PairQuestion(
             pair.Work[0].Committed,
             PairDescription.DescribeContent(pair),
             FormatSame(pair),
-            FormatLine("distinct", pair)
+            FormatLine(Verb.Distinct, pair)
         )
         {
             Held = pair.Work.All(work => held.Contains(work.Id) || answers.Contains(("skip", work.Id))),
@@ -126,9 +126,11 @@ internal sealed class PairQuestion(
             Rows = [.. PairDescription.ListRows(pair)],
         };
 
-    static string FormatLine(string verb, WorkPair pair) =>
-        $"{verb} {string.Join(' ', pair.Work.Select(work => work.Id))} "
-        + $"at {DecisionLine.FormatAnchor(pair.Work[0].Committed)}";
+    static string FormatLine(Verb verb, WorkPair pair, string? twins = null)
+    {
+        var time = TransactionDecision.FormatTime(pair.Work[0].Committed);
+        return new TransactionDecision(verb, [.. pair.Work.Select(work => work.Id)], time) { Twins = twins }.Format();
+    }
 
     public static JsonObject ToJson(ComparedRow row, IEnumerable<ComparedColumn> columns) =>
         new(columns.Select(column => KeyValuePair.Create(column.Name, (JsonNode?)row.ValueOf(column))));

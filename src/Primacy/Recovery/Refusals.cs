@@ -1,4 +1,4 @@
-using System.Globalization;
+using Primacy.Merge.Decisions;
 using Primacy.Proposals;
 
 namespace Primacy.Recovery;
@@ -10,13 +10,11 @@ internal static class Refusals
     {
         if (proposal.Rule is not Proposal.Unique)
             return [$"decline {proposal.Subject}"];
-        HashSet<long> proposed = [.. proposal.Lines.Select(FirstIdOf)];
+        HashSet<long> proposed = [.. proposal.Lines.Select(line => new DecisionLine(line).Ids[0])];
         return (evidence?.Pairs ?? [])
             .Where(pair => proposed.Contains(pair.Work[0].Id))
-            .Select(pair => $"decline {Quote(pair.MainTable.Name)}")
+            .Select(pair => new NameDecision(Verb.Decline, [pair.MainTable.Name]).Format())
             .Distinct();
-
-        static long FirstIdOf(string line) => long.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
     }
 
     /// <summary>Removes what would lead to a declined proposal. Such pairs then wait like all others.</summary>
@@ -35,9 +33,4 @@ internal static class Refusals
             Unique = UniqueRule.Find([.. rest], [.. evidence.Pairs.SelectMany(pair => pair.Work)], evidence.At),
         };
     }
-
-    static string Quote(string name) =>
-        name.All(one => char.IsLetterOrDigit(one) || one is '.' or '_')
-            ? name
-            : $"'{name.Replace("'", "''", StringComparison.Ordinal)}'";
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Merge.Decisions;
 using Primacy.Proposals;
 using Primacy.Recovery;
 
@@ -93,7 +94,7 @@ internal sealed class QuestionDialog(CommandCall call)
             return await AskItemsAsync(question, later);
         var answer = await AskChoiceAsync(question, later);
         // Only the transactions that it shows are left out, and the conflict may have further ones.
-        if (answer?.StartsWith("skip ", StringComparison.Ordinal) is not true)
+        if (DecisionParser.Parse(answer ?? "").Verb is not Verb.Skip)
             _asked[question.Subject] = answer;
         return answer;
     }

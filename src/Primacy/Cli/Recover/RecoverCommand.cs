@@ -220,6 +220,8 @@ internal sealed class RecoverCommand(
         var runner = CreateRunner(primary);
         await answers.LoadAsync(given, await runner.ListDatabasesAsync());
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
+        if (losses.Length > 1 && answers.HasTypedTransactions)
+            answers.OpenCommits = [.. (await ReadCommitsAsync(losses, finder, scratch)).SelectMany(one => one.Commits)];
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
@@ -251,25 +253,40 @@ internal sealed class RecoverCommand(
         ScratchDirectory scratch
     )
     {
-        List<LossReport> matching = [];
+        LossReport[] matching =
+        [
+            .. from one in await ReadCommitsAsync(open, finder, scratch)
+            where choice.FindUnknown(one.Commits.Select(commit => commit.Id).ToHashSet()) is []
+            select one.Loss,
+        ];
+        return matching is [var only]
+            ? only
+            : throw new RecoveryException(
+                $"--skip: {matching.Length} of the {open.Length} open losses have these transactions. Name those of "
+                    + "one loss, which --dry-run lists, or select its copy with --from DIR."
+            );
+    }
+
+    /// <summary>Returns the commits in the longest copy of each loss that can be fetched.</summary>
+    async Task<List<(LossReport Loss, LostCommit[] Commits)>> ReadCommitsAsync(
+        LossReport[] open,
+        CopyFinder finder,
+        ScratchDirectory scratch
+    )
+    {
+        List<(LossReport, LostCommit[])> all = [];
         foreach (var loss in open)
         {
             try
             {
                 var copy = (await finder.FetchAsync(service!, loss))[^1];
-                if (choice.FindUnknown(TransactionChoice.ReadIds(copy.ReadScripts())) is [])
-                    matching.Add(loss);
+                all.Add((loss, [.. copy.ReadScripts().SelectMany(LostCommit.ReadAll)]));
             }
             // The recovery of that loss reports the cause.
             catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested) { }
             scratch.Clear();
         }
-        return matching is [var only]
-            ? only
-            : throw new RecoveryException(
-                $"--skip: {matching.Count} of the {open.Length} open losses have these transactions. Name those of one "
-                    + "loss, which --dry-run lists, or select its copy with --from DIR."
-            );
+        return all;
     }
 
     /// <summary>A failure with one loss does not keep the others from being recovered and reported.</summary>

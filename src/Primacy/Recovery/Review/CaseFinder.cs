@@ -99,7 +99,9 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var (schema, draft) = (question.Schema!, OfQuestion(question));
         var isSum = question.Subject.StartsWith("conflict ", StringComparison.Ordinal);
         var choices = draft.Choices.Select(choice =>
-            choice.Verb is "answer" && (string?)choice.Facts!["line"] is { } line && DecisionLine.IsSchemaAnswer(line)
+            choice.Verb is "answer"
+            && (string?)choice.Facts!["line"] is { } line
+            && new DecisionLine(line).Names is { IsSchemaAnswer: true }
                 ? choice with
                 {
                     Result = $"This answer is also kept for later losses: {line}",

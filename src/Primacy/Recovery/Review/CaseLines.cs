@@ -1,10 +1,11 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Recovery.Review;
 
-/// <summary>Writes a choice as the line that Reviews.sql reads.</summary>
+/// <summary>Writes a choice as a line "review", whose facts Reviews.sql describes.</summary>
 /// <param name="salt">Keeps a reader of the report from trying out the values of a short secret.</param>
 internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt)
 {
@@ -25,7 +26,6 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt
                 : !column.IsBusy;
     }
 
-    /// <summary>JSON escapes single quotes and control characters, so the facts are one word.</summary>
     public string Format(CaseDraft draft, ChoiceDraft choice, string anchor, string fingerprint)
     {
         var facts = choice.Facts?.DeepClone().AsObject() ?? [];
@@ -35,8 +35,11 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt
         var lists = facts.Select(fact => fact.Value).OfType<JsonArray>();
         foreach (var row in lists.SelectMany(list => list.OfType<JsonArray>()))
             HideSecrets(row);
-        var ids = string.Join(' ', draft.Case.Transactions.Concat(choice.Further));
-        return $"review {choice.Verb} {ids} at {(anchor is "" ? "unknown" : anchor)} '{facts.ToJsonString()}'";
+        var ids = draft.Case.Transactions.Concat(choice.Further);
+        return new TransactionDecision(Verb.Review, [.. ids], anchor is "" ? null : anchor)
+        {
+            Choice = new(Verbs.Find(choice.Verb), facts.ToJsonString()),
+        }.Format();
     }
 
     /// <param name="row">The name of a table, followed by keys.</param>

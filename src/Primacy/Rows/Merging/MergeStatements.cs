@@ -32,7 +32,10 @@ internal static class MergeStatements
     /// <summary>Loads an export of any release, and merges it.</summary>
     /// <exception cref="InvalidDataException">The file is not complete, or not valid.</exception>
     public static IEnumerable<MergeStatement> ForMerge(string scriptPath, MergeOptions options) =>
-        Begin(options).Concat(ExportLoading.Load(scriptPath)).Concat(Run(options));
+        Begin(options)
+            .Concat(DecisionStatements.Load(options))
+            .Concat(ExportLoading.Load(scriptPath))
+            .Concat(Run(options));
 
     /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
@@ -44,7 +47,7 @@ internal static class MergeStatements
 
     /// <summary>Only reads the decisions, which fails if one is invalid.</summary>
     public static IEnumerable<MergeStatement> ForCheck(MergeOptions options) =>
-        Begin(options).Append(new("CALL read_decisions()"));
+        Begin(options).Concat(DecisionStatements.Load(options)).Append(new("CALL read_decisions()"));
 
     /// <summary>
     /// Takes the locks and writes what a dry run with <see cref="MergeOptions.MayBecomeMerge"/> has decided.
@@ -71,8 +74,15 @@ internal static class MergeStatements
     static MergeStatement[] Run(MergeOptions options)
     {
         var sql = MergeSql.Read("Run");
+        var aligned = sql.IndexOf("CALL find_prepared_locks()", StringComparison.Ordinal);
         var rest = sql.IndexOf("CALL run_steps('decide_without_locks')", StringComparison.Ordinal);
-        return [new(sql[..rest]) { Share = options.IsDryRun ? 0.35 : 0.3 }, new(sql[rest..])];
+        return
+        [
+            new(sql[..aligned]),
+            DecisionStatements.LoadAccepted,
+            new(sql[aligned..rest]) { Share = options.IsDryRun ? 0.35 : 0.3 },
+            new(sql[rest..]),
+        ];
     }
 
     static IEnumerable<MergeStatement> Begin(MergeOptions options)
@@ -91,16 +101,10 @@ internal static class MergeStatements
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
-                                       file, decided, kept_merges, is_psql, file_origin, decider)
+                                       file, kept_merges, decider)
             VALUES ({options.IsDryRun}, {options.AreDefinitionsApplied}, {options.TrustsFunctions},
-                    {options.IsOtherBranch}, {options.IsOtherCluster},
-                    {SqlLiteral.Of(options.DecisionsName)}, {SqlLiteral.Of(options.Decisions.ReplaceLineEndings("\n"))},
-                    {options.KeptMerges}, false, '{(options.AreDecisionsKept ? "kept" : "file")}',
-                    {SqlLiteral.Of(options.User)});
-            INSERT INTO merge_further_lines
-            SELECT 'answer', unnest({SqlText.ArrayOf(options.Answers, "text")})
-            UNION ALL SELECT 'kept', unnest({SqlText.ArrayOf(options.KeptLines, "text")})
-            UNION ALL SELECT 'proposal', unnest({SqlText.ArrayOf(options.Proposals, "text")})
+                    {options.IsOtherBranch}, {options.IsOtherCluster}, {SqlLiteral.Of(options.DecisionsName)},
+                    {options.KeptMerges}, {SqlLiteral.Of(options.User)})
             """
         );
     }
@@ -112,9 +116,12 @@ internal sealed record MergeStatement(string Sql, IEnumerable<string>? Data = nu
 {
     /// <summary>The share of a run's time that has usually passed after it; null if that is not known.</summary>
     public double? Share { get; init; }
+
+    /// <summary>Set for a query with one column. It takes the values, and returns the statements that follow.</summary>
+    public Func<IReadOnlyList<string>, IEnumerable<MergeStatement>>? Continue { get; init; }
 }
 
-/// <summary>The options that a script takes as variables of psql (Start.sql).</summary>
+/// <summary>The options and the decisions of a merge or an undo.</summary>
 internal sealed record MergeOptions
 {
     public bool IsDryRun { get; init; }

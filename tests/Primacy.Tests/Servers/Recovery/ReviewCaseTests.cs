@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Primacy.Lab;
 using Primacy.Postgres;
 using Primacy.Recovery;
@@ -212,7 +213,9 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     {
         await ReportAsync("busy");
         await RunAsync("UPDATE stock SET updated_at = now(), n = n - (id < 73)::int");
-        var foreign = Choose("74", "loser").Replace(" at 2", " at 1", StringComparison.Ordinal);
+        var mistyped = Choose("74", "loser").Replace(" at 2", " at 1", StringComparison.Ordinal);
+        var foreign = Regex.Replace(mistyped, @" at [\d.]+", " at 20200101000000.000000");
+        Expect(await DecideAsync(Choose("73", "loser"), mistyped), 1, "line 3: the choice from a report has no effect");
         Expect(await DecideAsync(foreign[..^20]), 1, "line 2: the choice from a report is damaged");
 
         var run = await DecideAsync(Choose("71", "add"), Choose("72", "loser"), Choose("73", "loser"), foreign);

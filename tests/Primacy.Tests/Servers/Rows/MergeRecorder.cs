@@ -29,8 +29,7 @@ internal sealed partial class MergeRecorder(MergeLab lab)
     public static string Sql { get; } =
         string.Concat(
             from name in EmbeddedFiles.Names
-            // Only psql runs Options.sql.
-            where name.StartsWith("sql/", StringComparison.Ordinal) && Path.GetFileName(name) is not "Options.sql"
+            where name.StartsWith("sql/", StringComparison.Ordinal)
             select MergeSql.Read(Path.GetFileNameWithoutExtension(name))
         );
 

@@ -6,7 +6,8 @@ namespace Primacy.Tests.Recovery;
 
 public sealed class CommittedMergeTests
 {
-    const string Refused = "review skip 745 at 20260301030002.500000 '{}'";
+    const string Case = "\"case\": \"1\", \"fingerprint\": \"2\"";
+    const string Refused = $$"""review skip 745 at 20260301030002.500000 '{ {{Case}}, "seen": []}'""";
 
     static readonly MergeResult Result = new("shop")
     {
@@ -21,20 +22,20 @@ public sealed class CommittedMergeTests
     {
         var options = new MergeOptions
         {
-            Decisions = """
+            Decisions = $$"""
                 # ann@example.com
-                SAME 740 741 AT 20260301030001.500000 '{"email": "ann@example.com # 1"}'
-                same 742 at 20260301030002.500000 4711
-                review loser 743 at 20260301030002.500000 '{"seen": [["users", {"name": "O''Neil"}]]}'
-                review answer 744 at 20260301030002.500000 '{"line": "plain notes.ref", "seen": ["secret"]}'
-                same 600 at 20260201030002.500000 4712
+                SAME 740 741 AT 20260301030001.500000 '{"twins": ["ann@example.com # 1"]}'
+                same 742 at 20260301030002.500000 '{"twins": [4711]}'
+                review loser 743 at 20260301030002.500000 '{ {{Case}}, "seen": [["users", {"name": "O''Neil"}]]}'
+                review answer 744 at 20260301030002.500000 '{ {{Case}}, "line": "plain notes.ref", "seen": ["pin"]}'
+                same 600 at 20260201030002.500000 '{"twins": [4712]}'
                 loser orders.status at 0/a0 # was 'paid'
                 kept orders.status at 0/10
                 reference notes.owner users.id when kind = 'secret' after secret
                 """,
             KeptLines = [Refused, "plain items.quantity"],
             Answers = ["add 'the stock.amount'"],
-            Proposals = ["wait 750 at 20260301030003.500000 'bob@example.com'"],
+            Proposals = ["wait 750 at 20260301030003.500000 '{\"twins\": [\"bob@example.com\"]}'"],
             Skips = new([760], Replaces: false),
         };
 
@@ -57,7 +58,7 @@ public sealed class CommittedMergeTests
     [Fact]
     public void Decisions_TensOfThousands_AreCountedAndStaySmall()
     {
-        var lines = Enumerable.Range(1, 20_000).Select(id => $"same {id} at 20260301030002.500000 'key'\nadd t.c{id}");
+        var lines = Enumerable.Range(1, 20_000).Select(id => $"same {id} at 20260301030002.500000\nadd t.c{id}");
 
         var merge = CommittedMerge.Of("db2", "postgres", new() { Decisions = string.Join('\n', lines) }, Result);
 

@@ -56,8 +56,38 @@ public sealed class RecoverInputTests
     }
 
     [Fact]
-    public void Verbs_WithoutAServer_AreChecked() =>
-        Assert.Equal((3, "kep"), new DecisionText("reference a.b c.d\nunrelated 1 at 2\nkep a.b").FindUnknownVerb());
+    public void Decisions_WithoutAServer_AreChecked() =>
+        Assert.StartsWith(
+            "line 4: kep is not a decision",
+            new DecisionText("reference a.b c.d\n[shop]\nunrelated 1 at 20260301030002.500000\nkep a.b").FindError(),
+            StringComparison.Ordinal
+        );
+
+    /// <summary>Release 0.8 has kept a mistyped line "same" as such a line "wait".</summary>
+    [Fact]
+    public void Wait_ThatIsInvalid_CanBeForgottenOrReplaced()
+    {
+        var kept = new DecisionText("[shop]\nwait 740 at 20260301030002.50000\n");
+
+        Assert.StartsWith("line 2: wait needs", kept.FindError(onlyLasting: true), StringComparison.Ordinal);
+        Assert.Equal("[shop]\n", kept.Remove("740")?.Text);
+        Assert.Equal("add t.x", new DecisionText("add t.x").WithCautionsOf(kept).Text);
+    }
+
+    [Theory]
+    [InlineData("same 740 at 20260201030001.100000", null)]
+    [InlineData("same 741 at 20260201030001.100000", "line 1: the copy has no transaction 741")]
+    public void Line_AboutAnotherOpenLoss_IsNoMistake(string line, string? fault)
+    {
+        LostCommit[] own = [new("shop", 740, "20260301030002.500000")];
+
+        var check = new DecisionCheck(["shop"], own, new(""), new(line), cancelsSkips: false)
+        {
+            OpenCommits = [.. own, new("shop", 740, "20260201030001.100000")],
+        };
+
+        Assert.Equal(fault, check.FindInFile()?.Split(',')[0]);
+    }
 
     [Fact]
     public void Decisions_Removed_AreOnlyThoseAboutTheColumn()

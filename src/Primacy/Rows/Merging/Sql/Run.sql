@@ -22,7 +22,6 @@ END $$;
 CREATE PROCEDURE apply_choices() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_reviews();
-    CALL read_kept_skips();
     CALL read_pair_answers();
     CALL hold_repeated_merges();
     CALL hold_transactions();
@@ -135,7 +134,6 @@ BEGIN
     CALL list_questions();
     CALL warn_of_unused_prefixes();
     CALL warn_of_unused_sequences();
-    CALL draft_decisions();
     CALL settle_repeated_merges();
     PERFORM count_changes(t) FROM merge_tables AS t;
 END $$;
@@ -184,6 +182,7 @@ END $$;
 
 CALL begin_at_fork();
 CALL align_export();
+-- Here the client loads the decisions that read_earlier_runs has found in undo logs (ParsedLines.sql).
 CALL find_prepared_locks();
 -- After an error in one table, run_steps repeats a phase without that table.
 CALL run_steps('prepare_steps');

@@ -19,18 +19,7 @@ CREATE FUNCTION hold_as_owner(rel regclass, groups text, reason text, code text)
 $$;
 
 CREATE PROCEDURE hold_transactions() LANGUAGE plpgsql AS $$
-DECLARE
-    skipped int8[] := (SELECT o.skipped FROM merge_options AS o);
-    unknown text;
 BEGIN
-    SELECT string_agg(id::text, ', ') INTO unknown
-      FROM unnest(skipped) AS s (id) WHERE NOT EXISTS (SELECT FROM merge_transactions WHERE id = s.id);
-    IF unknown IS NOT NULL THEN
-        RAISE 'skip: this script has no transaction %', unknown;
-    END IF;
-    INSERT INTO merge_held
-    SELECT g, 'named in ' || spell_option('skip'), 'skipped'
-      FROM merge_transactions WHERE id = ANY (skipped) ON CONFLICT DO NOTHING;
     -- A transaction that was prepared before the fork exists on both sides.
     INSERT INTO merge_held
     SELECT g, format('transaction %s %s', id, CASE status_of(id) WHEN 'committed' THEN 'was committed on both sides'

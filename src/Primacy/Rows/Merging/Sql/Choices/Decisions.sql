@@ -1,110 +1,21 @@
--- Reads the operator's decisions from the file and the options.
+-- Resolves the names in the operator's decisions (ParsedLines.sql) in the catalog.
 
--- One row for each name in a decision. "kind" and "kind_value" are its condition. After "at", "prefix" is the fork.
--- A rule that ends with "otherwise" has that word as its "kind_value", and no "kind". Undo logs store it in that form.
--- "arguments" are the further words of "sum" and "later". The "origin" of a line is one of:
---   file      a file or an option of this run
---   kept      the kept answers
---   answer    the dialogue of this run
---   proposal  a proposal that this run accepts
---   accepted  a proposal, or a choice from a report, that an earlier merge of this loss has accepted
-CREATE TEMP TABLE merge_lines (
-    place text, verb text, name text, parent text, kind name, kind_value text, prefix text, arguments text[],
-    origin text DEFAULT 'file');
--- The lines beside the file.
-CREATE TEMP TABLE merge_further_lines (origin text, line text);
+-- The lines about this loss, with their names as the catalog spells them.
+CREATE TEMP TABLE merge_lines (LIKE merge_name_lines);
 -- The names by which a decision can mean a table, or a column.
 CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
 CREATE INDEX ON merge_names (name);
+-- "prefix" also takes the fork of a decision, unless that is one of value_rules. Undo logs store these rows.
 CREATE TEMP TABLE merge_decisions (
     place text, verb text, root regclass, col name, type oid, is_pattern bool, kind name, kind_value text, prefix text,
     parent regclass, parent_col name);
 -- The columns and tables whose proposals a person has declined, named as in a proposal.
 CREATE TEMP TABLE merge_refusals (root regclass, col name, name text);
 
-CREATE FUNCTION parse_line(origin text, place text, line text) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
-DECLARE
-    words text[] := ARRAY(
-        SELECT coalesce(replace(m[1], '''''', ''''), m[2])
-          FROM regexp_matches(line, '''((?:[^'']|'''')*)''|([^\s#]\S*)|#.*', 'g') AS m WHERE num_nulls(m[1], m[2]) < 2);
-    last int := cardinality(words);
-    result merge_lines;
-    known merge_verbs;
-BEGIN
-    IF last = 0 THEN
-        RETURN;
-    END IF;
-    result.origin := origin;
-    result.place := place;
-    result.verb := lower(words[1]);
-    SELECT * INTO known FROM merge_verbs WHERE verb = result.verb;
-    IF NOT FOUND THEN
-        RAISE '%: % is not a decision', place, words[1]
-              USING ERRCODE = 'config_file_error', HINT = (
-                  SELECT format('Begin a line with one of: %s.', string_agg(verb, ', ')) FROM merge_verbs);
-    END IF;
-    IF result.verb = 'review' THEN
-        RETURN QUERY SELECT * FROM parse_review(result, line, words);
-        RETURN;
-    ELSIF result.verb IN ('sum', 'later') THEN
-        result.arguments := words[3:];
-        last := least(last, 2);
-    END IF;
-    LOOP
-        IF result.verb IN ('reference', 'plain') AND lower(words[last - 1]) = 'after' AND result.prefix IS NULL THEN
-            result.prefix := words[last];
-            last := last - 2;
-        ELSIF result.verb IN ('reference', 'plain') AND (lower(words[last - 3]), words[last - 1]) = ('when', '=')
-              AND result.kind IS NULL THEN
-            result.kind := words[last - 2];
-            result.kind_value := words[last];
-            last := last - 4;
-        ELSE
-            EXIT;
-        END IF;
-    END LOOP;
-    IF result.verb IN ('reference', 'sequence')
-       OR result.verb IN ('same', 'wait') AND lower(words[last - 2]) = 'at' THEN
-        result.parent := words[last];
-        last := last - 1;
-    END IF;
-    IF known.anchor IS NOT NULL AND lower(words[last - 1]) = 'at' AND last > 3 THEN
-        result.prefix := upper(words[last]);
-        last := last - 2;
-    END IF;
-    IF result.verb = ANY (value_rules()) AND lower(words[last]) = 'otherwise' THEN
-        result.kind_value := 'otherwise';
-        last := last - 1;
-    END IF;
-    -- A line that matches no transaction belongs to another loss. So a mistyped skip would let its transaction apply.
-    IF result.verb = 'skip'
-       AND (result.prefix ~ '^\d{14}\.\d{6}$' AND true = ALL (SELECT unnest(words[2:last]) ~ '^[1-9]\d*$'))
-           IS NOT TRUE THEN
-        RAISE '%: skip needs IDs and a commit time, as in: skip 740 745 at 20260301030002.500000', place
-              USING ERRCODE = 'config_file_error',
-                    HINT = format('Remove the line, and use %s instead. If it is among the kept answers, save the '
-                                  'output of --answers, correct it, and store it with --answers --decisions FILE.',
-                                  spell_option('skip', 'ID,...'));
-    ELSIF known.anchor = 'time' AND result.prefix IS NULL THEN
-        RAISE '%: % lacks the time of its transaction', place, result.verb
-              USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
-    END IF;
-    IF last < 2 THEN
-        RAISE '%: % lacks a name', place, result.verb
-              USING ERRCODE = 'config_file_error',
-                    HINT = 'Write, for example: reference notes.ticket_id tickets.id';
-    END IF;
-    FOREACH result.name IN ARRAY words[2:last] LOOP
-        RETURN NEXT result;
-    END LOOP;
-END $$;
-
-CREATE TEMP VIEW merge_given_lines AS
-SELECT l.* FROM merge_options, unnest(string_to_array(decided, E'\n')) WITH ORDINALITY AS n (line, i),
-                parse_line(file_origin, format('%s, line %s', file, i), line) AS l
-UNION ALL
-SELECT l.* FROM (SELECT *, row_number() OVER (PARTITION BY origin) AS i FROM merge_further_lines) AS n,
-                parse_line(n.origin, format('%s %s', n.origin, i), line) AS l;
+-- The decisions about a value that both sides have changed. A column can have only one of them.
+CREATE FUNCTION value_rules() RETURNS text[] IMMUTABLE LANGUAGE sql AS $$
+    SELECT '{add,greatest,kept,loser}'::text[]
+$$;
 
 -- Returns a name as the catalog spells it. People type other capitals, the quotes of SQL, and commas between names.
 CREATE FUNCTION spelling_of(typed text) RETURNS text STRICT LANGUAGE sql AS $$
@@ -149,14 +60,19 @@ END $$;
 
 CREATE FUNCTION resolve_line(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    wanted text := (SELECT subject FROM merge_verbs WHERE verb = l.verb);
+    wanted text := CASE WHEN l.verb IN ('add', 'sum') THEN 'numeric column'
+                        WHEN l.verb = 'greatest' THEN 'column of numbers, times or texts'
+                        WHEN l.verb = 'reference' THEN 'non-binary column'
+                        WHEN NOT l.takes_tables THEN 'column'
+                        WHEN l.takes_columns THEN 'table or column' ELSE 'table' END;
 BEGIN
     INSERT INTO merge_decisions
     SELECT DISTINCT l.place, l.verb, n.root, n.col, n.type, l.name LIKE '%*%', l.kind, l.kind_value,
-           CASE WHEN l.verb = 'plain' THEN l.prefix WHEN l.verb <> ALL (value_rules()) THEN nullif(l.prefix, '') END,
+           CASE WHEN l.verb = 'plain' THEN l.prefix
+                WHEN l.verb <> ALL (value_rules()) THEN coalesce(nullif(l.prefix, ''), l.fork) END,
            p.root, p.col
       FROM find_names(l.name) AS n LEFT JOIN pg_type AS y ON y.oid = n.type, find_parent(l, n.schema) AS p
-     WHERE ((n.col IS NULL) = (wanted = 'table') OR wanted = 'table or column')
+     WHERE CASE WHEN n.col IS NULL THEN l.takes_tables ELSE l.takes_columns END
        AND (l.kind IS NULL OR EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (n.root, l.kind)))
        AND CASE l.verb WHEN 'add' THEN is_number(n.type) WHEN 'sum' THEN is_number(n.type)
                        WHEN 'greatest' THEN y.oid < 16384 AND typcategory IN ('N', 'D', 'T', 'S', 'B')
@@ -168,10 +84,10 @@ BEGIN
         RAISE '%: % is not a % of %', l.place, l.name, wanted,
               coalesce('a table with the column ' || l.kind, 'this database')
               USING ERRCODE = 'config_file_error',
-                    HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN wanted <> 'table' THEN '.COLUMN' END);
+                    HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN l.takes_columns THEN '.COLUMN' END);
     END IF;
     PERFORM read_sum(l) WHERE l.verb = 'sum';
-    PERFORM read_renewal(l) WHERE l.verb = 'later';
+    INSERT INTO merge_renewals SELECT root, col, l.seconds FROM find_names(l.name) WHERE l.verb = 'later';
 EXCEPTION WHEN config_file_error THEN
     -- The schema may have changed since a line was stored.
     IF l.origin IN ('file', 'answer') THEN
@@ -217,17 +133,11 @@ BEGIN
 END $$;
 
 CREATE PROCEDURE read_decisions() LANGUAGE plpgsql AS $$
-DECLARE
-    options merge_options := (SELECT o FROM merge_options AS o);
 BEGIN
-    INSERT INTO merge_lines TABLE merge_given_lines;
-    INSERT INTO merge_lines (place, verb, name)
-    SELECT key, key, unnest(string_to_array(value, ',')) FROM jsonb_each_text(options.decisions)
-    UNION ALL SELECT '--add', 'add', unnest(added) FROM merge_source;
-    DELETE FROM merge_lines WHERE verb IN (SELECT verb FROM merge_verbs WHERE anchor = 'fork')
-       AND prefix IS NOT NULL AND prefix IS DISTINCT FROM (SELECT fork FROM merge_branch);
-    PERFORM parse_twins(place, parent) FROM merge_lines WHERE verb = 'same';
-    IF NOT EXISTS (SELECT FROM merge_lines WHERE verb NOT IN (TABLE merge_transaction_verbs)) THEN
+    INSERT INTO merge_lines TABLE merge_own_name_lines;
+    INSERT INTO merge_lines (origin, place, verb, takes_tables, takes_columns, name)
+    SELECT 'file', '--add', 'add', false, true, unnest(added) FROM merge_source;
+    IF NOT EXISTS (TABLE merge_lines) THEN
         RETURN;
     END IF;
     INSERT INTO merge_names
@@ -236,10 +146,8 @@ BEGIN
            SELECT attname, CASE typtype WHEN 'd' THEN (base_type(oid, -1)).type ELSE oid END
              FROM pg_attribute JOIN pg_type ON oid = atttypid WHERE attrelid = rel AND attnum > 0
            UNION ALL SELECT NULL, NULL) AS c (name, type);
-    UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent)
-     WHERE verb NOT IN (TABLE merge_transaction_verbs);
-    PERFORM resolve_line(l) FROM merge_lines AS l
-      WHERE verb <> 'consumer' AND verb NOT IN (TABLE merge_transaction_verbs);
+    UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent);
+    PERFORM resolve_line(l) FROM merge_lines AS l WHERE takes_tables OR takes_columns;
     CALL read_refusals();
     -- An answer about a whole column takes precedence over its proposal.
     DELETE FROM merge_decisions WHERE verb IN ('sum', 'later') AND (root, col) IN (

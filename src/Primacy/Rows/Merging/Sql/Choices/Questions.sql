@@ -7,15 +7,14 @@ CREATE TEMP TABLE merge_questions (
     number int, subject text, question text, example text, transactions int8, is_cause bool, work text[],
     overview text[], guess text, evidence text, holds int8);
 -- The choices have a fixed order, so that habit gives no wrong answer. One that does not apply leaves its number out.
--- "is_proposed" means that the name of a key points to exactly one table.
-CREATE TEMP TABLE merge_choices (question int, number int, label text, line text, is_proposed bool);
+CREATE TEMP TABLE merge_choices (question int, number int, label text, line text);
 -- The transactions of a question that can be answered one by one, with the lines for the same and for other work.
 CREATE TEMP TABLE merge_items (
     subject text, id int8, committed timestamptz, content text, same text, other text, steps text[]);
 -- Questions before they are ordered. One that is not a cause may go away with the answers to the others.
 CREATE TEMP TABLE merge_doubts (
     subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
-    is_first_proposed bool DEFAULT false, shown int8[], overview text[], guess text, evidence text);
+    shown int8[], overview text[], guess text, evidence text);
 
 -- The transactions that an answer could bring back. One that waits as a pair has its own question.
 CREATE TEMP VIEW merge_open AS
@@ -156,10 +155,7 @@ CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
                -- An answer about the whole column or its sum may settle this, too.
                is_cause AND place = 1 AND (root, col) NOT IN (
                    SELECT (c).root, (c).name FROM merge_contested WHERE rule_of(c) IS NULL), labels, lines,
-               (s).is_named_as_key AND parents[1].score > greatest(1, parents[2].score) AND parents[1].matches > 0
-                   AND parents[1].impossible = '{}' AND (s).prefix = '' AND lines[1] LIKE 'reference%'
-                   AND is_separable(s), NULL, NULL,
-               format('a reference to %s', parents[1].parent), evidence_of(s, parents[1])
+               NULL, NULL, format('a reference to %s', parents[1].parent), evidence_of(s, parents[1])
           FROM suspects, choices_for(s, parents) WHERE place <= 10)
     UPDATE merge_held AS h
        SET reason = format('%s.%I may refer to %s.%I', s.root, col, parent, parent_col),
@@ -229,7 +225,7 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
            format('%s: %s before, %s in the lost row, %s now. Which value is right?', heading, before, lost, present),
            example_of((x).staged, (x).r, ''), groups, true,
            labels || format('Skip transaction %s', array_to_string(shown, ', ')),
-           lines || for_transactions('skip', shown), false, shown,
+           lines || for_transactions('skip', shown), shown,
            ARRAY[concat(heading, ' in ' || nullif(rows, 1) || ' rows', '. Which value is right?'),
                  'before  ' || before, 'lost    ' || lost, 'now     ' || present],
            CASE WHEN labels[1] IS NOT NULL THEN 'a count or sum' END,
@@ -283,7 +279,7 @@ CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
            example_of(min(staged), NULL, col), max(groups), true,
            array_agg(format('Yes, from %s: give the lost rows new keys', seq) ORDER BY reach, seq) || 'No'::text,
            array_agg(format('sequence %s %s', name, quote_word(seq::text)) ORDER BY reach, seq)
-               || format('sequence %s none', name), false, NULL, NULL,
+               || format('sequence %s none', name), NULL, NULL,
            'drawn from ' || (array_agg(seq::text ORDER BY reach, seq))[1], 'both servers gave out the same keys'
       FROM (SELECT DISTINCT ON (root, col, seq) * FROM merge_supposed_serials
              WHERE EXISTS (SELECT FROM unnest(groups) AS u (g) JOIN merge_held USING (g) WHERE state = 'held')) AS s,
@@ -321,6 +317,6 @@ BEGIN
                ARRAY(SELECT printable(unnest(overview))), printable(guess), printable(evidence), holds
           FROM ordered)
     INSERT INTO merge_choices
-    SELECT number, i, printable(label), line, i = 1 AND is_first_proposed IS TRUE
+    SELECT number, i, printable(label), line
       FROM ordered, unnest(labels, lines) WITH ORDINALITY AS c (label, line, i) WHERE label IS NOT NULL;
 END $$;

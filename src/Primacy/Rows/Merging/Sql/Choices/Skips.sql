@@ -13,28 +13,9 @@ SELECT id, max(verb) AS verb FROM merge_pair_answers WHERE verb IN ('same', 'red
 CREATE TEMP TABLE merge_restore (stopped text, needs_choice bool);
 
 -- A failover can lose the merge that has recorded a choice. So "recover" also keeps it among its answers, as the line
--- "skip ID... at TIME". Branches use the same IDs, so it applies only if one of them was committed at that time.
-CREATE TEMP TABLE merge_kept_skips (id int8, anchor text);
-
-CREATE PROCEDURE read_kept_skips() LANGUAGE plpgsql AS $$
-DECLARE
-    wrong merge_lines;
-BEGIN
-    -- "recover" compares the lines with all databases of the copy (DecisionCheck.cs). A script has only its own.
-    SELECT * INTO wrong FROM merge_lines
-     WHERE (SELECT is_psql FROM merge_options) AND verb = 'skip'
-       AND prefix IN (SELECT exact_time(committed) FROM merge_transactions)
-       AND name NOT IN (SELECT id::text FROM merge_transactions);
-    IF FOUND THEN
-        RAISE '%: this script has no transaction %', wrong.place, wrong.name
-              USING ERRCODE = 'config_file_error',
-                    HINT = 'Correct the ID. A transaction of another script needs its own line, with its commit time.';
-    END IF;
-    WITH lines AS (DELETE FROM merge_lines WHERE verb = 'skip' RETURNING *)
-    INSERT INTO merge_kept_skips
-    SELECT unnest(array_agg(id)), prefix FROM lines JOIN merge_transactions ON id::text = name
-     GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix);
-END $$;
+-- "skip ID... at TIME".
+CREATE TEMP VIEW merge_kept_skips AS
+SELECT unnest(ids) AS id, anchor FROM merge_own_transaction_lines WHERE verb = 'skip';
 
 -- The transactions for which such a line comes too late.
 CREATE TEMP VIEW merge_applied_skips AS
@@ -58,13 +39,11 @@ SELECT line, number, id, substring(line FROM '^(same|redone) ') AS verb, substri
        WITH ORDINALITY AS n (line, number)
   LEFT JOIN merge_transactions ON skip_mark(id, committed) = substring(line FROM 'skipped=.*');
 
--- The skips as far as they are known before the decisions are read, which needs the aligned export.
+-- The skips that are stated so far. The choices from a report add theirs only after the export is aligned.
 CREATE TEMP VIEW merge_stated_skips (id) AS
-SELECT unnest(skipped) FROM merge_choice UNION SELECT unnest(skipped) FROM merge_options
-UNION SELECT id FROM (
-          SELECT id FROM merge_comment_lines WHERE verb IS NULL
-          UNION SELECT unnest(array_agg(id)) FROM merge_given_lines JOIN merge_transactions ON id::text = name
-                 WHERE verb = 'skip' GROUP BY place, prefix HAVING bool_or(exact_time(committed) = prefix)) AS earlier
+SELECT unnest(skipped) FROM merge_choice
+UNION SELECT id FROM (SELECT id FROM merge_comment_lines WHERE verb IS NULL
+                      UNION SELECT id FROM merge_kept_skips) AS earlier
        WHERE (SELECT replaces FROM merge_choice) IS NOT TRUE;
 
 -- Returns the reason in this server's history file, if a recovery target has ended the common history. PostgreSQL does
@@ -86,11 +65,7 @@ CREATE PROCEDURE hold_skipped() LANGUAGE plpgsql AS $$
 DECLARE
     applied text;
 BEGIN
-    INSERT INTO merge_skipped
-    SELECT id FROM merge_choice, unnest(skipped) AS s (id) JOIN merge_transactions USING (id)
-    UNION SELECT id FROM (SELECT id FROM merge_comment_lines WHERE verb IS NULL
-                          UNION SELECT id FROM merge_kept_skips) AS earlier
-           WHERE id IS NOT NULL AND (SELECT replaces FROM merge_choice) IS NOT TRUE;
+    INSERT INTO merge_skipped SELECT id FROM merge_stated_skips WHERE id IN (SELECT id FROM merge_transactions);
     WITH earlier AS (
         DELETE FROM merge_skipped
          WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier') RETURNING id)
@@ -110,11 +85,11 @@ BEGIN
       FROM merge_transactions JOIN merge_skipped USING (id) GROUP BY g ON CONFLICT DO NOTHING;
 
     INSERT INTO merge_restore
-    SELECT stopped, NOT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped) OR (skipped <> '{}') IS TRUE)
-      FROM find_restore() AS stopped, merge_options WHERE stopped IS NOT NULL;
+    SELECT stopped, NOT (EXISTS (TABLE merge_choice) OR EXISTS (TABLE merge_skipped))
+      FROM find_restore() AS stopped WHERE stopped IS NOT NULL;
     INSERT INTO merge_held
-    SELECT DISTINCT g, format('left out by a restore; name the unwanted transactions with %s or %s',
-                              spell_option('skip', 'ID,...'), spell_option('skip', 'none')), 'restore'
+    SELECT DISTINCT g, 'left out by a restore; name the unwanted transactions with --skip=ID,... or --skip=none',
+           'restore'
       FROM merge_transactions, merge_restore WHERE needs_choice ON CONFLICT DO NOTHING;
 END $$;
 

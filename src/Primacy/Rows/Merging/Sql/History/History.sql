@@ -26,7 +26,7 @@ BEGIN
               LEFT JOIN merge_transactions AS m ON (m.id, m.committed) = (j.transaction, j.committed)
              WHERE entry = 'transaction'),
         proposals AS (
-            INSERT INTO merge_further_lines SELECT 'accepted', name FROM %1$s
+            INSERT INTO merge_stored_lines SELECT 'accepted', name FROM %1$s
              WHERE entry = 'proposal' AND EXISTS (SELECT FROM carried WHERE id IS NOT NULL)),
         keys AS (
             INSERT INTO merge_keys SELECT rel, col, before::int8, after::int8 FROM %1$s

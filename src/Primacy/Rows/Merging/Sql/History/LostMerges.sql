@@ -130,7 +130,7 @@ BEGIN
     CALL pass_equal_merges();
     INSERT INTO merge_held
     SELECT g, 'belongs to a lost merge, or changed its rows, and they may have come from this server''s own branch; '
-              'if they are missing here, repeat with ' || spell_option('other_branch', '1'), 'own-merge'
+              'if they are missing here, repeat with --other-branch', 'own-merge'
       FROM merge_origins AS m JOIN merge_transactions ON id = transaction, merge_options, merge_branch
      WHERE substring(origin FROM '^fork=([0-9A-F]+/[0-9A-F]+) ')::pg_lsn >= fork::pg_lsn AND NOT other_branch
        AND EXISTS (SELECT FROM merge_originals AS o WHERE o.transaction = m.transaction

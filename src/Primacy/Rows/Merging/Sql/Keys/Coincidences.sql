@@ -56,8 +56,8 @@ CREATE PROCEDURE rule_out_known_numbers() LANGUAGE sql AS $$
           LEFT JOIN merge_lost_places AS l USING (slot, r, value)
          WHERE has_many OR NOT is_close AND known.places @> coalesce(nullif(l.places, '{}'), '{""}') RETURNING *)
     INSERT INTO merge_inferences
-    SELECT as_comment(format('%s does not refer to %s%s', name_of(root, col) || clauses_of(s), parents,
-                             CASE WHEN NOT has_many THEN ' where it repeats an old number' END)),
+    SELECT printable(left(format('# %s does not refer to %s%s', name_of(root, col) || clauses_of(s), parents,
+                                 CASE WHEN NOT has_many THEN ' where it repeats an old number' END), 2000)),
            'existing rows had such numbers before they were keys'
       FROM merge_slots AS s JOIN (
            SELECT slot, has_many, string_agg(DISTINCT parent::text, ', ') AS parents

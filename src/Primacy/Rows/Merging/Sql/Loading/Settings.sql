@@ -27,14 +27,8 @@ SET LOCAL check_function_bodies = off;
 CREATE SCHEMA primacy_merge_run;
 SET LOCAL search_path = primacy_merge_run, pg_temp;
 
--- One row. "decided" is the text of the file of decisions, and "decisions" has those of other options, by their verb.
+-- One row. "file" is the name of the file of decisions, for messages.
 -- "has_undrawn_numbers" marks a dry run that cannot become the merge (draw_numbers).
 CREATE TEMP TABLE merge_options (
     dry_run bool, definitions_applied bool, trust_functions bool, other_branch bool, other_cluster bool,
-    skipped int8[], file text, decided text, decisions jsonb, kept_merges int, is_psql bool DEFAULT true,
-    file_origin text DEFAULT 'file', decider text, has_undrawn_numbers bool DEFAULT false);
--- Spells an option for advice: as a variable of psql, or as a flag of "primacy recover". A switch has the value 1.
-CREATE FUNCTION spell_option(name text, value text = NULL) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN is_psql THEN '-v ' || name ELSE '--' || replace(name, '_', '-') END
-           || CASE WHEN value IS NULL OR (value = '1' AND NOT is_psql) THEN '' ELSE '=' || value END FROM merge_options
-$$;
+    file text, kept_merges int, decider text, has_undrawn_numbers bool DEFAULT false);

@@ -22,7 +22,7 @@ BEGIN
         RAISE 'this server belongs to another cluster than %: its system identifier is %, not %',
               source.side, (pg_control_system()).system_identifier, source.system
               USING HINT = 'Check the host and port. If the cluster was restored from a dump or upgraded, '
-                           'repeat with ' || spell_option('other_cluster', '1') || '.';
+                           'repeat with --other-cluster.';
     ELSIF pg_postmaster_start_time() = source.started THEN
         RAISE 'this server is on the branch of %, which already has these transactions', source.side
               USING ERRCODE = 'duplicate_object';
@@ -81,7 +81,6 @@ BEGIN
           FROM (SELECT t FROM merge_writable OFFSET 0) AS m, count_present(t)) THEN
         RAISE 'this server is on the branch of %, which already has these transactions', (SELECT side FROM merge_source)
               USING ERRCODE = 'duplicate_object',
-                    HINT = 'If both sides wrote the same rows on equal timelines, repeat with '
-                           || spell_option('other_branch', '1') || '.';
+                    HINT = 'If both sides wrote the same rows on equal timelines, repeat with --other-branch.';
     END IF;
 END $$;

@@ -1,6 +1,5 @@
--- Nothing searches for pairs with psql, or in a group of several transactions. So the decision "repeated" on a unique
--- key is followed here, if this server has an equal row for each insert of a transaction, and has also made its other
--- changes.
+-- Nothing searches for pairs in a group of several transactions. So the decision "repeated" on a unique key is followed
+-- here, if this server has an equal row for each insert of a transaction, and has also made its other changes.
 
 -- Numbers other than references are counted, and so clash by chance.
 CREATE FUNCTION is_key_of_retries(t merge_tables, i merge_indexes) RETURNS bool LANGUAGE sql AS $$
@@ -44,7 +43,7 @@ DECLARE
     m record;
     retries int8[] := '{}';
     unsearched int[] := ARRAY(SELECT g FROM merge_held JOIN merge_transactions USING (g) WHERE code = 'key-taken'
-                               GROUP BY g HAVING count(*) > 1 OR (SELECT is_psql FROM merge_options));
+                               GROUP BY g HAVING count(*) > 1);
 BEGIN
     FOR m IN
         SELECT t, i.columns FROM merge_writable JOIN merge_indexes AS i ON i.rel = (t).rel

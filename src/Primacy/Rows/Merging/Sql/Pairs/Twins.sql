@@ -19,41 +19,32 @@ SELECT old, new FROM merge_twin_keys WHERE NOT is_integer AND new IS NOT NULL AN
 CREATE TEMP VIEW merge_done AS SELECT g FROM merge_held WHERE state = 'done';
 
 -- A further failover may have lost a twin, and given its key to another row. So twins count only on their timeline.
-CREATE FUNCTION parse_twins(place text, twins text) RETURNS SETOF merge_named_twins STRICT LANGUAGE plpgsql AS $$
-BEGIN
-    RETURN QUERY SELECT one ->> 0, one -> 1, one -> 2 FROM jsonb_array_elements(twins::jsonb -> 'twins') AS one
-                  WHERE twins::jsonb ->> 'timeline' = current_timeline() AND one::text NOT LIKE '%"#secret"%';
-EXCEPTION WHEN data_exception THEN
-    RAISE '%: the list of rows is damaged', place
-          USING ERRCODE = 'config_file_error', HINT = 'Copy the whole line, with its quotes, from a dry run.';
-END $$;
+CREATE FUNCTION list_twins(named jsonb) RETURNS SETOF merge_named_twins LANGUAGE sql AS $$
+    SELECT one ->> 0, one -> 1, one -> 2 FROM jsonb_array_elements(named -> 'twins') AS one
+     WHERE named ->> 'timeline' = current_timeline() AND one::text NOT LIKE '%"#secret"%'
+$$;
 
--- Branches use the same IDs, so a line applies only if one of its transactions was committed at its time.
 -- A person's answer takes precedence over a proposal.
 CREATE PROCEDURE read_pair_answers() LANGUAGE plpgsql AS $$
 DECLARE
     contradicted int8;
 BEGIN
     -- An undo log still has a proposal whose skip is cancelled. Its pair waits, even if the twin has changed since.
-    UPDATE merge_lines SET verb = 'wait'
+    UPDATE merge_transaction_lines SET verb = 'wait'
      WHERE (origin, verb) = ('accepted', 'same')
-       AND ((SELECT replaces FROM merge_choice)
-            OR name NOT IN (SELECT id::text FROM merge_comment_lines WHERE id IS NOT NULL));
-    ANALYZE merge_lines, merge_transactions;
-    WITH lines AS (DELETE FROM merge_lines WHERE verb IN (TABLE merge_transaction_verbs) RETURNING *),
-    given AS (
-        SELECT origin, place, verb, parent, array_agg(id ORDER BY id) AS ids,
-               verb = 'wait' OR origin IN ('proposal', 'accepted') AS yields
-          FROM lines JOIN merge_transactions ON id::text = name
-         GROUP BY origin, place, verb, parent, prefix HAVING bool_or(exact_time(committed) = prefix)),
+       AND ((SELECT replaces FROM merge_choice) OR id NOT IN (SELECT id FROM merge_comment_lines WHERE id IS NOT NULL));
+    ANALYZE merge_transaction_lines, merge_transactions;
+    WITH given AS (
+        SELECT *, verb = 'wait' OR origin IN ('proposal', 'accepted') AS yields FROM merge_own_transaction_lines
+         WHERE verb <> 'skip'),
     own AS (
         SELECT * FROM given WHERE NOT yields OR NOT ids && ARRAY(
             SELECT unnest(ids) FROM given WHERE verb IN ('same', 'distinct') AND NOT yields)),
-    waits AS (INSERT INTO merge_waits SELECT DISTINCT ON (ids) ids, parent FROM own WHERE verb = 'wait'),
+    waits AS (INSERT INTO merge_waits SELECT DISTINCT ON (ids) ids, twins FROM own WHERE verb = 'wait'),
     proposed AS (
         INSERT INTO merge_proposed_pairs SELECT unnest(ids) FROM own WHERE (origin, verb) = ('proposal', 'same')),
-    twins AS (
-        INSERT INTO merge_named_twins SELECT DISTINCT t.* FROM own, parse_twins(place, parent) AS t WHERE verb = 'same')
+    named AS (
+        INSERT INTO merge_named_twins SELECT DISTINCT t.* FROM own, list_twins(twins::jsonb) AS t WHERE verb = 'same')
     INSERT INTO merge_pair_answers SELECT DISTINCT unnest(ids), verb FROM own WHERE verb <> 'wait';
     ANALYZE merge_pair_answers, merge_named_twins;
     SELECT id INTO contradicted FROM merge_pair_answers GROUP BY id

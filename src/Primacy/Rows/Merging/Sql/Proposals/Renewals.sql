@@ -10,15 +10,6 @@ CREATE TEMP VIEW merge_renewed_columns AS
 SELECT c, seconds FROM merge_renewals AS n JOIN merge_columns AS c ON (c.root, name) = (n.root, col)
  WHERE is_decided(c, 'later');
 
-CREATE FUNCTION read_renewal(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    IF array_to_string(l.arguments, ' ') !~* '^by [0-9]{1,12}$' THEN
-        RAISE '%: later lacks its seconds', l.place
-              USING ERRCODE = 'config_file_error', HINT = 'Write, for example: later sessions.expires_at by 3600';
-    END IF;
-    INSERT INTO merge_renewals SELECT root, col, l.arguments[2]::float8 FROM find_names(l.name);
-END $$;
-
 -- A renewal does not build on the one before it.
 CREATE PROCEDURE free_renewals() LANGUAGE sql AS $$
     UPDATE merge_cells SET kind = 'free', is_touch = true FROM merge_renewed_columns

@@ -24,14 +24,11 @@ $$;
 
 CREATE FUNCTION read_sum(l merge_lines) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    words text[] := l.arguments;
     terms merge_terms[] := ARRAY(
-        SELECT (own.root, own.col, key.col, CASE words[1] WHEN '-' THEN -1 ELSE 1 END, link.root, link.col,
-                amount.col)::merge_terms
-          FROM find_names(l.name) AS own JOIN find_names(words[6]) AS key USING (root), find_names(words[4]) AS link
-          LEFT JOIN find_names(words[2]) AS amount ON amount.root = link.root AND is_number(amount.type)
-         WHERE num_nulls(own.col, key.col, link.col) = 0 AND (words[2] = '1' OR amount.col IS NOT NULL)
-           AND words[1] IN ('+', '-') AND (lower(words[3]), words[5], cardinality(words)) = ('where', '=', 6));
+        SELECT (own.root, own.col, key.col, l.sign, link.root, link.col, amount.col)::merge_terms
+          FROM find_names(l.name) AS own JOIN find_names(l.key) AS key USING (root), find_names(l.link) AS link
+          LEFT JOIN find_names(l.amount) AS amount ON amount.root = link.root AND is_number(amount.type)
+         WHERE num_nulls(own.col, key.col, link.col) = 0 AND (l.amount IS NULL OR amount.col IS NOT NULL));
 BEGIN
     IF cardinality(terms) <> 1 THEN
         RAISE '%: the sum % does not name exactly one column in each place', l.place, l.name

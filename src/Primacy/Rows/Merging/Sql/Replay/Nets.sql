@@ -107,7 +107,7 @@ BEGIN
         CALL classify_cells();
         CALL free_renewals();
         CALL find_bases();
-        INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_left_out USING (id);
+        INSERT INTO merge_withdrawn SELECT DISTINCT g FROM merge_transactions JOIN merge_skipped USING (id);
         INSERT INTO merge_folded TABLE merge_nets;
         ANALYZE merge_nets, merge_folded, merge_withdrawn;
         CALL fold_steps();

@@ -12,7 +12,7 @@ CREATE TEMP TABLE merge_redone (g int);
 
 -- Returns the groups that a person has left out as a mistake. What they have taken back is meant to return.
 CREATE FUNCTION unwanted_groups() RETURNS SETOF int LANGUAGE sql AS $$
-    SELECT g FROM merge_transactions JOIN merge_left_out USING (id) EXCEPT TABLE merge_redone
+    SELECT g FROM merge_transactions JOIN merge_skipped USING (id) EXCEPT TABLE merge_redone
 $$;
 
 CREATE PROCEDURE find_overwrites() LANGUAGE sql AS $$

@@ -124,7 +124,7 @@ BEGIN
     -- A later step would erase the sign of repeated work, and the next run would apply that work unasked.
     WITH signs AS MATERIALIZED (
         SELECT net, s.r, s.g, unnest(columns) AS col FROM merge_judged_repeats JOIN merge_steps AS s USING (r)
-         WHERE verb IS NULL AND s.g NOT IN (SELECT g FROM merge_transactions JOIN merge_left_out USING (id))),
+         WHERE verb IS NULL AND s.g NOT IN (SELECT g FROM merge_transactions JOIN merge_skipped USING (id))),
     cells AS (
         SELECT net, r, col, lead(g) OVER same_column AS next, g FROM merge_cells
          WHERE (net, col) IN (SELECT net, col FROM signs) WINDOW same_column AS (PARTITION BY net, col ORDER BY r))

@@ -7,13 +7,8 @@
 --   seen, fingerprint      rows of this server, each as [table, key, columns], and the hash of these values
 --   timeline, twins, rows  for "same", "distinct" and "wait", which is a pair that was left open: the pair (Twins.sql)
 --   step, columns          for "loser", "kept" and "add": the disputed values of one row, by a name of name_steps
---   line                   for "answer": any other decision, which parse_line has returned
+--   line                   for "answer": any other decision, which is also among the parsed lines
 
--- "is_given" is false for a line that an earlier run has stored. A line is "settled" once none of its transactions
--- waits. One with a "problem" is not applied.
-CREATE TEMP TABLE merge_reviews (
-    place text, line text, choice text, ids int8[], anchor text, facts jsonb, is_given bool, leaves_out bool,
-    is_settled bool DEFAULT false, problem text);
 -- The values that this server has now, by their columns.
 CREATE TEMP TABLE merge_present (name text, key jsonb, content jsonb);
 CREATE INDEX ON merge_present USING hash (key);
@@ -26,30 +21,6 @@ SELECT * FROM merge_reviews WHERE is_given AND NOT is_settled AND (problem IS NU
 
 CREATE TEMP VIEW merge_refused_reviews AS
 SELECT * FROM merge_reviews WHERE is_given AND problem IS NOT NULL AND choice <> 'wait';
-
-CREATE FUNCTION parse_review(l merge_lines, line text, words text[]) RETURNS SETOF merge_lines LANGUAGE plpgsql AS $$
-DECLARE
-    last int := cardinality(words);
-    facts jsonb;
-BEGIN
-    facts := words[last];
-    IF (words[2] = ANY ('{same,distinct,wait,redone,unrelated,skip,loser,kept,add,answer}') AND words[last - 2] = 'at'
-        AND last > 5 AND facts ?& '{case,fingerprint}' AND jsonb_typeof(facts -> 'seen') = 'array') IS NOT TRUE THEN
-        RAISE data_exception;
-    END IF;
-    l.name := words[3:last - 3]::int8[];
-    l.prefix := words[last - 1];
-    l.parent := facts;
-    l.arguments := ARRAY[words[2], line];
-    RETURN NEXT l;
-    IF words[2] = 'answer' AND l.prefix IN (SELECT exact_time(committed) FROM merge_transactions
-                                             WHERE id = words[3]::int8) THEN
-        RETURN QUERY SELECT * FROM parse_line(l.origin, l.place, facts ->> 'line');
-    END IF;
-EXCEPTION WHEN data_exception THEN
-    RAISE '%: the choice from a report is damaged', l.place
-          USING ERRCODE = 'config_file_error', HINT = 'Save the file from the report again.';
-END $$;
 
 -- Returns an expression for some columns of a row, or for all, as an object of texts.
 CREATE FUNCTION as_object(t merge_tables, alias text, wanted name[] = NULL) RETURNS text LANGUAGE sql AS $$
@@ -117,7 +88,7 @@ DECLARE
     refused record;
 BEGIN
     UPDATE merge_reviews SET problem = 'the report is about another loss', is_settled = true
-     WHERE ((ids[1], anchor) IN (SELECT id, exact_time(committed) FROM merge_transactions)) IS NOT TRUE;
+     WHERE place IN (TABLE merge_foreign_reviews);
     WITH fates AS (
         SELECT id, coalesce(verb, 'skip') AS fate FROM merge_comment_lines
          WHERE (SELECT replaces FROM merge_choice) IS NOT TRUE UNION ALL SELECT id, 'applied' FROM merge_carried),
@@ -141,7 +112,8 @@ BEGIN
        AND num_nulls(v.problem, other.problem) = 2 AND NOT v.is_settled;
     -- The line of an answer has been read already, so it cannot be left out.
     FOR refused IN SELECT * FROM merge_reviews
-                    WHERE choice = 'answer' AND is_given AND problem <> 'the report is about another loss' LOOP
+                    WHERE choice = 'answer' AND is_given AND problem IS NOT NULL
+                      AND place NOT IN (TABLE merge_foreign_reviews) LOOP
         RAISE '%: this answer cannot be applied, because %', refused.place, refused.problem
               USING ERRCODE = 'config_file_error', HINT = 'Remove that line, or decide in a new report.';
     END LOOP;
@@ -187,19 +159,16 @@ $$;
 -- Turns the choices into ordinary decisions.
 CREATE PROCEDURE read_reviews() LANGUAGE plpgsql AS $$
 BEGIN
-    WITH lines AS (DELETE FROM merge_lines WHERE verb = 'review' RETURNING *)
-    INSERT INTO merge_reviews
-    SELECT place, arguments[2], arguments[1], name::int8[], prefix, parent::jsonb, origin = 'file',
-           arguments[1] IN ('same', 'redone', 'skip') FROM lines;
+    UPDATE merge_reviews SET leaves_out = choice IN ('same', 'redone', 'skip');
     IF NOT FOUND THEN
         RETURN;
     END IF;
     ANALYZE merge_reviews, merge_transactions;
     CALL judge_reviews();
-    INSERT INTO merge_lines (place, verb, name, prefix, parent)
-    SELECT place, verb, unnest(ids), anchor, pick(facts, '{timeline,twins,rows}')
+    INSERT INTO merge_transaction_lines (origin, place, verb, id, anchor, twins)
+    SELECT 'file', place, verb, unnest(ids), anchor, pick(facts, '{timeline,twins,rows}')
       FROM merge_reviews, concat(CASE WHEN problem IS NULL THEN choice WHEN facts ? 'twins' THEN 'wait' END) AS verb
-     WHERE verb = 'same' OR NOT is_settled AND verb IN (TABLE merge_transaction_verbs);
+     WHERE verb = 'same' OR NOT is_settled AND verb IN ('wait', 'distinct', 'redone', 'unrelated', 'skip');
     PERFORM find_row_answers(t) FROM merge_modified;
     INSERT INTO merge_decisions (place, verb, root, col, is_pattern)
     SELECT DISTINCT 'a report', 'sum', root, col, false FROM merge_row_answers JOIN merge_columns USING (staged)

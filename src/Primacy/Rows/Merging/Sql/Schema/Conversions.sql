@@ -21,8 +21,7 @@ BEGIN
     INSERT INTO merge_doubts
     SELECT 'verbatim ' || name,
            format('The lost values of %s may have another unit or meaning, because %s. Should they be written as they '
-                  'are? If not, enter the rows by hand, and skip their transactions with %s',
-                  name, cause, spell_option('skip', 'ID,...')),
+                  'are? If not, enter the rows by hand, and skip their transactions with --skip=ID,...', name, cause),
            example_of(c.staged, NULL, c.name), groups, true,
            ARRAY['Yes, they mean the same, or I will correct them afterwards'],
            ARRAY[for_this_loss('verbatim ' || name)]
@@ -96,7 +95,7 @@ BEGIN
                format('%s AND "#group" IN (SELECT g FROM merge_transactions JOIN merge_waiting ON transaction = id '
                       'WHERE cause = %s)', groups_needing(c), id) AS waiting
           FROM merge_layouts AS l JOIN merge_columns AS c ON (c.staged, c.number) = (l.staged, l.place)
-          JOIN merge_left_out ON id = ANY (converted_by) JOIN merge_transactions USING (id)
+          JOIN merge_skipped ON id = ANY (converted_by) JOIN merge_transactions USING (id)
     LOOP
         PERFORM hold(format('%s AND "#group" IN %s', m.waiting, m.earlier),
                      format('the export has its values of %s.%I only as transaction %s has converted them; get them '

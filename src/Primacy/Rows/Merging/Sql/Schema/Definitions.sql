@@ -16,7 +16,7 @@ BEGIN
     EXECUTE format($query$
         WITH marked AS (
             SELECT *, %s AS may_record, %s AS records FROM merge_transactions
-             WHERE id NOT IN (TABLE merge_left_out EXCEPT SELECT id FROM merge_confirmed)),
+             WHERE id NOT IN (TABLE merge_skipped EXCEPT SELECT id FROM merge_confirmed)),
         bounded AS (
             SELECT *, max(committed) FILTER (WHERE changes_definitions) OVER earlier AS defined,
                    max(committed) FILTER (WHERE may_record) OVER earlier AS recorded,
@@ -34,16 +34,15 @@ END $$;
 -- A migration that has updated or deleted rows will do so again, and would then also hit the rows that followed it.
 CREATE PROCEDURE hold_migration_parts() LANGUAGE sql AS $$
     SELECT hold('SELECT g FROM merge_migration_parts',
-                'may be a part of a migration; repeat that, then use ' || spell_option('definitions_applied', '1'),
-                'migration');
+                'may be a part of a migration; repeat that, then use --definitions-applied', 'migration');
     SELECT hold(format($query$
                SELECT g FROM merge_transactions WHERE id IN (SELECT "#transaction" FROM %1$I) AND committed > (
                    SELECT min(committed) FROM merge_migration_parts JOIN merge_held USING (g)
-                    WHERE state = 'held' AND id NOT IN (TABLE merge_left_out)
+                    WHERE state = 'held' AND id NOT IN (TABLE merge_skipped)
                       AND id IN (SELECT "#transaction" FROM %1$I WHERE "#change" <> 'i'))
                $query$, staged),
-               format('follows a migration that may change rows of %s; repeat that, then use %s',
-                      name, spell_option('definitions_applied', '1')), 'definitions', root)
+               format('follows a migration that may change rows of %s; repeat that, then use '
+                      '--definitions-applied', name), 'definitions', root)
       FROM merge_tables WHERE modifications <> '{}';
 $$;
 
@@ -53,8 +52,7 @@ BEGIN
         RETURN;
     END IF;
     PERFORM hold('SELECT g FROM merge_transactions WHERE changes_definitions',
-                 'changed definitions; repeat that, then use ' || spell_option('definitions_applied', '1'),
-                 'definitions');
+                 'changed definitions; repeat that, then use --definitions-applied', 'definitions');
     IF EXISTS (SELECT FROM merge_transactions JOIN merge_held USING (g)
                 WHERE changes_definitions AND state = 'held') THEN
         PERFORM hold(format('SELECT "#group" FROM %I', staged),

@@ -112,7 +112,7 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
                WHEN 'removed' THEN 'dropped or emptied chunks of TimescaleDB, which a merge does not do; enter any '
                                    'other work of it by hand'
                ELSE 'changed definitions of TimescaleDB, as create_hypertable does; repeat all of it'
-           END || ', then skip it with ' || spell_option('skip', id::text), 'extension'
+           END || ', then skip it with --skip=' || id, 'extension'
       FROM merge_extension_work JOIN merge_transactions USING (id) WHERE kind IS NOT NULL
      ORDER BY g, kind = 'defined', kind
         ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code WHERE h.code = 'export';
@@ -120,19 +120,19 @@ CREATE PROCEDURE hold_extension_work() LANGUAGE sql AS $$
     -- transaction that has made it a hypertable is an exception: if it is one here, that was repeated.
     SELECT hold(format('SELECT "#group" FROM %I WHERE %s', staged, is_after(transaction)),
                 format('wrote to a new chunk of %s after transaction %s had changed its columns; %s', rel, transaction,
-                       CASE WHEN transaction IN (TABLE merge_left_out) THEN 'enter its rows by hand'
-                            ELSE 'repeat that, then use ' || spell_option('definitions_applied', '1') END),
+                       CASE WHEN transaction IN (TABLE merge_skipped) THEN 'enter its rows by hand'
+                            ELSE 'repeat that, then use --definitions-applied' END),
                 'definitions', rel)
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
         ON object = 'column' AND action IN ('altered', 'dropped', 'renamed') AND table_name = schema || '.' || name
-     WHERE (transaction IN (TABLE merge_left_out) OR transaction IS NOT NULL AND NOT definitions_applied)
+     WHERE (transaction IN (TABLE merge_skipped) OR transaction IS NOT NULL AND NOT definitions_applied)
        AND (transaction, schema::text, name::text) NOT IN (SELECT id, schema, name FROM merge_new_hypertables);
     -- Nor does it show that its hypertable was emptied or replaced. Repeating that would remove the merged rows.
     SELECT hold(format('SELECT "#group" FROM %I WHERE "#transaction" = %s OR %s',
                        staged, transaction, is_after(transaction)),
-                format('wrote to %s after transaction %s had emptied or replaced it; repeat that and use %s, or skip '
-                       'it with %s', rel, transaction, spell_option('definitions_applied', '1'),
-                       spell_option('skip', transaction::text)), 'definitions', rel)
+                format('wrote to %s after transaction %s had emptied or replaced it; repeat that and use '
+                       '--definitions-applied, or skip it with --skip=%2$s', rel, transaction),
+                'definitions', rel)
       FROM merge_options, merge_hypertables JOIN catalog_tables USING (rel) JOIN merge_unapplied
         ON object = 'table' AND action IN ('truncated', 'dropped', 'renamed') AND table_name = schema || '.' || name
      WHERE transaction IS NOT NULL AND NOT definitions_applied AND change NOT IN (TABLE merge_unwanted_changes);

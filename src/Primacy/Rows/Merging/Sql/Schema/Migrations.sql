@@ -86,19 +86,17 @@ BEGIN
     END LOOP;
 END $$;
 
-CREATE TEMP VIEW merge_left_out AS SELECT id FROM merge_skipped UNION SELECT unnest(skipped) FROM merge_options;
-
 -- The tables that a lost transaction has made hypertables. It may have truncated them for that (Hypertables.sql).
 CREATE TEMP TABLE merge_new_hypertables (id int8, number int, schema text, name text);
 
 -- The changes that must not be repeated. An older export shows that only if all changes of definitions are skipped.
 CREATE TEMP VIEW merge_unwanted_changes AS
 SELECT change FROM merge_unapplied
- WHERE is_managed OR transaction IN (TABLE merge_left_out)
+ WHERE is_managed OR transaction IN (TABLE merge_skipped)
     OR action = 'truncated'
        AND (transaction, table_name) IN (SELECT id, schema || '.' || name FROM merge_new_hypertables)
     OR transaction IS NULL AND object IN ('table', 'column', 'default value', 'constraint', 'index', 'sequence', 'view')
-       AND (SELECT bool_and(id IN (TABLE merge_left_out)) FROM merge_transactions WHERE changes_definitions);
+       AND (SELECT bool_and(id IN (TABLE merge_skipped)) FROM merge_transactions WHERE changes_definitions);
 
 CREATE TEMP VIEW merge_unapplied_report AS
 SELECT change FROM merge_unapplied WHERE change NOT IN (TABLE merge_unwanted_changes);
@@ -110,10 +108,10 @@ CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
                    THEN format('wrote values that the export lacks, because transaction %s has removed their '
                                'table or column; get them from a restore to just before that', cause)
                    WHEN l.id IS NOT NULL THEN format('needs the definitions of transaction %s, which is skipped', cause)
-                   ELSE 'needs a lost change of definitions; repeat that, then use '
-                        || spell_option('definitions_applied', '1') END, 'definitions'
+                   ELSE 'needs a lost change of definitions; repeat that, then use --definitions-applied'
+              END, 'definitions'
       FROM merge_options, merge_waiting AS w JOIN merge_transactions AS m ON m.id = w.transaction
-      LEFT JOIN merge_left_out AS l ON l.id = cause
+      LEFT JOIN merge_skipped AS l ON l.id = cause
      WHERE CASE WHEN l.id IS NULL THEN NOT definitions_applied
                 -- Conversions.sql holds only the changes that need the converted columns.
                 WHEN kind = 'type' THEN cause NOT IN (SELECT unnest(converted_by) FROM merge_layouts)
@@ -123,7 +121,7 @@ CREATE PROCEDURE hold_waiting() LANGUAGE sql AS $$
                        '(SELECT transaction FROM merge_waiting WHERE cause = %L)', staged, changed_by),
                 format('has no value for the dropped column %s.%I; drop it here, too', root, name), 'definitions', root)
       FROM merge_redefined JOIN merge_columns USING (staged, name)
-     WHERE change = 'dropped' AND changed_by NOT IN (TABLE merge_left_out);
+     WHERE change = 'dropped' AND changed_by NOT IN (TABLE merge_skipped);
     -- If old rows were given values in an added column, the repeated migration may do that to later rows as well.
     SELECT hold(format('SELECT "#group" FROM %1$I WHERE EXISTS (SELECT FROM %1$I AS b WHERE "#change" = ''u'' '
                        'AND %2$s) AND "#transaction" IN (SELECT id FROM merge_transactions WHERE committed >= %3$L)',
@@ -208,7 +206,7 @@ BEGIN
                  WHERE (r.staged, r.place) = (c.staged, c.number)) AS until_replaced
           FROM merge_redefined JOIN merge_columns AS c USING (staged, name) JOIN merge_writable ON (t).staged = c.staged
           JOIN merge_transactions ON id = changed_by
-         WHERE change = 'dropped' AND changed_by IN (TABLE merge_left_out) AND c.number > 0 AND NOT is_generated
+         WHERE change = 'dropped' AND changed_by IN (TABLE merge_skipped) AND c.number > 0 AND NOT is_generated
     LOOP
         PERFORM hold(format('SELECT "#group" FROM %I WHERE %s AND "#change" IN (''i'', ''u'') '
                             'AND "#group" IN (SELECT g FROM merge_transactions WHERE committed < %L)',
@@ -232,14 +230,14 @@ CREATE PROCEDURE hold_references_across_truncations() LANGUAGE sql AS $$
       JOIN merge_generations AS later ON later.staged = former.staged AND later.number > former.number
       JOIN merge_links ON parent BETWEEN later.first_row AND later.last_row
       JOIN merge_transactions AS writer ON writer.g = child_group AND writer.committed < truncation.committed
-     WHERE former.ended_by IN (TABLE merge_left_out) ON CONFLICT DO NOTHING
+     WHERE former.ended_by IN (TABLE merge_skipped) ON CONFLICT DO NOTHING
 $$;
 
 -- The TRUNCATEs and DROPs that are not skipped. Another file shows that this server may have repeated a TRUNCATE.
 CREATE TEMP VIEW merge_removals AS
 SELECT staged, number, ended_by, CASE WHEN g.file IS NULL THEN 'DROP' ELSE 'TRUNCATE' END AS command,
        NOT EXISTS (SELECT FROM pg_class WHERE oid = at_fork AND relfilenode = coalesce(g.file, relfilenode)) AS is_seen
-  FROM merge_generations AS g WHERE ended_by IS NOT NULL AND ended_by NOT IN (TABLE merge_left_out);
+  FROM merge_generations AS g WHERE ended_by IS NOT NULL AND ended_by NOT IN (TABLE merge_skipped);
 
 CREATE TEMP TABLE merge_doubted_truncations (staged text, number int);
 
@@ -297,9 +295,8 @@ BEGIN
               USING x.ended_by;
         ELSE
             PERFORM hold('SELECT "#group" ' || x.rows,
-                         format('depends on the lost %s of %s; repeat that and use %s, or skip it with %s',
-                                x.command, x.name, spell_option('definitions_applied', '1'),
-                                spell_option('skip', x.ended_by::text)), 'definitions', x.root);
+                         format('depends on the lost %s of %s; repeat that and use --definitions-applied, or skip it '
+                                'with --skip=%s', x.command, x.name, x.ended_by), 'definitions', x.root);
         END IF;
     END LOOP;
     FOR x IN SELECT staged FROM merge_new_tables WHERE EXISTS (TABLE merge_prerequisites) LOOP

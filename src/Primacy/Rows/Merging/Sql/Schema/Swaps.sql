@@ -5,7 +5,7 @@ CREATE TEMP TABLE merge_swaps (staged text, former regclass, named regclass, is_
 
 CREATE FUNCTION is_chosen(candidate regclass) RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (
-        SELECT FROM merge_given_lines AS l, catalog_tables AS t,
+        SELECT FROM merge_own_name_lines AS l, catalog_tables AS t,
                     replace(rtrim(l.name, ',;'), '"', '') AS bare
          WHERE l.verb = 'into' AND t.rel = candidate AND NOT is_partitioned
            AND ARRAY[l.name, bare, lower(bare)] && ARRAY[t.name::text, t.schema || '.' || t.name])

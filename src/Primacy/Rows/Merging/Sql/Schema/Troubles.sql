@@ -75,7 +75,7 @@ END $$;
 
 CREATE FUNCTION advise(state text) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN state = '42501' THEN '; review the functions of its constraints and indexes, which run with '
-                                          'limited privileges, and repeat with ' || spell_option('trust_functions', '1')
+                                          'limited privileges, and repeat with --trust-functions'
                 WHEN state IN ('42883', '42P01', '42704')
                 THEN '; if a function uses names without a schema, run ALTER FUNCTION ... SET search_path, and repeat'
                 WHEN state = '55P03' THEN '; end the transactions that use it, and repeat' END

@@ -129,7 +129,7 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     SELECT 'decision', NULL, jsonb_build_object('verb', rule, 'root', root::oid, 'col', name)
       FROM merge_columns AS c, rule_of(c) AS rule WHERE rule IN ('add', 'greatest')
     UNION ALL
-    SELECT 'proposal', line, NULL FROM merge_further_lines WHERE origin = 'proposal'
+    SELECT 'proposal', line, NULL FROM merge_stored_lines WHERE origin = 'proposal'
     UNION ALL
     SELECT 'proposal', line, NULL FROM merge_new_reviews
     UNION ALL
