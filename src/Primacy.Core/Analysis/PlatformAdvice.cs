@@ -38,7 +38,7 @@ internal static class PlatformAdvice
             ClusterPlatform.Repmgr => "repmgrd and that server are stopped there",
             _ => "that server is stopped",
         };
-        var conninfo = security is null ? "CONNINFO" : QuoteForShell($"CONNINFO {security}");
+        var conninfo = security is null ? "CONNINFO" : ShellWord.Quoted($"CONNINFO {security}");
         return (
             $"Save the rows on the host of {member}, while {stopped}, and then run the merge that this prints",
             $"primacy rescue -D DIR --primary {conninfo} --export OUT"
@@ -82,7 +82,7 @@ internal static class PlatformAdvice
         {
             ClusterPlatform.Patroni or ClusterPlatform.PatroniPods =>
                 $"set synchronous_standby_names to {SqlLiteral.Of(value)} in Patroni's configuration: patronictl "
-                    + $"edit-config -p {QuoteForShell($"synchronous_standby_names={value}")}. "
+                    + $"edit-config -p {ShellWord.Quoted($"synchronous_standby_names={value}")}. "
                     + (
                         platform.IsPods()
                             ? "Change it in the resource or chart instead, if it is set there"
@@ -124,7 +124,7 @@ internal static class PlatformAdvice
         );
         var rejoin =
             "as the owner of its data directory DIR: primacy rejoin -D DIR --no-copy --primary "
-            + $"{QuoteForShell(conninfo)}. It stops {loser}, keeps "
+            + $"{ShellWord.Quoted(conninfo)}. It stops {loser}, keeps "
             + $"its changes, and makes it a standby of {keep.Id}."
             + (login.Any(one => one.Contains('/')) ? " If a file has another path on that host, use that path." : "")
             + (login.Contains(RejoinLogin.UnknownUser) ? " Take USER and DATABASE from repmgr.conf's conninfo." : "");
@@ -210,6 +210,4 @@ internal static class PlatformAdvice
         inPods
             ? $"create {role} on the primary with its password, and apply the privileges.sql of Primacy's manual"
             : "run the SQL of 'primacy init'";
-
-    static string QuoteForShell(string text) => $"'{text.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 }

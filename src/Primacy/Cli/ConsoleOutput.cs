@@ -51,13 +51,7 @@ internal sealed class ConsoleOutput(TextWriter output)
     public static string MultilineCell(IEnumerable<string> lines) => string.Join(NextLine, lines.Select(Sanitize));
 
     /// <summary>Quotes a name for the shell where necessary.</summary>
-    public static string ShellQuoted(string name)
-    {
-        var plain = Sanitize(name);
-        return plain.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.' or ':' or '/')
-            ? plain
-            : $"'{plain.Replace("'", @"'\''", StringComparison.Ordinal)}'";
-    }
+    public static string ShellQuoted(string name) => ShellWord.Of(Sanitize(name));
 
     /// <summary>Writes a title and indented sentences; nothing if the list is empty.</summary>
     public void Section(string title, IReadOnlyList<string> lines) => Block(title, lines, one => Paragraph(one, "  "));

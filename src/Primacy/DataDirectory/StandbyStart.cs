@@ -76,7 +76,7 @@ internal sealed partial class StandbyStart(
     {
         report("Starting the server as a standby.");
         _startedAt = time.GetTimestamp();
-        var options = local.Options.Select(word => $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'");
+        var options = local.Options.Select(ShellWord.Quoted);
         var result = command is null
             ? await local.Programs.RunAsync(
                 "pg_ctl",

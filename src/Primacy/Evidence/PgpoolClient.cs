@@ -61,7 +61,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
     ReportedMember ReadMember(QueryResult result, string?[] row)
     {
         var (role, status) = (result.Get(row, "role"), result.Get(row, "status"));
-        var login = Pcp is null ? "-p PCP_PORT -U PCP_USER" : $"-p {Pcp.Port} -U {Pcp.User}";
+        var login = Pcp is null ? "-p PCP_PORT -U PCP_USER" : $"-p {Pcp.Port} -U {ShellWord.Of(Pcp.User)}";
         return new ReportedMember(
             UntrustedText.Sanitize($"node {result.Get(row, "node_id") ?? "?"}"),
             UntrustedText.SanitizeHost(result.Get(row, "hostname")),
@@ -72,7 +72,7 @@ internal sealed class PgpoolClient(ConnectionSettings settings, TimeSpan timeout
         {
             AttachCommand =
                 status is "down" && byte.TryParse(result.Get(row, "node_id"), CultureInfo.InvariantCulture, out var id)
-                    ? $"pcp_attach_node -h {Settings.Host} {login} -n {id}"
+                    ? $"pcp_attach_node -h {ShellWord.Of(Settings.Host)} {login} -n {id}"
                     : null,
         };
     }

@@ -146,7 +146,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
     /// </summary>
     static string ValueOf(ManagedMember member, string directory, string? former)
     {
-        var script = RepairCommand.Quote($"{directory}/{Script}");
+        var script = ShellWord.Of($"{directory}/{Script}");
         if (member.Manager is HaManagers.Repmgr)
             return former is null
                 ? throw new HookException(
@@ -154,7 +154,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                 )
                 : $"{script} >&2; {IsNotRefused} || exit 2; {former}";
         var guard = former is null ? """[ ! -e "$1" ] || """ : "";
-        former ??= RepairCommand.Quote($"{directory}/{DynamicScript}");
+        former ??= ShellWord.Of($"{directory}/{DynamicScript}");
         var steps = $"""export {HookScripts.ManagerVariable}=$PPID; {guard}"$@" || exit; "$0"; {IsNotRefused}""";
         return $"/bin/sh -c '{steps}' {script} {former}";
     }

@@ -62,7 +62,7 @@ internal sealed class GuardHook(string[] program) : IHook
     {
         if (!File.Exists(PathOf(member)))
             throw new HookException($"the guard's script {PathOf(member)} is missing. Run: primacy hooks install");
-        var logins = await TryLoginAsync(member, $". {RepairCommand.Quote(PathOf(member))}", cancellation);
+        var logins = await TryLoginAsync(member, $". {ShellWord.Of(PathOf(member))}", cancellation);
         if (!member.IsRunning)
             return $"is installed. {logins}";
         var (script, unit) = await ReadSetupAsync(member, cancellation);
@@ -162,11 +162,11 @@ internal sealed class GuardHook(string[] program) : IHook
             # The variables of the unit must not make a start differ from 'primacy hooks check'.
             unset $(env | sed -n 's/^\(PG[A-Z]*\)=.*/\1/p') PGDATA
             export HOME="$(getent passwd "$(id -u)" | cut -d: -f6)"
-            {{(password is null ? "" : $"export PGPASSWORD={RepairCommand.Quote(password)}")}}
+            {{(password is null ? "" : $"export PGPASSWORD={ShellWord.Of(password)}")}}
             query() {
-                echo "$1" | timeout 20 {{RepairCommand.Quote($"{member.Programs}/psql")}} -XAtw \
-                    -v ON_ERROR_STOP=1 -v node={{RepairCommand.Quote(member.GetSetting("node_id") ?? "")}} \
-                    -d {{RepairCommand.Quote(ConninfoOf(member, [own]))}}
+                echo "$1" | timeout 20 {{ShellWord.Of($"{member.Programs}/psql")}} -XAtw \
+                    -v ON_ERROR_STOP=1 -v node={{ShellWord.Of(member.GetSetting("node_id") ?? "")}} \
+                    -d {{ShellWord.Of(ConninfoOf(member, [own]))}}
             }
             """;
     }
@@ -175,11 +175,11 @@ internal sealed class GuardHook(string[] program) : IHook
     string ScriptOf(ManagedMember member, string[] command, string configFile) =>
         $$"""
             {{StartOf(member)}}
-            guard() { {{string.Join(' ', command.Select(RepairCommand.Quote))}} "$@"; }
-            program={{RepairCommand.Quote(program[^1])}}
-            data={{RepairCommand.Quote(member.DataDirectory)}}
-            config={{RepairCommand.Quote(Path.GetDirectoryName(configFile)!)}}
-            version={{RepairCommand.Quote(File.ReadAllText($"{member.DataDirectory}/PG_VERSION").Trim())}}
+            guard() { {{string.Join(' ', command.Select(ShellWord.Of))}} "$@"; }
+            program={{ShellWord.Of(program[^1])}}
+            data={{ShellWord.Of(member.DataDirectory)}}
+            config={{ShellWord.Of(Path.GetDirectoryName(configFile)!)}}
+            version={{ShellWord.Of(File.ReadAllText($"{member.DataDirectory}/PG_VERSION").Trim())}}
             outdated() { echo "No guard: $1. Run: primacy hooks install"; exit 0; }
             case $1 in
             check-login) guard --check-login ;;
@@ -190,7 +190,7 @@ internal sealed class GuardHook(string[] program) : IHook
                 [ -z "$unit_data" ] || [ "$unit_data" -ef "$data" ] || [ "$unit_data" -ef "$config" ] ||
                     outdated "it was installed for $data, not for $unit_data"
                 # Debian's units set no PGDATA.
-                configured=$({{RepairCommand.Quote(
+                configured=$({{ShellWord.Of(
                 member.Programs
             )}}/postgres -C data_directory -D "$config" 2>/dev/null)
                 [ ! -d "$configured" ] || [ "$configured" -ef "$data" ] ||

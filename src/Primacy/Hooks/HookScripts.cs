@@ -46,7 +46,7 @@ internal static class HookScripts
         $$"""
             {{Start(member)}}
             programs=$(list_values '{{ManagerConfiguration.FormerPrefixOf("pg_bindir")}} *pg_bindir' | tail -n 1)
-            [ -x "$programs/pg_ctl" ] || programs={{RepairCommand.Quote(member.Programs)}}
+            [ -x "$programs/pg_ctl" ] || programs={{ShellWord.Of(member.Programs)}}
             # The former pg_bindir is only a comment, which a major upgrade may have left as it was.
             wanted=$(cat "$(list_values data_directory | tail -n 1)/PG_VERSION" 2>/dev/null)
             present=$("$programs/pg_ctl" --version 2>/dev/null | sed -n 's/^[^)]*) \([0-9]*\).*/\1/p')
@@ -60,7 +60,7 @@ internal static class HookScripts
 
             """;
 
-    static string Join(IEnumerable<string> words) => string.Join(' ', words.Select(RepairCommand.Quote));
+    static string Join(IEnumerable<string> words) => string.Join(' ', words.Select(ShellWord.Of));
 
     static string Start(ManagedMember member) =>
         $$"""
@@ -87,6 +87,6 @@ internal static class HookScripts
             } 2>/dev/null | while IFS= read -r one; do
                 if [ -f "$one/postmaster.pid" ]; then printf '%s\n' "$one" && break; fi
             done)
-            [ -n "$data" ] || data={{RepairCommand.Quote(member.DataDirectory)}}
+            [ -n "$data" ] || data={{ShellWord.Of(member.DataDirectory)}}
             """;
 }

@@ -56,7 +56,7 @@ internal static partial class DryRunSyntax
         var quoted = ShellLine().Match(line).Groups["word"].Captures.Select(word => word.Value).ToArray();
         var plain = Array.ConvertAll(quoted, word => Quotes().Replace(word, match => match.Value[1..^1]));
         return Derive(plain)
-            ?.Select(word => Array.IndexOf(plain, word) is >= 0 and var at ? quoted[at] : RepairCommand.Quote(word))
+            ?.Select(word => Array.IndexOf(plain, word) is >= 0 and var at ? quoted[at] : ShellWord.Of(word))
             .ToArray();
     }
 

@@ -92,7 +92,7 @@ internal sealed partial class RepairCommand
                 $"The program {_words[0]} was not found.",
                 "Install it where Primacy runs."
             )
-        : new ActionAvailability.Possible($"Runs: {string.Join(' ', _words.Select(Quote))}", "");
+        : new ActionAvailability.Possible($"Runs: {string.Join(' ', _words.Select(ShellWord.Of))}", "");
 
     /// <summary>True if it ends with repmgr's rejoin, which makes no new copy when a rewind is not enough.</summary>
     public bool OnlyRewinds => RepmgrRejoin().IsMatch(string.Join(' ', _words));
@@ -157,9 +157,6 @@ internal sealed partial class RepairCommand
     static bool IsInstalled(string program) =>
         Path.IsPathRooted(program) ? File.Exists(program) : ProgramCall.FindInPath(program) is not null;
 
-    public static string Quote(string word) =>
-        PlainWord().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
-
     [GeneratedRegex(@"\brepmgr\b.* node +rejoin\b[^|;&\n]*$")]
     private static partial Regex RepmgrRejoin();
 
@@ -169,7 +166,4 @@ internal sealed partial class RepairCommand
 
     [GeneratedRegex(@"\A[\w./:][\w./:-]*\z")]
     private static partial Regex PlainValue();
-
-    [GeneratedRegex(@"\A[\w./:@=-]+\z")]
-    private static partial Regex PlainWord();
 }

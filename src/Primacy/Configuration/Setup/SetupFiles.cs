@@ -129,8 +129,8 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             ["host={primaryHost} port={primaryPort}", $"user={user}", .. ConnectionSecurity.Of(login)]
         );
         var line = primary["repmgr"] is { } database
-            ? $"repmgr node rejoin --force-rewind -d {Shell($"{source} dbname={Conninfo.Quote(database)}")}"
-            : $"primacy rejoin --no-copy -D {Shell(primary["directory"]!)} --primary {Shell(source)}";
+            ? $"repmgr node rejoin --force-rewind -d {ShellWord.Of($"{source} dbname={Conninfo.Quote(database)}")}"
+            : $"primacy rejoin --no-copy -D {ShellWord.Of(primary["directory"]!)} --primary {ShellWord.Of(source)}";
         return "\n      # For a rejoin, the service's user needs ssh to each member, which has the program installed:"
             + (
                 source.Contains('/')
@@ -139,8 +139,6 @@ internal sealed class SetupFiles(string directory, bool isRoot, Action<string> r
             )
             + (primary["repmgr"] is null ? "" : $"\n      # stopCommand: {Ssh}repmgr node service --action=stop]")
             + $"\n      # rejoinCommand: {Ssh}{Quote(line)}]";
-
-        static string Shell(string word) => RepairCommand.Quote(word);
     }
 
     /// <summary>A string of JSON is also one of YAML.</summary>

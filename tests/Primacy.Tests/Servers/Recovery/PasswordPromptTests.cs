@@ -28,7 +28,7 @@ public sealed class PasswordPromptTests
         await lab.ExportAsync();
         var password = lab.Servers.Lab.Password;
         string[] words = [TestedProgram.Path, "recover", .. lab.ListRecoverOptions("postgres")];
-        var recover = string.Join(' ', words.Select(RepairCommand.Quote));
+        var recover = string.Join(' ', words.Select(ShellWord.Of));
 
         foreach (var (format, start) in new[] { ("html", "<!doctype html>"), ("csv", "database,transaction,") })
         {
