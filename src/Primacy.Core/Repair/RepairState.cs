@@ -163,8 +163,7 @@ internal enum LoserPhase
     Open,
 
     /// <summary>
-    /// After the veto time, leads to Fencing, or to InPlan in the modes fence and rejoin. Returns to Open if another
-    /// server loses, or automation declines.
+    /// After the veto time, leads to Fencing. Returns to Open if another server loses, or automation declines.
     /// </summary>
     Announced,
 
