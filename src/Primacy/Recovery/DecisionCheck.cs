@@ -8,7 +8,7 @@ namespace Primacy.Recovery;
 /// </summary>
 /// <remarks>
 /// <code>
-/// the time of the line          its IDs                  typed in a file   kept, or from a report
+/// the time of the line          its IDs                  in a file         kept, or a "review"
 /// that of a commit              all count                right             right
 /// that of a commit              one has no effect        wrong             wrong
 /// nearly that of one of its IDs                          wrong             wrong
@@ -33,6 +33,12 @@ internal sealed class DecisionCheck(
     /// <summary>The commits of all losses of this run, if there are several. One file may decide them all.</summary>
     public IReadOnlyList<LostCommit> OpenCommits { get; init; } = [];
 
+    /// <summary>True if the file replaces the kept answers, except those that last.</summary>
+    public bool HasOnlyLasting { get; init; }
+
+    /// <summary>The kept lines that the server gets.</summary>
+    IEnumerable<Line> KeptLines => Select(kept).Where(line => !HasOnlyLasting || line.Source.IsLasting);
+
     ILookup<long, LostCommit> ById => field ??= commits.ToLookup(one => one.Id);
 
     ILookup<string, LostCommit> ByTime => field ??= ById.SelectMany(all => all).ToLookup(one => one.Time);
@@ -40,7 +46,7 @@ internal sealed class DecisionCheck(
     /// <summary>The transactions for which a line has an effect, with its verb.</summary>
     HashSet<(Verb Verb, long Id)> Decided =>
         field ??= [
-            .. from line in Select(kept).Concat(Select(given))
+            .. from line in KeptLines.Concat(Select(given))
             from commit in ListReached(line)
             select (line.Decision.Verb, commit.Id),
         ];
@@ -48,23 +54,20 @@ internal sealed class DecisionCheck(
     /// <summary>Returns the number of the first wrong line, its fault and the remedy; null if all are right.</summary>
     public string? FindInFile()
     {
-        // Primacy has written these lines, or has stored them when it merged their loss.
-        HashSet<string?> keptTimes = [.. kept.Parse().Select(line => line.Transactions?.Time)];
-        HashSet<(long, string?)> open = [.. OpenCommits.Select(one => (one.Id, one.Time))];
-        var isTyped = !given.IsFromReport();
-        return Find(
-            Select(given),
-            line => Judge(line) ?? (isTyped && !IsKnown(line.Decision) ? JudgeTime(line) : null)
-        );
+        // Primacy has written the kept lines, or has stored them when it merged their loss.
+        HashSet<(long, string)> known =
+        [
+            .. Select(kept).SelectMany(line => line.Decision.Ids, (line, id) => (id, line.Time)),
+            .. OpenCommits.Select(one => (one.Id, one.Time)),
+        ];
+        return Find(Select(given), line => Judge(line) ?? (IsKnown(line) ? null : JudgeTime(line)));
 
-        bool IsKnown(TransactionDecision one) =>
-            one.Verb is Verb.Review || keptTimes.Contains(one.Time) || one.Ids.Any(id => open.Contains((id, one.Time)));
+        bool IsKnown(Line line) =>
+            line.Decision.Verb is Verb.Review || line.Decision.Ids.Any(id => known.Contains((id, line.Time)));
     }
 
     /// <summary>The kept answers also have lines of other losses, whose transactions may have the same IDs.</summary>
-    /// <param name="onlyLasting">True to check only the lines that also count beside a file.</param>
-    public string? FindInKept(bool onlyLasting) =>
-        Find(Select(kept).Where(line => !onlyLasting || line.Source.IsLasting), Judge);
+    public string? FindInKept() => Find(KeptLines, Judge);
 
     /// <summary>Returns the file's lines that can only be meant for a longer copy or a later loss.</summary>
     public IEnumerable<DecisionLine> ListLater() =>

@@ -1,4 +1,5 @@
 using Primacy.Losses.Copies;
+using Primacy.Merge.Decisions;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;
@@ -46,7 +47,7 @@ internal sealed class DecisionKeeper(
 
     /// <summary>True if the file has typed lines about transactions, whose times must be those of a loss.</summary>
     public bool HasTypedTransactions =>
-        !_given.IsFromReport() && _given.Parse().Any(line => line.Transactions is not null);
+        _given.Parse().Any(line => line.Transactions is { Verb: not Verb.Review });
 
     /// <inheritdoc cref="DecisionCheck.OpenCommits"/>
     public IReadOnlyList<LostCommit> OpenCommits { get; set; } = [];
@@ -74,8 +75,9 @@ internal sealed class DecisionKeeper(
         var check = new DecisionCheck(databases, scripts.SelectMany(LostCommit.ReadAll), _kept, _given, cancelsSkips)
         {
             OpenCommits = OpenCommits,
+            HasOnlyLasting = onlyLasting,
         };
-        _mistake = Describe(check.FindInFile(), check.FindInKept(onlyLasting));
+        _mistake = Describe(check.FindInFile(), check.FindInKept());
         _isReported = false;
         foreach (var line in check.ListLater())
             warn(

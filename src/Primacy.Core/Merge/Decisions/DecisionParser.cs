@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Primacy.Topology;
 
 namespace Primacy.Merge.Decisions;
 
@@ -14,8 +15,8 @@ namespace Primacy.Merge.Decisions;
 /// same 740 741 at 20260301030002.500000 '{...}'     # transactions, and the time of one of their commits
 /// review loser 740 at 20260301030002.500000 '{...}' # a choice from a report
 /// </code>
-/// A name can be any word, because the server rejects one that it does not know. A line that names no transaction of a
-/// loss looks like one of another loss, so every word of such a line is checked here.
+/// The server checks the names. It ignores a line whose transactions or fork are not those of the loss, so their form
+/// is checked here.
 /// </remarks>
 internal static partial class DecisionParser
 {
@@ -68,7 +69,7 @@ internal static partial class DecisionParser
     {
         var decision = new NameDecision(verb, []);
         if (verb.Takes(Clauses.Fork) && words is [_, .., var at, var fork] && Is(at, "at"))
-            (decision, words) = (decision with { Fork = fork.ToUpperInvariant() }, words[..^2]);
+            (decision, words) = (decision with { Fork = ReadFork(fork) }, words[..^2]);
         if (verb.Takes(Clauses.Otherwise) && words is [.., var last] && Is(last, "otherwise"))
             (decision, words) = (decision with { IsOtherwise = true }, words[..^1]);
         if (verb.Takes(Clauses.Scope))
@@ -84,6 +85,12 @@ internal static partial class DecisionParser
                 Names = [.. words],
             };
     }
+
+    /// <summary>A mistyped fork would make the line one of another loss, which has no effect.</summary>
+    static string ReadFork(string word) =>
+        Lsn.TryParse(word, out _)
+            ? word.ToUpperInvariant()
+            : throw new DecisionException($"'{word}' is not the position of a fork, such as 0/3000060. {CopyAgain}");
 
     static (NameDecision Decision, string[] Words) TakeScope(NameDecision decision, string[] words) =>
         words switch

@@ -88,6 +88,8 @@ public sealed class DecisionParserTests
     [InlineData("keep t.x", "keep is not a decision")]
     [InlineData("reference t.x when a = b", "reference lacks a name")]
     [InlineData("kept otherwise at 0/A0", "kept lacks a name")]
+    [InlineData("kept t.x at 03000060", "'03000060' is not the position of a fork")]
+    [InlineData($"repeated orders at {Time}", "is not the position of a fork")]
     [InlineData("sum p.n * 1 where c.p = p.id", "sum needs")]
     [InlineData("later s.expiry by 1h", "later lacks its seconds")]
     [InlineData($"same 740, 741 at {Time}", "'740,' is not an ID")]

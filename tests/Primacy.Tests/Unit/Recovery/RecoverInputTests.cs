@@ -89,6 +89,22 @@ public sealed class RecoverInputTests
         Assert.Equal(fault, check.FindInFile()?.Split(',')[0]);
     }
 
+    [Theory]
+    // The server does not get this kept line beside a file.
+    [InlineData("same 740 at 20260301030002.500000", "same 740 at 20260301030002.500001")]
+    // The time was copied from a line about another loss.
+    [InlineData("wait 512 at 20260201101500.123456", "skip 740 at 20260201101500.123456")]
+    // The line was added to the file of a report.
+    [InlineData("", "# Decisions for shop, from the report of today\nskip 740 at 20260301030000.000000")]
+    public void Line_ThatHasNoEffect_IsNotExcusedByOtherLines(string kept, string file)
+    {
+        LostCommit[] own = [new("shop", 740, "20260301030002.500000")];
+
+        var check = new DecisionCheck(["shop"], own, new(kept), new(file), cancelsSkips: false) { HasOnlyLasting = true };
+
+        Assert.Contains("it has no effect on transaction 740", check.FindInFile(), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Decisions_Removed_AreOnlyThoseAboutTheColumn()
     {
