@@ -67,9 +67,9 @@ public sealed class AutomationSequenceTests
     [Fact]
     public void Rejoin_AfterAFailedExport_IsDeclined()
     {
-        _endings[Export] = EffectStatus.Failed;
+        _endings[RepairAction.Export] = EffectStatus.Failed;
 
-        Assert.Equal([Confirm, Export, MoveSequences, Export, Export], Poll(Closed, 100));
+        Assert.Equal([Confirm, RepairAction.Export, MoveSequences, RepairAction.Export, RepairAction.Export], Poll(Closed, 100));
         Assert.Single(_log, entry => entry.Action == "repair.decline");
     }
 

@@ -24,7 +24,7 @@ public sealed class RepairStateMachineTests
         Assert.Equal([UrgentFence], Step(Returned));
         Assert.Equal(new InstanceId("a"), _state.FindUnverified());
 
-        Assert.Equal([Hold, Export, MoveSequences], Step(Closed));
+        Assert.Equal([Hold, RepairAction.Export, MoveSequences], Step(Closed));
         Assert.Equal(LoserPhase.Fenced, Phase);
         Assert.Null(_state.FindUnverified());
 
@@ -36,7 +36,7 @@ public sealed class RepairStateMachineTests
     [Fact]
     public void FoundFence_IsNotReportedUntilItIsVerified()
     {
-        Assert.Equal([Confirm, Export, MoveSequences], Step(Closed));
+        Assert.Equal([Confirm, RepairAction.Export, MoveSequences], Step(Closed));
         Assert.Equal(new InstanceId("a"), _state.FindUnverified());
 
         Assert.Equal([Hold], Step(Closed));
@@ -48,7 +48,7 @@ public sealed class RepairStateMachineTests
     {
         var routed = Protect with { Managers = new(true, HaManagers.None, 1) };
 
-        Assert.Equal([Export, MoveSequences], Step(Closed, routed));
+        Assert.Equal([RepairAction.Export, MoveSequences], Step(Closed, routed));
         Assert.Equal([MoveRouter], Step(Closed with { Claims = [Pgpool with { CanBeMoved = true }] }, routed));
         Assert.Equal([Confirm], Step(Closed with { Claims = [Pgpool with { CanBeMoved = true }] }, routed));
     }
@@ -56,7 +56,7 @@ public sealed class RepairStateMachineTests
     [Fact]
     public void FoundFence_AfterAVeto_OnlyHasItsRowsSaved()
     {
-        Assert.Equal([Export], Step(Closed, Protect with { VetoedBy = "operator" }));
+        Assert.Equal([RepairAction.Export], Step(Closed, Protect with { VetoedBy = "operator" }));
         Assert.Null(_state.FindUnverified());
     }
 
@@ -87,7 +87,7 @@ public sealed class RepairStateMachineTests
     public void FailedExport_KeepsTheLoserFromBeingSaved()
     {
         Step(Closed);
-        Step(Closed, ending: (Export, EffectStatus.Failed));
+        Step(Closed, ending: (RepairAction.Export, EffectStatus.Failed));
 
         Assert.Equal(LoserPhase.Fenced, Phase);
     }
@@ -102,7 +102,7 @@ public sealed class RepairStateMachineTests
         _now += TimeSpan.FromMinutes(1);
 
         Assert.Equal([UrgentFence], Step(Returned, later));
-        Assert.Equal([Hold, Export, MoveSequences], Step(Closed, later));
+        Assert.Equal([Hold, RepairAction.Export, MoveSequences], Step(Closed, later));
         Assert.Equal(LoserPhase.Fenced, Phase);
     }
 
@@ -112,7 +112,7 @@ public sealed class RepairStateMachineTests
         var kept = Closed.Members[1];
         Step(Closed);
 
-        Assert.Contains(Export, Step(Closed.With(Change(kept, state => state with { StartedAt = Noon }))));
+        Assert.Contains(RepairAction.Export, Step(Closed.With(Change(kept, state => state with { StartedAt = Noon }))));
         Assert.Equal(LoserPhase.Fenced, Phase);
     }
 
@@ -122,7 +122,7 @@ public sealed class RepairStateMachineTests
         Step(Closed);
         Step(Returned);
 
-        Assert.Contains(Export, Step(Closed));
+        Assert.Contains(RepairAction.Export, Step(Closed));
     }
 
     [Fact]

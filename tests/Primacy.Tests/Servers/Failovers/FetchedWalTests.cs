@@ -7,6 +7,7 @@ using Primacy.Losses.Fetching;
 using Primacy.Monitoring;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Tidy;
 using Primacy.Topology;
@@ -291,7 +292,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         await Service.PageShowsAsync(Losses, "\"2 transactions of node-1 are missing");
         var repeated = await Service.CommandAsync("dismiss", "--comment", "it was idle");
-        Recovery.Terminal.Expect(repeated, 1, "add --transactions 2");
+        Terminal.Expect(repeated, 1, "add --transactions 2");
         await AssertRecoversAsync();
     }
 

@@ -4,6 +4,7 @@ using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Rows;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 
@@ -88,7 +89,7 @@ public sealed class RecoverServiceTests
     [Fact]
     public async Task Recover_AfterTheQueriesOfAnExportHaveFailed_TakesTheRowsFromSavedWal()
     {
-        await using var lab = new Rows.MergeLab(await WalEvidenceLab.StartAsync(instances: 2, segmentMebibytes: 1));
+        await using var lab = new MergeLab(await WalEvidenceLab.StartAsync(instances: 2, segmentMebibytes: 1));
         var servers = lab.Servers;
         var file = Path.Combine(servers.Lab.Instances[0].DataDirectory, "pg_hba.conf");
         var rules = await File.ReadAllTextAsync(file, Cancellation);
