@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
-using Primacy.RowComparison;
+using Primacy.Export.RowComparison;
 using Primacy.Topology;
 using Primacy.Wal;
 

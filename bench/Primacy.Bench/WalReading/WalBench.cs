@@ -2,13 +2,13 @@ using System.Diagnostics;
 using CliWrap;
 using Npgsql;
 using Primacy.Bench.Repairs;
+using Primacy.Export;
+using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Recovery;
-using Primacy.Rows;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 

@@ -1,5 +1,5 @@
+using Primacy.Export.RowComparison;
 using Primacy.Losses;
-using Primacy.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Ledger;

@@ -1,4 +1,4 @@
-using Primacy.RowComparison;
+using Primacy.Export.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Losses;

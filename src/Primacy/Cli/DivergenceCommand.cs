@@ -2,15 +2,15 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
+using Primacy.Export;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Downloads;
 using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
-using Primacy.RowComparison;
-using Primacy.Rows;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 using Primacy.Web.Api;
 

@@ -1,8 +1,8 @@
 using System.Formats.Tar;
 using System.IO.Compression;
+using Primacy.Export.Writing;
 using Primacy.Files;
 using Primacy.Losses.Copies;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Cli;
 

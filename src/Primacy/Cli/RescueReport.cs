@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Primacy.DataDirectory;
+using Primacy.Export.RowComparison;
 using Primacy.Notifications.Http;
-using Primacy.RowComparison;
 using Primacy.Topology;
 using Primacy.Web.Api;
 

@@ -1,12 +1,12 @@
+using Primacy.Export;
+using Primacy.Export.Decoding;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Files;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 

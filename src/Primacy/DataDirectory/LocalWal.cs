@@ -1,9 +1,9 @@
 using System.Text;
 using Primacy.Evidence;
+using Primacy.Export.Decoding;
+using Primacy.Export.Reading;
 using Primacy.Files;
 using Primacy.Losses.Copies;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 

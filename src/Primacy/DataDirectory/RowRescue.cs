@@ -1,11 +1,11 @@
 using Primacy.Analysis;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;

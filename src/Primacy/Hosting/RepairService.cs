@@ -1,7 +1,7 @@
+using Primacy.Export.Reading;
 using Primacy.Monitoring;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Readiness;
-using Primacy.Rows.Reading;
 
 namespace Primacy.Hosting;
 

@@ -1,4 +1,6 @@
 using Primacy.Configuration;
+using Primacy.Export;
+using Primacy.Export.Reading;
 using Primacy.Incidents;
 using Primacy.Kubernetes.Events;
 using Primacy.Losses.Copies;
@@ -13,8 +15,6 @@ using Primacy.Repair.Readiness;
 using Primacy.Repair.Rejoiners;
 using Primacy.Repair.Routers;
 using Primacy.Repair.Sequences;
-using Primacy.Rows;
-using Primacy.Rows.Reading;
 using Primacy.Storage;
 using Primacy.Web.Api;
 

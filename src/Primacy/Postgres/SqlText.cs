@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using Primacy.RowComparison;
+using Primacy.Export.RowComparison;
 
 namespace Primacy.Postgres;
 

@@ -1,5 +1,5 @@
+using Primacy.Export.Writing;
 using Primacy.Merge.Decisions;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Recovery;
 

@@ -1,6 +1,6 @@
 using System.Text;
+using Primacy.Export.Writing;
 using Primacy.Files;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Recovery;
 

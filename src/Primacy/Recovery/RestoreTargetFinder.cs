@@ -1,7 +1,7 @@
+using Primacy.Export.Reading;
+using Primacy.Export.RowDecoding;
+using Primacy.Export.Writing;
 using Primacy.Postgres;
-using Primacy.RowDecoding;
-using Primacy.Rows.Exporting;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Primacy.Export.Writing;
 using Primacy.Losses.Copies;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Recovery;

@@ -2,7 +2,6 @@ using Primacy.Evidence;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 

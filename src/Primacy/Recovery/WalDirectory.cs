@@ -1,12 +1,12 @@
 using Primacy.Evidence;
+using Primacy.Export.Decoding;
+using Primacy.Export.Reading;
+using Primacy.Export.RowComparison;
 using Primacy.Files;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 

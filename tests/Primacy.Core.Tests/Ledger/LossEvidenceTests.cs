@@ -1,6 +1,6 @@
+using Primacy.Export.RowComparison;
 using Primacy.Incidents;
 using Primacy.Losses;
-using Primacy.RowComparison;
 using Xunit;
 
 namespace Primacy.Ledger;

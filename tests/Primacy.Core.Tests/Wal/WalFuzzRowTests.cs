@@ -1,4 +1,4 @@
-using Primacy.RowDecoding;
+using Primacy.Export.RowDecoding;
 using Xunit;
 
 namespace Primacy.Wal;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Primacy.RowComparison;
+using Primacy.Export.RowComparison;
 using Primacy.Topology;
 using Xunit;
 

@@ -1,8 +1,8 @@
 using Primacy.Analysis;
+using Primacy.Export.Decoding;
+using Primacy.Export.RowComparison;
 using Primacy.Losses.Copies;
 using Primacy.Recovery;
-using Primacy.RowComparison;
-using Primacy.Rows.Decoding;
 using Primacy.Rows.Merging;
 
 namespace Primacy.Cli.Recover;

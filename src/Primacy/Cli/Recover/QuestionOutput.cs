@@ -1,7 +1,7 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Export.Writing;
 using Primacy.Recovery;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Cli.Recover;
 

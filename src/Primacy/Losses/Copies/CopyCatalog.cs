@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Monitoring;
-using Primacy.RowComparison;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Saving;
 using Primacy.Topology;

@@ -1,8 +1,8 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Files;
-using Primacy.RowComparison;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 using Primacy.Wal;

@@ -1,5 +1,5 @@
-using Primacy.RowComparison;
-using Primacy.Rows.Exporting;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 

@@ -1,6 +1,6 @@
 using Primacy.Analysis;
+using Primacy.Export.RowComparison;
 using Primacy.Monitoring;
-using Primacy.RowComparison;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Copies;

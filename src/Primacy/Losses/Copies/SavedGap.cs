@@ -1,4 +1,4 @@
-using Primacy.RowComparison;
+using Primacy.Export.RowComparison;
 
 namespace Primacy.Losses.Copies;
 

@@ -1,15 +1,15 @@
 using System.Runtime.CompilerServices;
 using Primacy.Evidence;
+using Primacy.Export;
+using Primacy.Export.Decoding;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Downloads;

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
+using Primacy.Export.RowComparison;
 using Primacy.Incidents;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
-using Primacy.RowComparison;
 
 namespace Primacy.Losses.Exporting;
 

@@ -1,12 +1,12 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis;
+using Primacy.Export;
+using Primacy.Export.RowComparison;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;

@@ -1,6 +1,6 @@
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Losses.Copies;
-using Primacy.RowComparison;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Topology;
 

@@ -1,9 +1,9 @@
 using Primacy.Evidence;
+using Primacy.Export.Decoding;
+using Primacy.Export.Reading;
+using Primacy.Export.RowComparison;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -1,12 +1,12 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Export;
+using Primacy.Export.RowComparison;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Repair;
-using Primacy.RowComparison;
-using Primacy.Rows;
 using Primacy.Saving;
 using Primacy.Topology;
 

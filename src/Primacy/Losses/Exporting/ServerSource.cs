@@ -1,8 +1,8 @@
+using Primacy.Export;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Losses.Copies;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;

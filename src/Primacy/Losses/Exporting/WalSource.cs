@@ -1,7 +1,7 @@
+using Primacy.Export.Decoding;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Postgres;
-using Primacy.RowComparison;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Exporting;

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
+using Primacy.Export.Writing;
 using Primacy.Files;
 using Primacy.Losses.Copies;
-using Primacy.Rows.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Losses.Fetching;

@@ -1,6 +1,6 @@
 using System.Net;
+using Primacy.Export.Reading;
 using Primacy.Postgres;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Fencing;

@@ -1,6 +1,6 @@
 using System.Net;
+using Primacy.Export.Reading;
 using Primacy.Postgres;
-using Primacy.Rows.Reading;
 
 namespace Primacy.Repair.Readiness;
 

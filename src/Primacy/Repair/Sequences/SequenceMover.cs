@@ -1,7 +1,7 @@
 using Primacy.Evidence;
+using Primacy.Export.Reading;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
-using Primacy.Rows.Reading;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Sequences;

@@ -1,6 +1,6 @@
 using System.Globalization;
+using Primacy.Export.Writing;
 using Primacy.Postgres;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Rows.Merging;
 

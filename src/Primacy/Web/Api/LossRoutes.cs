@@ -7,7 +7,6 @@ using Primacy.Muting;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
-using Primacy.Rows.Exporting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

@@ -2,6 +2,7 @@ using Primacy.Lab.Binaries;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Export;
 using Primacy.Tests.Recovery;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;

@@ -1,8 +1,8 @@
 using System.Globalization;
+using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Recovery;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;

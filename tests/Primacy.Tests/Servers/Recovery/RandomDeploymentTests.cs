@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Text.Json;
+using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Lab.Binaries;
 using Primacy.Peers;
 using Primacy.Recovery;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;

@@ -1,11 +1,11 @@
 using Npgsql;
 using Primacy.Configuration.Setup;
+using Primacy.Export.Reading;
 using Primacy.Lab;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Repair.Sequences;
-using Primacy.Rows.Reading;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;

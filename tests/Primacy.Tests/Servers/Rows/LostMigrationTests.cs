@@ -1,6 +1,6 @@
+using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Peers;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Xunit;

@@ -1,8 +1,9 @@
 using System.Text.RegularExpressions;
+using Primacy.Export.Writing;
 using Primacy.Peers;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Export;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Tidy;
 using Primacy.Tests.Upgrades;

@@ -1,6 +1,6 @@
 using System.Text;
+using Primacy.Export.Writing;
 using Primacy.Recovery;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Tidy;

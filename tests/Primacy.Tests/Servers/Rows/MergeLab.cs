@@ -1,19 +1,20 @@
 using CliWrap.Buffered;
 using Npgsql;
 using Primacy.Evidence;
+using Primacy.Export;
+using Primacy.Export.Decoding;
+using Primacy.Export.Reading;
+using Primacy.Export.RowComparison;
+using Primacy.Export.RowDecoding;
+using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Recovery;
-using Primacy.RowComparison;
-using Primacy.RowDecoding;
-using Primacy.Rows;
-using Primacy.Rows.Decoding;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
-using Primacy.Rows.Reading;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Export;
 using Primacy.Tests.Monitoring;
 using Xunit;
 

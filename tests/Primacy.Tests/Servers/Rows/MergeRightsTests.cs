@@ -1,4 +1,4 @@
-using Primacy.Rows.Exporting;
+using Primacy.Export.Writing;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;

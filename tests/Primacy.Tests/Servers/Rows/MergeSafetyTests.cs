@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
+using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Losses;
-using Primacy.Rows.Exporting;
 using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;

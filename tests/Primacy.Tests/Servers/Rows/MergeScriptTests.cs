@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Primacy.RowComparison;
+using Primacy.Export.RowComparison;
 using Primacy.Tests.Evidence;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;

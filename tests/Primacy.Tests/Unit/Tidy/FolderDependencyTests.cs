@@ -11,7 +11,7 @@ public sealed class FolderDependencyTests
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Losses", "Recording", "Copies")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Repair", "Rejoiners", "Fencing")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Web", "Live", "Pages")]
-    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Rows", "Sides", "Merging")]
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Export", "Sides", "Writing")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Configuration", "Yaml", "Libpq")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Metrics", "Scraping", "Collectors")]
     [InlineData(typeof(ClusterStateMachine), "Primacy", "Incidents", "Analysis")]

@@ -1,9 +1,9 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Analysis;
+using Primacy.Export.Writing;
 using Primacy.Recovery;
 using Primacy.Recovery.Review;
-using Primacy.Rows.Exporting;
 
 namespace Primacy.Cli.Recover.Html;
 

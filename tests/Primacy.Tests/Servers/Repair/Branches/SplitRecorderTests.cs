@@ -1,13 +1,13 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Primacy.Configuration;
+using Primacy.Export;
+using Primacy.Export.Writing;
 using Primacy.Hosting;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
-using Primacy.Rows;
-using Primacy.Rows.Exporting;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Monitoring;

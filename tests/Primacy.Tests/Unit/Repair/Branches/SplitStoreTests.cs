@@ -1,11 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Export.RowComparison;
+using Primacy.Export.Writing;
 using Primacy.Losses;
 using Primacy.Losses.Copies;
 using Primacy.Losses.Exporting;
 using Primacy.Repair;
-using Primacy.RowComparison;
-using Primacy.Rows.Exporting;
 using Primacy.Saving;
 using Primacy.Topology;
 using Xunit;
