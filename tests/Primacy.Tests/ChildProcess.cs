@@ -52,8 +52,8 @@ static class ChildProcess
                 Primacy.Tests.Storage.FullDiskProcess.Run(argument);
                 Environment.Exit(0);
                 break;
-            case nameof(Primacy.Tests.Repair.Branches.BranchRecorderProcess):
-                Primacy.Tests.Repair.Branches.BranchRecorderProcess.Run(argument);
+            case nameof(Primacy.Tests.Saving.BranchRecorderProcess):
+                Primacy.Tests.Saving.BranchRecorderProcess.Run(argument);
                 Environment.Exit(0);
                 break;
             case nameof(Primacy.Tests.Hosting.OpenFilesProcess):

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
 using Primacy.Hosting;
 using Primacy.Incidents;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Saving.Exporting;
 using Primacy.Storage;
 using Primacy.Timelines;
 

@@ -1,8 +1,8 @@
 using System.Text.RegularExpressions;
 using Primacy.Bench.Repairs;
-using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Bench.Rescues;
 

@@ -5,11 +5,10 @@ using Primacy.Bench.Repairs;
 using Primacy.Export;
 using Primacy.Export.Writing;
 using Primacy.Lab;
-using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 using Primacy.Topology;
 
 namespace Primacy.Bench.WalReading;

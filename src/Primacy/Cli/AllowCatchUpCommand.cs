@@ -3,10 +3,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Primacy.CatchUp;
 using Primacy.Configuration;
 using Primacy.Configuration.Setup;
 using Primacy.Monitoring;
+using Primacy.Saving.CatchUp;
 using Primacy.Web.Access;
 
 namespace Primacy.Cli;

@@ -4,8 +4,8 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Primacy.CatchUp;
 using Primacy.Configuration;
+using Primacy.Saving.CatchUp;
 using Primacy.Topology;
 using Primacy.Web.Api;
 

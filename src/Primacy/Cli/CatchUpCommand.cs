@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using Primacy.CatchUp;
 using Primacy.Configuration;
 using Primacy.DataDirectory;
 using Primacy.Hooks;
+using Primacy.Saving.CatchUp;
 
 namespace Primacy.Cli;
 

@@ -5,12 +5,12 @@ using Primacy.Configuration.Libpq;
 using Primacy.Export;
 using Primacy.Export.RowComparison;
 using Primacy.Export.Writing;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Downloads;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Downloads;
+using Primacy.Saving.Exporting;
 using Primacy.Topology;
 using Primacy.Web.Api;
 

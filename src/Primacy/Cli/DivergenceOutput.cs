@@ -1,8 +1,8 @@
 using System.Globalization;
 using Primacy.Analysis;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 
 namespace Primacy.Cli;
 

@@ -2,7 +2,7 @@ using System.Formats.Tar;
 using System.IO.Compression;
 using Primacy.Export.Writing;
 using Primacy.Files;
-using Primacy.Losses.Copies;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Cli;
 

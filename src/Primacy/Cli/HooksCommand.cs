@@ -2,8 +2,8 @@ using System.CommandLine;
 using Primacy.Analysis;
 using Primacy.DataDirectory;
 using Primacy.Hooks;
-using Primacy.Losses.Fetching;
 using Primacy.Programs;
+using Primacy.Saving.Fetching;
 using Primacy.Topology;
 
 namespace Primacy.Cli;

@@ -1,6 +1,6 @@
-using Primacy.Losses.Copies;
-using Primacy.Losses.Downloads;
 using Primacy.Postgres;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Downloads;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;

@@ -3,9 +3,9 @@ using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
 using Primacy.Analysis;
-using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
+using Primacy.Saving.Exporting;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli;

@@ -1,14 +1,14 @@
 using System.Net;
-using Primacy.CatchUp;
 using Primacy.Kubernetes;
 using Primacy.Kubernetes.Leadership;
-using Primacy.Losses.Copies;
 using Primacy.Metrics.Scraping;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
 using Primacy.Postgres;
+using Primacy.Saving.CatchUp;
+using Primacy.Saving.Copies;
 using Primacy.Sites;
 using Primacy.Web.Access;
 using Primacy.Web.Security;

@@ -4,10 +4,9 @@ using Primacy.Export.RowComparison;
 using Primacy.Export.Writing;
 using Primacy.Files;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Postgres;
-using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Primacy.Losses.Copies;
+using Primacy.Saving.Copies;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;

@@ -3,7 +3,7 @@ using Primacy.Evidence;
 using Primacy.Export.Decoding;
 using Primacy.Export.Reading;
 using Primacy.Files;
-using Primacy.Losses.Copies;
+using Primacy.Saving.Copies;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Files;
-using Primacy.Losses.Copies;
+using Primacy.Saving.Copies;
 using Primacy.Topology;
 using Primacy.Wal;
 

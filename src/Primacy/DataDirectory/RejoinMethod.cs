@@ -1,5 +1,5 @@
 using Primacy.Analysis;
-using Primacy.Losses.Copies;
+using Primacy.Saving.Copies;
 using Primacy.Topology;
 using Primacy.Wal;
 

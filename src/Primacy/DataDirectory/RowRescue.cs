@@ -3,9 +3,9 @@ using Primacy.Export.RowComparison;
 using Primacy.Export.Writing;
 using Primacy.Incidents;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Postgres;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;

@@ -1,8 +1,8 @@
 using System.Text.RegularExpressions;
-using Primacy.CatchUp;
 using Primacy.Files;
-using Primacy.Losses.Fetching;
 using Primacy.Repair;
+using Primacy.Saving.CatchUp;
+using Primacy.Saving.Fetching;
 using Primacy.Topology;
 
 namespace Primacy.Hooks;

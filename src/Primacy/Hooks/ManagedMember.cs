@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using Primacy.DataDirectory;
-using Primacy.Losses.Fetching;
+using Primacy.Saving.Fetching;
 using Primacy.Topology;
 
 namespace Primacy.Hooks;

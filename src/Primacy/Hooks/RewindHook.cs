@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
-using Primacy.Losses.Fetching;
 using Primacy.Repair;
+using Primacy.Saving.Fetching;
 using Primacy.Topology;
 
 namespace Primacy.Hooks;

@@ -1,9 +1,9 @@
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Storage;
 using Primacy.Timelines;
 using Primacy.Web.Api;

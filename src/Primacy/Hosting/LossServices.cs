@@ -1,15 +1,16 @@
-using Primacy.CatchUp;
 using Primacy.Configuration;
 using Primacy.Incidents;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Downloads;
-using Primacy.Losses.Exporting;
-using Primacy.Losses.Fetching;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Recovery;
 using Primacy.Repair;
+using Primacy.Saving;
+using Primacy.Saving.CatchUp;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Downloads;
+using Primacy.Saving.Exporting;
+using Primacy.Saving.Fetching;
+using Primacy.Saving.Recording;
 
 namespace Primacy.Hosting;
 

@@ -3,8 +3,8 @@ using System.Diagnostics;
 using System.IO.Compression;
 using System.Numerics;
 using Primacy.Evidence;
-using Primacy.Losses.Copies;
 using Primacy.Programs;
+using Primacy.Saving.Copies;
 using ZstdSharp;
 
 namespace Primacy.Recovery;

@@ -1,6 +1,6 @@
-using Primacy.Losses.Copies;
 using Primacy.Merge.Decisions;
 using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Recovery;
 

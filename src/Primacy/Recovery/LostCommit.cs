@@ -1,7 +1,7 @@
 using System.Globalization;
 using Primacy.Export.Writing;
-using Primacy.Losses.Copies;
 using Primacy.Merge.Decisions;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Recovery;
 

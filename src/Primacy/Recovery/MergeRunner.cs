@@ -1,8 +1,8 @@
-using Primacy.Losses.Copies;
 using Primacy.Merge.Decisions;
 using Primacy.Postgres;
 using Primacy.Proposals;
 using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Recovery;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
-using Primacy.Losses.Copies;
 using Primacy.Programs;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Recovery;
 

@@ -1,5 +1,5 @@
 using Primacy.Files;
-using Primacy.Losses.Copies;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Recovery;
 

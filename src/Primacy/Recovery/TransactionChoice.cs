@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Primacy.Export.Writing;
-using Primacy.Losses.Copies;
 using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Recovery;
 

@@ -1,7 +1,7 @@
 using Primacy.Evidence;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
 using Primacy.Postgres;
+using Primacy.Saving.Copies;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -4,9 +4,9 @@ using Primacy.Export.Reading;
 using Primacy.Export.RowComparison;
 using Primacy.Files;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Postgres;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Topology;
 using Primacy.Wal;
 

@@ -1,10 +1,10 @@
 using System.Collections.Concurrent;
-using Primacy.Losses.Downloads;
-using Primacy.Losses.Exporting;
-using Primacy.Losses.Recording;
 using Primacy.Postgres;
 using Primacy.Repair.Routers;
 using Primacy.Repair.Sequences;
+using Primacy.Saving.Downloads;
+using Primacy.Saving.Exporting;
+using Primacy.Saving.Recording;
 using Primacy.Topology;
 
 namespace Primacy.Repair;

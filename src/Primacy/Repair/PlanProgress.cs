@@ -1,5 +1,5 @@
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
+using Primacy.Saving.Recording;
 using Primacy.Topology;
 
 namespace Primacy.Repair;

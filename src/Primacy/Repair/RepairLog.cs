@@ -2,9 +2,9 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using Primacy.Analysis;
 using Primacy.Incidents;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
+using Primacy.Saving.Exporting;
 using Primacy.Topology;
 
 namespace Primacy.Repair;

@@ -1,8 +1,8 @@
-using Primacy.Losses.Exporting;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
+using Primacy.Saving.Exporting;
+using Primacy.Saving.Recording;
 
 namespace Primacy.Repair;
 

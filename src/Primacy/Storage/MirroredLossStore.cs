@@ -6,8 +6,8 @@ using Primacy.Files;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Storage;
 

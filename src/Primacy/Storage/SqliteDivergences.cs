@@ -1,8 +1,8 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 
 namespace Primacy.Storage;
 

@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
-using Primacy.Losses.Copies;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Storage;
 

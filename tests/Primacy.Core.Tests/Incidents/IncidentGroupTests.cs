@@ -1,6 +1,5 @@
 using Primacy.Analysis;
 using Primacy.Failovers;
-using Primacy.Incidents;
 using Primacy.Losses;
 using Xunit;
 

@@ -1,9 +1,9 @@
 using Primacy.Analysis;
 using Primacy.Export.Decoding;
 using Primacy.Export.RowComparison;
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover;
 

@@ -1,8 +1,8 @@
 using Primacy.Analysis;
-using Primacy.Losses.Copies;
 using Primacy.Proposals;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover;
 

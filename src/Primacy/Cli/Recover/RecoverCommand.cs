@@ -1,9 +1,9 @@
 using System.CommandLine;
 using Primacy.Cli.Recover.Html;
 using Primacy.Configuration;
-using Primacy.Losses.Copies;
 using Primacy.Postgres;
 using Primacy.Recovery;
+using Primacy.Saving.Copies;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

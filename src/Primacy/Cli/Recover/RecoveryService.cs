@@ -1,7 +1,7 @@
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Analysis;
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
+using Primacy.Saving.Copies;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

@@ -1,5 +1,5 @@
-using Primacy.Losses.Fetching;
 using Primacy.Repair.Fencing;
+using Primacy.Saving.Fetching;
 
 namespace Primacy.Configuration.Setup;
 

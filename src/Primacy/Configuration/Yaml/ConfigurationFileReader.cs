@@ -1,8 +1,8 @@
-using Primacy.CatchUp;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Notifications.Webhook;
+using Primacy.Saving.CatchUp;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Configuration.Yaml;
 

@@ -5,7 +5,6 @@ using Primacy.Export.RowComparison;
 using Primacy.Export.RowDecoding;
 using Primacy.Export.Writing;
 using Primacy.Postgres;
-using Primacy.Rows.Merging;
 using Primacy.Topology;
 using Primacy.Wal;
 

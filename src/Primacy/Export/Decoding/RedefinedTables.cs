@@ -2,7 +2,6 @@ using Primacy.Export.Reading;
 using Primacy.Export.RowComparison;
 using Primacy.Export.RowDecoding;
 using Primacy.Export.Writing;
-using Primacy.Rows.Merging;
 
 namespace Primacy.Export.Decoding;
 

@@ -1,7 +1,6 @@
 using Primacy.Export.RowComparison;
 using Primacy.Export.RowDecoding;
 using Primacy.Export.Writing;
-using Primacy.Rows.Merging;
 
 namespace Primacy.Export.Decoding;
 

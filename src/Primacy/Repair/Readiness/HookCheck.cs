@@ -1,5 +1,5 @@
-using Primacy.Losses.Fetching;
 using Primacy.Postgres;
+using Primacy.Saving.Fetching;
 
 namespace Primacy.Repair.Readiness;
 

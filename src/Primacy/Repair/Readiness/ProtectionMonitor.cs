@@ -1,12 +1,12 @@
 using System.Collections.Concurrent;
-using Primacy.CatchUp;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Fencing;
 using Primacy.Saving;
+using Primacy.Saving.CatchUp;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Repair.Readiness;
 

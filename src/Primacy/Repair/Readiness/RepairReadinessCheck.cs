@@ -1,11 +1,11 @@
 using System.Collections.Concurrent;
 using Primacy.Analysis.Detectors;
 using Primacy.Losses;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair.Fencing;
 using Primacy.Repair.Routers;
+using Primacy.Saving.Recording;
 using Primacy.Topology;
 
 namespace Primacy.Repair.Readiness;

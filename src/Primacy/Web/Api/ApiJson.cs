@@ -1,10 +1,10 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
-using Primacy.CatchUp;
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Repair;
+using Primacy.Saving.CatchUp;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Web.Api;
 

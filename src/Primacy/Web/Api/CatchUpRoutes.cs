@@ -1,10 +1,10 @@
 using System.Globalization;
 using Primacy.Analysis;
-using Primacy.CatchUp;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Saving.CatchUp;
 using Primacy.Topology;
 using Primacy.Web.Access;
 

@@ -1,6 +1,6 @@
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

@@ -1,12 +1,13 @@
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Downloads;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Saving;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Downloads;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

@@ -1,12 +1,12 @@
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

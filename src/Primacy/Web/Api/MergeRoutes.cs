@@ -5,6 +5,7 @@ using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
 using Primacy.Recovery;
 using Primacy.Repair;
+using Primacy.Saving;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

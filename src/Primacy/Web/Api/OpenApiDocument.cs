@@ -189,7 +189,7 @@ internal sealed class OpenApiSchemas
             nameof(TimelineHistoryReport) => "Lineage",
             nameof(ManagerViewReport) => "Claim",
             nameof(DivergedMemberReport) => "Stray",
-            nameof(Losses.Copies.RowComparisonReport) => "DataDivergence",
+            nameof(Saving.Copies.RowComparisonReport) => "DataDivergence",
             nameof(PlanApprovalBody) => "PlanOrder",
             var name when name.EndsWith("Body", StringComparison.Ordinal) => $"{name[..^"Body".Length]}Order",
             var name when name.EndsWith("Report", StringComparison.Ordinal) => name[..^"Report".Length],

@@ -1,6 +1,6 @@
-using Primacy.Losses.Exporting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
+using Primacy.Saving.Exporting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

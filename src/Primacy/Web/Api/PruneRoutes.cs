@@ -1,8 +1,8 @@
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Saving;
+using Primacy.Saving.Copies;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Api;

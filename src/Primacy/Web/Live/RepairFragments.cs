@@ -1,9 +1,9 @@
 using Primacy.Analysis;
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
 using Primacy.Repair.Readiness;
+using Primacy.Saving.Exporting;
 using Primacy.Web.Pages;
 
 namespace Primacy.Web.Live;

@@ -1,8 +1,8 @@
-using Primacy.Losses.Exporting;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Repair.Automation;
+using Primacy.Saving.Exporting;
 using Primacy.Web.Access;
 
 namespace Primacy.Web.Pages;

@@ -1,5 +1,5 @@
-using Primacy.Losses.Copies;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Web.Pages;
 

@@ -2,9 +2,9 @@ using System.Text.Json.Nodes;
 using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Hooks.Pods;
-using Primacy.Losses.Fetching;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
+using Primacy.Saving.Fetching;
 using Primacy.Tests.Cli;
 using Xunit;
 

@@ -2,7 +2,7 @@ using Microsoft.Playwright;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Saving;
 using Xunit;
 using static Microsoft.Playwright.Assertions;
 

@@ -1,7 +1,7 @@
 using Primacy.Cli;
 using Primacy.Lab;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Configuration;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Hosting;

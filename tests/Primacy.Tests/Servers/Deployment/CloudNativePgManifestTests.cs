@@ -1,6 +1,6 @@
 using Primacy.Lab;
-using Primacy.Losses.Fetching;
 using Primacy.Repair;
+using Primacy.Saving.Fetching;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Xunit;

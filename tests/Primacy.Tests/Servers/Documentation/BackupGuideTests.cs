@@ -4,7 +4,7 @@ using CliWrap.Buffered;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Saving;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 

@@ -9,7 +9,7 @@ using Primacy.Tests.Lab;
 using Primacy.Tests.Mechanisms;
 using Primacy.Tests.Notifications;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Saving;
 using Xunit;
 
 namespace Primacy.Tests.Documentation;

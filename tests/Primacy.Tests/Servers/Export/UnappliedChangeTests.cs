@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Primacy.Losses;
-using Primacy.Rows.Merging;
+using Primacy.Saving;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;

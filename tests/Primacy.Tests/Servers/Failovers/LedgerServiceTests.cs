@@ -1,10 +1,10 @@
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
 using Primacy.Tests.Rows;
+using Primacy.Tests.Saving;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;

@@ -2,8 +2,8 @@ using Primacy.Evidence;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
 using Primacy.Tests.Rows;
+using Primacy.Tests.Saving;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;

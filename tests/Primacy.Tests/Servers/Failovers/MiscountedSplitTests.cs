@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Repair;
 using Xunit;

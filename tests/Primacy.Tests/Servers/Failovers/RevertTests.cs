@@ -1,8 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Primacy.Lab;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Saving.Recording;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Repair;
 using Xunit;

@@ -3,7 +3,6 @@ using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Recovery;
-using Primacy.Rows.Merging;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;

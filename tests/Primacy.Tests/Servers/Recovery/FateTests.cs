@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Saving;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 

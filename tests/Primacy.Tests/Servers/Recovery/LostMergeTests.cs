@@ -1,7 +1,7 @@
 using Primacy.Lab;
-using Primacy.Losses.Copies;
 using Primacy.Peers;
 using Primacy.Recovery;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Rows;

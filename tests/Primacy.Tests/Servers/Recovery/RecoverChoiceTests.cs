@@ -1,13 +1,13 @@
 using System.Text.Json;
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
 using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
 using Primacy.Tests.Rows;
+using Primacy.Tests.Saving;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 using static Primacy.Tests.Rows.MergeLab;

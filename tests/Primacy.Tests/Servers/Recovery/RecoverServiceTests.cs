@@ -1,10 +1,10 @@
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Repair.Branches;
 using Primacy.Tests.Rows;
+using Primacy.Tests.Saving;
 using Xunit;
 using static Primacy.Tests.Recovery.Terminal;
 

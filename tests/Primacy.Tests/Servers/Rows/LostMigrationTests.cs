@@ -1,7 +1,6 @@
 using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Peers;
-using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;

@@ -1,5 +1,4 @@
 using Primacy.Export.Writing;
-using Primacy.Rows.Merging;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
 using Xunit;

@@ -3,6 +3,7 @@ using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Losses;
 using Primacy.Rows.Merging;
+using Primacy.Saving;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Monitoring;
 using Primacy.Tests.Tidy;

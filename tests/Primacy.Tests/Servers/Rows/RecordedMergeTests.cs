@@ -1,6 +1,6 @@
 using Primacy.Peers;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Repair.Branches;
+using Primacy.Tests.Saving;
 using Xunit;
 using static Primacy.Tests.Rows.MergeLab;
 

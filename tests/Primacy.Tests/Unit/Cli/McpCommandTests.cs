@@ -1,7 +1,6 @@
 using ModelContextProtocol.Client;
 using ModelContextProtocol.Protocol;
 using Primacy.Cli;
-using Primacy.Tests.Failovers;
 using Primacy.Tests.Web;
 using Xunit;
 

@@ -1,7 +1,6 @@
 using Primacy.Cli.Recover;
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Saving.Copies;
 using Primacy.Tests.Cli;
 using Xunit;
 

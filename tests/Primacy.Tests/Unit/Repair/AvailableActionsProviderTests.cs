@@ -1,9 +1,9 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Repair;
+using Primacy.Saving.Recording;
 using Primacy.Tests.Storage;
 using Primacy.Topology;
 using Xunit;

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Export.RowComparison;
-using Primacy.Losses.Copies;
-using Primacy.Losses.Exporting;
 using Primacy.Repair;
+using Primacy.Saving.Copies;
+using Primacy.Saving.Exporting;
 using Primacy.Storage;
 using Primacy.Tests.Storage;
 using Xunit;

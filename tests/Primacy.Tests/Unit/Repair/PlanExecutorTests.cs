@@ -1,10 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Incidents;
-using Primacy.Losses.Recording;
 using Primacy.Monitoring;
 using Primacy.Notifications.Muting;
 using Primacy.Repair;
+using Primacy.Saving.Recording;
 using Primacy.Storage;
 using Primacy.Topology;
 using Xunit;

@@ -4,9 +4,9 @@ using Microsoft.Extensions.Time.Testing;
 using Primacy.Incidents;
 using Primacy.Ledger;
 using Primacy.Losses;
-using Primacy.Losses.Copies;
 using Primacy.Monitoring;
 using Primacy.Notifications.Webhook;
+using Primacy.Saving.Copies;
 using Primacy.Storage;
 using Xunit;
 

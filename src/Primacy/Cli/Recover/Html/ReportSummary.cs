@@ -1,5 +1,5 @@
-using Primacy.Losses.Copies;
 using Primacy.Recovery;
+using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover.Html;
 
