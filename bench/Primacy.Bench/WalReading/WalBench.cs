@@ -1,13 +1,13 @@
 using System.Diagnostics;
 using CliWrap;
 using Npgsql;
+using Primacy.Archive;
 using Primacy.Bench.Repairs;
 using Primacy.Export;
 using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Postgres;
-using Primacy.Recovery;
 using Primacy.Saving.Copies;
 using Primacy.Topology;
 

@@ -1,8 +1,8 @@
 using Primacy.Configuration;
 using Primacy.Incidents;
 using Primacy.Losses;
+using Primacy.Merge.Decisions;
 using Primacy.Monitoring;
-using Primacy.Recovery;
 using Primacy.Repair;
 using Primacy.Saving;
 using Primacy.Saving.CatchUp;

@@ -1,6 +1,6 @@
 using CsCheck;
-using Primacy.Pairing;
-using Primacy.Proposals;
+using Primacy.Merge.Pairing;
+using Primacy.Merge.Proposals;
 using Xunit;
 
 namespace Primacy.Properties;

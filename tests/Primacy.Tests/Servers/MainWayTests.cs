@@ -3,10 +3,10 @@ using Primacy.Lab;
 using Primacy.Lab.Binaries;
 using Primacy.Lab.Servers;
 using Primacy.Tests.DataDirectory;
-using Primacy.Tests.Recovery;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
 using Xunit;
-using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests;
 

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
+using Primacy.Archive;
 using Primacy.Files;
-using Primacy.Recovery;
+using Primacy.Merge;
 using Primacy.Saving.Copies;
 using Primacy.Web.Api;
 

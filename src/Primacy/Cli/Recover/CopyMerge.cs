@@ -1,8 +1,9 @@
 using Primacy.Analysis;
+using Primacy.Archive;
 using Primacy.Export.Decoding;
 using Primacy.Export.RowComparison;
-using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover;

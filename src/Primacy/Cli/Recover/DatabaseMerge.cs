@@ -1,7 +1,7 @@
 using Primacy.Analysis;
-using Primacy.Proposals;
-using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
+using Primacy.Merge.Proposals;
 using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover;

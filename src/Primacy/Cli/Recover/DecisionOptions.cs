@@ -1,7 +1,8 @@
+using Primacy.Archive;
 using Primacy.Configuration;
 using Primacy.Files;
-using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

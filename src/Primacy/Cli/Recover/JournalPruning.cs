@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Primacy.Analysis;
+using Primacy.Merge;
 using Primacy.Postgres;
-using Primacy.Recovery;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
-using Primacy.Recovery;
+using Primacy.Archive;
+using Primacy.Merge;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

@@ -1,6 +1,6 @@
 using Primacy.Analysis;
+using Primacy.Archive;
 using Primacy.Incidents;
-using Primacy.Recovery;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

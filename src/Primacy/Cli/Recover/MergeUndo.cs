@@ -1,6 +1,6 @@
 using Primacy.Analysis;
-using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Cli.Recover;
 

@@ -1,9 +1,10 @@
+using Primacy.Archive;
 using Primacy.Configuration;
 using Primacy.Configuration.Libpq;
 using Primacy.Kubernetes;
+using Primacy.Merge;
 using Primacy.Monitoring;
 using Primacy.Postgres;
-using Primacy.Recovery;
 using Primacy.Topology;
 
 namespace Primacy.Cli.Recover;

@@ -1,8 +1,8 @@
 using System.Globalization;
 using Primacy.Analysis;
+using Primacy.Merge;
 using Primacy.Merge.Decisions;
-using Primacy.Proposals;
-using Primacy.Recovery;
+using Primacy.Merge.Proposals;
 
 namespace Primacy.Cli.Recover;
 

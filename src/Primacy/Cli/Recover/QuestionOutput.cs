@@ -1,7 +1,8 @@
 using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Export.Writing;
-using Primacy.Recovery;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Cli.Recover;
 

@@ -1,8 +1,10 @@
 using System.CommandLine;
+using Primacy.Archive;
 using Primacy.Cli.Recover.Html;
 using Primacy.Configuration;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 using Primacy.Postgres;
-using Primacy.Recovery;
 using Primacy.Saving.Copies;
 using Primacy.Web.Api;
 

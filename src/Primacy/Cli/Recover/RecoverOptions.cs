@@ -1,9 +1,10 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
+using Primacy.Archive;
 using Primacy.Configuration;
-using Primacy.Recovery;
-using Primacy.Rows.Merging;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Cli.Recover;
 
@@ -226,7 +227,7 @@ internal static class RecoverOptions
             result.AddError($"--skip requires transaction IDs such as 740,745-748, or none, got '{skip}'");
         if (
             result.GetResult(RestoreCommand)?.Tokens is [var command]
-            && !Recovery.RestoreCommand.HasPlaceholders(command.Value)
+            && !Archive.RestoreCommand.HasPlaceholders(command.Value)
         )
             result.AddError("--restore-command requires %f for the name of a file, and %p for the path to copy it to");
         if (result.GetResult(WalFiles)?.Tokens is [{ Value: var files }] && ParseWalFiles(files) is null)

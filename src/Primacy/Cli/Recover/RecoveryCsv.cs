@@ -2,7 +2,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Primacy.Files;
-using Primacy.Recovery;
+using Primacy.Merge;
 
 namespace Primacy.Cli.Recover;
 

@@ -1,4 +1,5 @@
-using Primacy.Recovery;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 
 namespace Primacy.Cli.Recover;
 

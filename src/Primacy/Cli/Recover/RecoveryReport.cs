@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using Primacy.Recovery;
+using Primacy.Archive;
+using Primacy.Merge;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

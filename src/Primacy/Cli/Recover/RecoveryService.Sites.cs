@@ -1,5 +1,5 @@
 using Primacy.Analysis;
-using Primacy.Recovery;
+using Primacy.Archive;
 using Primacy.Web.Api;
 
 namespace Primacy.Cli.Recover;

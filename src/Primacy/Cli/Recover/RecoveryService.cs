@@ -1,6 +1,8 @@
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Analysis;
-using Primacy.Recovery;
+using Primacy.Archive;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 using Primacy.Saving.Copies;
 using Primacy.Web.Api;
 

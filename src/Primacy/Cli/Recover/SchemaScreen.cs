@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using Primacy.Analysis;
-using Primacy.Recovery;
+using Primacy.Merge;
 
 namespace Primacy.Cli.Recover;
 

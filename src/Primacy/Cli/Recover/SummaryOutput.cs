@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using Primacy.Analysis;
-using Primacy.Proposals;
-using Primacy.Recovery;
+using Primacy.Merge;
+using Primacy.Merge.Proposals;
 
 namespace Primacy.Cli.Recover;
 

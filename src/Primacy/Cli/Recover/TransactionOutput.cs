@@ -1,6 +1,7 @@
 using System.Globalization;
 using Primacy.Analysis;
-using Primacy.Recovery;
+using Primacy.Archive;
+using Primacy.Merge;
 
 namespace Primacy.Cli.Recover;
 

@@ -1,7 +1,8 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
-using Primacy.Recovery;
+using Primacy.Merge;
+using Primacy.Merge.Decisions;
 using Primacy.Repair;
 using Primacy.Saving.CatchUp;
 using Primacy.Saving.Copies;

@@ -1,5 +1,5 @@
 using Primacy.Files;
-using Primacy.Recovery;
+using Primacy.Merge.Decisions;
 using Primacy.Repair;
 using Primacy.Web.Access;
 

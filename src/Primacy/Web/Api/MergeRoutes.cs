@@ -1,9 +1,9 @@
 using Primacy.Analysis;
 using Primacy.Losses;
+using Primacy.Merge;
 using Primacy.Monitoring;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
-using Primacy.Recovery;
 using Primacy.Repair;
 using Primacy.Saving;
 using Primacy.Web.Access;

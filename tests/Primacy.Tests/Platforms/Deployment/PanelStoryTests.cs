@@ -8,8 +8,8 @@ using Primacy.Tests.Cli;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Documentation;
 using Primacy.Tests.Hosting;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Notifications;
-using Primacy.Tests.Recovery;
 using Primacy.Web.Api;
 using Xunit;
 

@@ -1,7 +1,7 @@
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
-using static Primacy.Tests.Rows.MergeLab;
+using static Primacy.Tests.Merge.MergeLab;
 
 namespace Primacy.Tests.Export;
 

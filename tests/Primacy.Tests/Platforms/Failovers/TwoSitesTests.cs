@@ -5,11 +5,11 @@ using Primacy.Peers;
 using Primacy.Repair;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Mechanisms;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Notifications;
-using Primacy.Tests.Recovery;
 using Primacy.Tests.Repair;
 using Xunit;
-using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Failovers;
 

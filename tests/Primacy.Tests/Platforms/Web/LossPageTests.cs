@@ -5,7 +5,7 @@ using Microsoft.Playwright;
 using Primacy.Lab;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Hosting;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
 using static Microsoft.Playwright.Assertions;
 

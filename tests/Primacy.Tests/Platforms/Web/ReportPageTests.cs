@@ -1,8 +1,8 @@
 using Microsoft.Playwright;
-using Primacy.Recovery;
+using Primacy.Merge;
 using Xunit;
 using static Microsoft.Playwright.Assertions;
-using static Primacy.Tests.Recovery.ReportSamples;
+using static Primacy.Tests.Merge.ReportSamples;
 
 namespace Primacy.Tests.Web;
 

@@ -1,6 +1,6 @@
 using Microsoft.Playwright;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Recovery;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Saving;
 using Xunit;

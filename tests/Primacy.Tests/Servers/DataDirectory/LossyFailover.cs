@@ -1,7 +1,7 @@
 using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Lab;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Tidy;
 using Xunit;
 

@@ -1,8 +1,8 @@
 using Npgsql;
-using Primacy.Rows.Merging;
+using Primacy.Merge;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
 
 namespace Primacy.Tests.DataDirectory;

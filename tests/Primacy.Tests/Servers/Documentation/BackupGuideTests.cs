@@ -2,11 +2,11 @@ using System.Text.RegularExpressions;
 using CliWrap;
 using CliWrap.Buffered;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Recovery;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Saving;
 using Xunit;
-using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Documentation;
 

@@ -7,8 +7,8 @@ using Primacy.Export.Writing;
 using Primacy.Postgres;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
-using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 

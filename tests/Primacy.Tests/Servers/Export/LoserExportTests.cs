@@ -5,8 +5,8 @@ using Primacy.Export.Writing;
 using Primacy.Peers;
 using Primacy.Postgres;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
-using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 

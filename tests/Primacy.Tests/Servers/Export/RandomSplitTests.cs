@@ -2,8 +2,8 @@ using System.Runtime.Versioning;
 using System.Text.Json;
 using Npgsql;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
-using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Export;

@@ -6,8 +6,8 @@ using Primacy.Export.RowComparison;
 using Primacy.Export.Writing;
 using Primacy.Lab;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
-using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Export;

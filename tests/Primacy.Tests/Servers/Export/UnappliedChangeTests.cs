@@ -3,10 +3,9 @@ using Primacy.Losses;
 using Primacy.Saving;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Recovery;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
-using static Primacy.Tests.Rows.MergeLab;
+using static Primacy.Tests.Merge.MergeLab;
 
 namespace Primacy.Tests.Export;
 

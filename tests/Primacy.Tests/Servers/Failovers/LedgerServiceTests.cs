@@ -1,9 +1,8 @@
 using Primacy.Saving.Copies;
 using Primacy.Saving.Exporting;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Recovery;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Rows;
 using Primacy.Tests.Saving;
 using Xunit;
 

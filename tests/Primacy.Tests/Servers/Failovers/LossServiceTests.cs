@@ -1,8 +1,8 @@
 using Primacy.Evidence;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Rows;
 using Primacy.Tests.Saving;
 using Xunit;
 

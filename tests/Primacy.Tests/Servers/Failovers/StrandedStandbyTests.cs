@@ -1,8 +1,8 @@
 using Primacy.Lab;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Failovers;

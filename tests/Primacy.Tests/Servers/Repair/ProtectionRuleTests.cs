@@ -6,7 +6,7 @@ using Primacy.Lab;
 using Primacy.Storage;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
 
 namespace Primacy.Tests.Repair;

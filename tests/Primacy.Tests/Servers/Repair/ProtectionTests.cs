@@ -3,7 +3,7 @@ using Primacy.Lab;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Lab;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
 
 namespace Primacy.Tests.Repair;

@@ -5,9 +5,9 @@ using Primacy.Saving.Copies;
 using Primacy.Saving.Recording;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 

@@ -7,7 +7,7 @@ using Primacy.Saving.Copies;
 using Primacy.Saving.Fetching;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Recovery;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Tidy;
 using Primacy.Topology;

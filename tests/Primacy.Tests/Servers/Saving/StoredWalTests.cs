@@ -1,9 +1,9 @@
 using Primacy.Evidence;
 using Primacy.Saving.Copies;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Monitoring;
 using Primacy.Tests.Repair;
-using Primacy.Tests.Rows;
 using Primacy.Topology;
 using Xunit;
 using static Primacy.Tests.Saving.SplitRecorderTests;

@@ -3,8 +3,8 @@ using Primacy.Lab;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Hosting;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Notifications;
-using Primacy.Tests.Rows;
 using Xunit;
 
 namespace Primacy.Tests.Upgrades;

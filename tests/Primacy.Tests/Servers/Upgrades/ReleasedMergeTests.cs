@@ -2,7 +2,7 @@ using Primacy.Lab;
 using Primacy.Lab.Servers;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
-using Primacy.Tests.Rows;
+using Primacy.Tests.Merge;
 using Xunit;
 
 namespace Primacy.Tests.Upgrades;

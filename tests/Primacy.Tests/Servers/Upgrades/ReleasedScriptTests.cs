@@ -6,7 +6,7 @@ using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Tidy;
 using Xunit;
-using static Primacy.Tests.Recovery.Terminal;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Upgrades;
 

@@ -25,7 +25,7 @@ public sealed partial class AdviceTests
         "src/Primacy/DataDirectory/",
         "src/Primacy/Hooks/",
         // These are reached only with the catch-up hook, which needs Primacy on the member.
-        "src/Primacy/CatchUp/",
+        "src/Primacy/Saving/CatchUp/",
         "src/Primacy.Core/Losses/CatchUpPolicy.cs",
         // These are reached only with pods.
         "src/Primacy/Kubernetes/",

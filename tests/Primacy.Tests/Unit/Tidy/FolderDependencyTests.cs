@@ -8,7 +8,7 @@ public sealed class FolderDependencyTests
 {
     [Theory]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy", "Hosting", "Monitoring")]
-    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Losses", "Recording", "Copies")]
+    [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Saving", "Recording", "Copies")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Repair", "Rejoiners", "Fencing")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Web", "Live", "Pages")]
     [InlineData(typeof(Primacy.Cli.CommandLine), "Primacy.Export", "Sides", "Writing")]

@@ -2,8 +2,8 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Analysis;
 using Primacy.Export.Writing;
-using Primacy.Recovery;
-using Primacy.Recovery.Review;
+using Primacy.Merge;
+using Primacy.Merge.Review;
 
 namespace Primacy.Cli.Recover.Html;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Serialization;
-using Primacy.Recovery.Review;
+using Primacy.Merge.Review;
 
 namespace Primacy.Cli.Recover.Html;
 

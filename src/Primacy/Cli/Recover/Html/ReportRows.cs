@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Primacy.Recovery;
+using Primacy.Merge;
 
 namespace Primacy.Cli.Recover.Html;
 

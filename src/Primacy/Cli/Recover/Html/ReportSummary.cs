@@ -1,4 +1,4 @@
-using Primacy.Recovery;
+using Primacy.Merge;
 using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover.Html;

@@ -1,7 +1,7 @@
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Lab;
+using Primacy.Tests.Merge;
 using Primacy.Tests.Notifications;
-using Primacy.Tests.Recovery;
 using Xunit;
 
 namespace Primacy.Tests.Kubernetes.Leadership;

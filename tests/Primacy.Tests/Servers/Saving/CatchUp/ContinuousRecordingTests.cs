@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using Primacy.Lab.Servers;
-using Primacy.Tests.Recovery;
+using Primacy.Tests.Merge;
 using Xunit;
 using static Primacy.Tests.Saving.CatchUp.CatchUpLab;
 

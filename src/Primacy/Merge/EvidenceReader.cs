@@ -1,0 +1,230 @@
+using System.Text.Json;
+using Primacy.Merge.Pairing;
+using Primacy.Merge.Proposals;
+using Primacy.Postgres;
+
+namespace Primacy.Merge;
+
+/// <summary>Reads the rows of both servers after a dry run, and adds the pairs and the proposals.</summary>
+internal sealed class EvidenceReader(MergeSession session)
+{
+    const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
+
+    /// <summary>Returns a row if no transaction has committed on this server since the fork.</summary>
+    const string UntouchedSql = """
+        SELECT first FROM first_after_fork() AS first
+         WHERE first IS NOT NULL AND NOT EXISTS (
+                   SELECT FROM (SELECT generate_series(first, first + count_ids_from(first) - 1)) AS used (id)
+                    WHERE status_of(id) IS DISTINCT FROM 'aborted')
+        """;
+
+    /// <summary>A failed search does not fail the recovery, which then has no proposals.</summary>
+    public async Task<MergeResult> AddEvidenceAsync(MergeResult result, RowEvidence? known)
+    {
+        await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
+        try
+        {
+            if (result is { Restore: not null, Held: 0 } && await session.ListTextsAsync(UntouchedSql) is [_])
+                known ??= RowEvidence.Of([], [], isWholeLoss: true, default);
+            return await AddAsync(result, known ?? await SearchAsync(result.Held > 0));
+        }
+        catch (ServerErrorException fault)
+        {
+            session.Warn?.Invoke($"the search for repeated work in {result.Database} has failed: {fault.MessageText}");
+            await session.RunAsync(new MergeStatement("ROLLBACK TO pairs"));
+            return result with { PartlyCompared = [.. result.Tables.Select(one => one.Table)] };
+        }
+    }
+
+    async Task<RowEvidence> SearchAsync(bool holdsAny)
+    {
+        await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
+        var tables = await ReadTablesAsync();
+        var primary = await ReadPrimaryAsync(tables);
+        var others = await session.ListTextsAsync(
+            "SELECT id FROM merge_sizes WHERE id > 0 EXCEPT SELECT id FROM merge_carried "
+                + "EXCEPT TABLE merge_compared LIMIT 1"
+        );
+        var lost = holdsAny || primary is not [] ? await ReadLostAsync(tables) : [];
+        var now = (await session.ListAsync("SELECT clock_timestamp() AS now"))[0].Time("now");
+        return RowEvidence.Of(lost, primary, isWholeLoss: others is [], now) with
+        {
+            PartlyCompared = await session.ListTextsAsync(
+                "SELECT DISTINCT root::text FROM merge_uncompared ORDER BY 1"
+            ),
+        };
+    }
+
+    async Task<MergeResult> AddAsync(MergeResult result, RowEvidence evidence)
+    {
+        evidence = await Refusals.RemoveDeclinedAsync(session, evidence);
+        var question = await ReadAnswersAsync();
+        var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided(evidence.At));
+        WorkPair[] open = [.. byDecision[false]];
+        List<MergeQuestion> questions =
+        [
+            .. open.GroupBy(pair => pair.MainTable)
+                .Select(pairs => question.Create([.. pairs], evidence.Chance[pairs.Key], result)),
+        ];
+        if (await ReadOtherWaitsAsync(open) is [_, ..] others)
+            questions.Add(PairQuestion.OfEarlierPairs(others));
+        return result with
+        {
+            Evidence = evidence,
+            PartlyCompared = evidence.PartlyCompared,
+            ImpliedDecisions = [.. byDecision[true].Select(question.FormatSame)],
+            Proposals =
+            [
+                .. result.Held > 0 || open is not [] ? evidence.Columns : [],
+                .. question.Propose(open, evidence.Unique),
+            ],
+            Questions =
+            [
+                .. questions,
+                .. result.Questions.Select(later => later with { Dependent = later.Dependent || questions is not [] }),
+            ],
+        };
+    }
+
+    /// <summary>Reads the pairs that wait, but whose twins have changed or become common since.</summary>
+    Task<IReadOnlyList<QuestionItem>> ReadOtherWaitsAsync(WorkPair[] found)
+    {
+        var ids = SqlText.ArrayOf(found.SelectMany(pair => pair.Work).Select(work => $"{work.Id}"), "int8");
+        return session.ListAsync(
+            $"SELECT * FROM list_waits({ids})",
+            row => new QuestionItem(
+                row.Numbers("ids"),
+                row.Time("committed"),
+                row.Text("content"),
+                row.Text("same"),
+                row.Text("other")
+            )
+            {
+                Twins = row.Text("twins"),
+            }
+        );
+    }
+
+    async Task<PairQuestion> ReadAnswersAsync()
+    {
+        var answers = await session.ListAsync(
+            "SELECT verb, id FROM merge_pair_answers UNION ALL SELECT 'skip', id FROM merge_skipped "
+                + "UNION ALL SELECT 'wait', unnest(ids) FROM merge_waits",
+            row => (Verb: row.Text("verb"), Id: row.Number("id"))
+        );
+        var twins = await session.ListAsync(
+            "SELECT name, key, value FROM merge_named_twins, jsonb_each_text(lost)",
+            row => (row.Text("name"), row.Text("key"), row.Text("value"))
+        );
+        return new((await session.ListTextsAsync("SELECT current_timeline()"))[0], [.. answers], [.. twins]);
+    }
+
+    async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
+    {
+        var columns = await session.ListAsync(
+            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, is_secret, "
+                + "is_timestamp, is_generated FROM merge_compared_columns ORDER BY number",
+            row => (Table: row.Text("root"), Column: ToColumn(row))
+        );
+        var byTable = columns.ToLookup(one => one.Table, one => one.Column);
+        var tables = await session.ListAsync(
+            "SELECT root, inserters FROM merge_compared_tables",
+            row => (Name: row.Text("root"), Inserters: row.Number("inserters"))
+        );
+        var keys = (await session.ListAsync("TABLE merge_compared_keys")).ToLookup(row => row.Text("root"), ToKey);
+        return tables.ToDictionary(
+            one => one.Name,
+            one => new ComparedTable(one.Name, [.. byTable[one.Name]], [.. keys[one.Name]])
+            {
+                Inserters = one.Inserters,
+            }
+        );
+
+        UniqueKey ToKey(NamedRow row) =>
+            new(
+                [
+                    .. byTable[row.Text("root")]
+                        .IntersectBy(ToTexts(JsonElement.Parse(row.Text("columns"))), one => one.Name),
+                ],
+                row.Flag("confirms_pairs"),
+                row.Flag("is_partial")
+            );
+
+        static ComparedColumn ToColumn(NamedRow row) =>
+            new()
+            {
+                Name = row.Text("name"),
+                FullName = row.Text("full_name"),
+                Role = Enum.Parse<ColumnRole>(row.Text("role")),
+                Parent = row.TextOrNull("parent"),
+                IsUnique = row.Flag("is_unique"),
+                IsNaming = row.Flag("is_naming"),
+                IsSum = row.Text("rule") is "add",
+                HasRule = row.Text("rule") is not "",
+                IsNumber = row.Flag("is_number"),
+                IsSecret = row.Flag("is_secret"),
+                IsTimestamp = row.Flag("is_timestamp"),
+                IsGenerated = row.Flag("is_generated"),
+            };
+    }
+
+    async Task<ComparedRow[]> ReadPrimaryAsync(Dictionary<string, ComparedTable> tables)
+    {
+        var rows = await session.ListAsync(
+            $"SELECT root, list_newer_rows(t) AS fields FROM {Tables} WHERE has_inserts",
+            row => ToRow(tables[row.Text("root")], JsonElement.Parse(row.Text("fields")))
+        );
+        return [.. rows.DistinctBy(one => one.Place).Select(one => one.Row)];
+
+        static (string? Place, ComparedRow Row) ToRow(ComparedTable table, JsonElement fields) =>
+            (
+                fields[0].GetString(),
+                new(table, fields[1].GetInt64(), ToTexts(fields[3])) { IsOld = !fields[2].GetBoolean() }
+            );
+    }
+
+    async Task<IReadOnlyList<LostWork>> ReadLostAsync(Dictionary<string, ComparedTable> tables)
+    {
+        var changes = await session.ListAsync(
+            "SELECT id, root, before, after, changed, kept, is_untouched "
+                + "FROM merge_tables AS t JOIN merge_compared_tables USING (root), list_compared_changes(t) ORDER BY r"
+        );
+        var inserts = changes
+            .Where(row => row.Text("before") is "")
+            .ToLookup(row => row.Text("id"), row => ToRow(row, "after"));
+        var modifications = changes
+            .Where(row => row.Text("before") is not "")
+            .ToLookup(row => row.Text("id"), ToModification);
+        return await session.ListAsync(
+            "SELECT id, committed FROM merge_compared JOIN merge_transactions USING (id) ORDER BY 2, 1",
+            row => new LostWork(
+                row.Number("id"),
+                row.Time("committed"),
+                [.. inserts[row.Text("id")]],
+                [.. modifications[row.Text("id")]]
+            )
+        );
+
+        ComparedRow ToRow(NamedRow row, string column, bool isOld = false) =>
+            new(tables[row.Text("root")], row.Number("id"), ToTexts(JsonElement.Parse(row.Text(column))))
+            {
+                IsOld = isOld,
+            };
+
+        // An export has only the changed values of an update.
+        LostModification ToModification(NamedRow row)
+        {
+            var (before, after) = (ToRow(row, "before"), row.Text("after") is "" ? null : ToRow(row, "after"));
+            var changed = ToTexts(JsonElement.Parse(row.Text("changed")));
+            foreach (var (place, _) in before.Table.Columns.Index().Where(one => !changed.Contains(one.Item.Name)))
+                after?.Values[place] = before.Values[place];
+            return new(
+                before,
+                after,
+                row.Text("kept") is "" ? null : ToRow(row, "kept", isOld: row.Flag("is_untouched"))
+            );
+        }
+    }
+
+    static string?[] ToTexts(JsonElement array) => [.. array.EnumerateArray().Select(one => one.GetString())];
+}

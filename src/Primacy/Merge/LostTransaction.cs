@@ -1,0 +1,97 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Primacy.Merge;
+
+/// <param name="State">ready, held, skipped or earlier.</param>
+/// <param name="Reason">The reason why it is held back; otherwise null.</param>
+internal sealed record LostTransaction(
+    long Id,
+    DateTimeOffset? Committed,
+    string State,
+    string? Reason,
+    bool ChangesDefinitions,
+    IReadOnlyList<ChangedTable> Tables
+)
+{
+    public const string Ready = "ready";
+    public const string Skipped = "skipped";
+    public const string Earlier = "earlier";
+
+    /// <summary>One of <see cref="Fates"/>.</summary>
+    public string Fate { get; init; } = Fates.Ready;
+
+    /// <summary>The user or the rule that has left it out; null if it is not left out, or that is unknown.</summary>
+    public string? DecidedBy { get; init; }
+
+    /// <summary>True if the export lacks rows of it, as it does those of a huge transaction.</summary>
+    [JsonIgnore]
+    public bool LacksRows { get; init; }
+}
+
+internal sealed record ChangedTable(string Table, long Inserted, long Updated, long Deleted);
+
+/// <summary>A row on the former primary. Its values are JSON objects, or empty if it did not exist.</summary>
+internal sealed record LostRow(long Transaction, string Table, string Change, string Before, string After)
+{
+    /// <summary>Its keys and references that differ on the primary, or would after the merge.</summary>
+    public IReadOnlyList<NewKey> Keys { get; init; } = [];
+
+    /// <summary>The columns whose values a report has to mask.</summary>
+    public IReadOnlyList<string> Secrets { get; init; } = [];
+
+    /// <summary>The other short values of an updated row, as a JSON object; empty if none are known.</summary>
+    public string Context { get; init; } = "";
+
+    /// <summary>The rows that it refers to, such as the customer of an order.</summary>
+    public IReadOnlyList<ParentRow> Parents { get; init; } = [];
+
+    public MaskedRow Mask() => new(Transaction, Table, Change, Mask(Before), Mask(After), Keys);
+
+    /// <summary>Returns one of its JSON objects by columns, without the secrets; null if it is empty.</summary>
+    public Dictionary<string, string?>? Mask(string values)
+    {
+        if (values is "")
+            return null;
+        using var json = JsonDocument.Parse(values);
+        return json
+            .RootElement.EnumerateObject()
+            .ToDictionary(
+                one => one.Name,
+                one => Secrets.Contains(one.Name) && one.Value.GetString() is [_, ..] ? "***" : one.Value.GetString()
+            );
+    }
+}
+
+/// <summary>A lost row as the terminal and JSON show it.</summary>
+internal sealed record MaskedRow(
+    long Transaction,
+    string Table,
+    string Change,
+    Dictionary<string, string?>? Before,
+    Dictionary<string, string?>? After,
+    IReadOnlyList<NewKey> Keys
+);
+
+/// <param name="Values">Its short texts that are not secret, as a JSON object.</param>
+/// <param name="Column">The column that refers to it, with the value <paramref name="Key"/>.</param>
+/// <param name="IsGuess">True if only the name of that column points to this table.</param>
+internal sealed record ParentRow(string Table, string Values, string Column, string Key, bool IsGuess);
+
+/// <summary>What has become of a lost transaction.</summary>
+internal static class Fates
+{
+    /// <summary>A merge has brought it back.</summary>
+    public const string Applied = "applied";
+
+    /// <summary>The next merge would bring it back.</summary>
+    public const string Ready = "ready";
+
+    /// <summary>It was entered again, and is not needed.</summary>
+    public const string Repeated = "repeated";
+
+    public const string Waiting = "waiting";
+
+    /// <summary>A person has left it out.</summary>
+    public const string Skipped = "skipped";
+}
