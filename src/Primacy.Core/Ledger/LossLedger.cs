@@ -34,7 +34,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     /// <summary>Returns the newest incident about a branch, open or closed; null if there is none.</summary>
     public Incident? Find(Loss account) => Incidents.LastOrDefault(one => one.Loss?.IsSameBranch(account) is true);
 
-    /// <summary>Returns the loss of an incident; null if there is none, or if its scripts would double rows.</summary>
+    /// <summary>Returns the loss of an incident; null if there is none, or if its exports would double rows.</summary>
     public Loss? FindMergeable(string key) =>
         Incidents.FirstOrDefault(one => one.Key == key)?.Loss is { } loss && !IsRestored(Find(loss)?.Loss ?? loss)
             ? loss

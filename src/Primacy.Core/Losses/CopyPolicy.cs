@@ -44,9 +44,9 @@ internal static class CopyPolicy
 
     /// <summary>
     /// Checks that a merge loses nothing by using one export instead of another. Of two that name their branch, a
-    /// stale one comes last. Others are compared by their commits, and a script without any may be unreadable.
+    /// stale one comes last. Others are compared by their commits, and an export without any may be unreadable.
     /// </summary>
-    public static bool Covers(SavedCopy one, Lazy<ScriptContent> ones, SavedCopy other, Lazy<ScriptContent> others)
+    public static bool Covers(SavedCopy one, Lazy<ExportContent> ones, SavedCopy other, Lazy<ExportContent> others)
     {
         if (!one.IsUnidentified && !other.IsUnidentified)
             return IsSameBranch(one, other)
@@ -164,7 +164,7 @@ internal static class CopyPolicy
         return [.. best.Union(isSplit || lost.Count == 0 ? newest : lost)];
     }
 
-    /// <summary>Returns why the scripts in a directory are not the ones to run; null if they may be.</summary>
+    /// <summary>Returns why the export in a directory is not the one to merge; null if it may be.</summary>
     public static string? FindStaleness(string path, IReadOnlyList<SavedCopy> copies, IReadOnlyList<Loss> losses)
     {
         var sides = copies.Where(copy => copy.Path == path && copy.Kind is CopyKind.Export).ToList();
@@ -185,7 +185,7 @@ internal static class CopyPolicy
 
     /// <summary>
     /// Returns the fork after which the commits of saved WAL are lost: that of its entry, or else that with the primary
-    /// which shares most of its history. From an earlier fork, a script would repeat what that primary has.
+    /// which shares most of its history. From an earlier fork, a merge would repeat what that primary has.
     /// </summary>
     public static Lsn? FindFork(SavedCopy wal, IEnumerable<Loss> losses, ClusterView view) =>
         FindRevert(wal, losses)?.Fork

@@ -129,7 +129,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
             ? Math.Clamp(Missing - Merges.Sum(merge => merge.Held), 0, further)
             : 0;
 
-    /// <summary>The scripts of all databases list the same transactions.</summary>
+    /// <summary>The files of all databases list the same transactions.</summary>
     long Listed => Merges.Max(merge => (long?)merge.Listed) ?? 0;
 
     /// <summary>True if commits or WAL are known to be lost; otherwise that is only not ruled out.</summary>
@@ -191,7 +191,7 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
         );
 
     /// <summary>
-    /// True if the merges have applied all that is counted. A transaction whose changes cancel out is in no script.
+    /// True if the merges have applied all that is counted. A transaction whose changes cancel out is in no export.
     /// </summary>
     public bool IsCountMerged =>
         Merges.Count > 0
@@ -305,14 +305,14 @@ internal enum LossEnding
     /// <summary>All known WAL is merged. An unknown rest has an incident of its own, or was accepted.</summary>
     Merged,
 
-    /// <summary>The primary or a later entry has its commits, so its scripts are outdated.</summary>
+    /// <summary>The primary or a later entry has its commits, so its export is outdated.</summary>
     Restored,
 }
 
-/// <summary>The result of a merge script in one database.</summary>
+/// <summary>The result of a merge in one database.</summary>
 /// <param name="Carried">The transactions that this run and earlier ones have applied.</param>
 /// <param name="Held">The transactions that are still held back, or were undone.</param>
-/// <param name="Exported">The commits of the branch that the script's export had, in all databases.</param>
+/// <param name="Exported">The commits of the branch that its export had, in all databases.</param>
 /// <param name="End">The position up to which that export has read the branch; null if unknown.</param>
 /// <param name="Skipped">The transactions that a person has left out for good.</param>
 internal sealed record LossMerge(

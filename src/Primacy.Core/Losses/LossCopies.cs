@@ -53,12 +53,12 @@ internal sealed record LossCopies
     public string? Failure { get; init; }
 }
 
-/// <summary>A directory with the merge scripts of a loss.</summary>
+/// <summary>A directory with the export of a loss.</summary>
 /// <param name="Host">The host of a rescue, or another replica of Primacy; null if this service has it.</param>
 /// <param name="Gaps">The parts that it lacks, one sentence each.</param>
 internal sealed record LossExport(string? Host, string Path, long Commits, EquatableArray<string> Gaps)
 {
-    /// <summary>The name in the scripts of the lost side, merge.NAME.sql; null if unknown.</summary>
+    /// <summary>The name in the files of the lost side, merge.NAME.data; null if unknown.</summary>
     public string? Side { get; init; }
 
     /// <summary>True if its only gap, if any, is what was committed after the end of its recording.</summary>
@@ -69,13 +69,13 @@ internal sealed record LossExport(string? Host, string Path, long Commits, Equat
 
 /// <summary>A directory with WAL of a loss.</summary>
 /// <param name="Replica">The replica of Primacy that has it; null for this one.</param>
-/// <param name="Obstacle">The reason why it has yielded no script, as a sentence; null if none is known.</param>
+/// <param name="Obstacle">The reason why it has yielded no export, as a sentence; null if none is known.</param>
 internal sealed record LossRecording(string? Replica, string Path, string? Obstacle)
 {
     /// <summary>True if the saved WAL begins after the fork, or may end before an observed position.</summary>
     public bool IsPartial { get; init; }
 
-    /// <summary>True if the saved WAL begins after the fork, so that no machine can derive a script from it.</summary>
+    /// <summary>True if the saved WAL begins after the fork, so that no machine can derive an export from it.</summary>
     public bool LacksFork { get; init; }
 
     /// <summary>True if it was decoded, and its rows can be read but not merged.</summary>

@@ -57,7 +57,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>The transactions after the fork; 0 for saved WAL.</summary>
     public long Commits { get; init; }
 
-    /// <summary>The transactions that its scripts do not hold back themselves; null if unknown.</summary>
+    /// <summary>The transactions that it does not hold back itself; null if unknown.</summary>
     public long? Applicable { get; init; }
 
     /// <inheritdoc cref="LossCount.Period"/>
@@ -69,7 +69,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
 
-    /// <summary>The parts that it lacks, or for saved WAL why it has no script.</summary>
+    /// <summary>The parts that it lacks, or for saved WAL why it has no export.</summary>
     public EquatableArray<Gap> Gaps { get; init; }
 
     /// <summary>The time up to which it has the commits.</summary>
@@ -99,7 +99,7 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
         new(null, Path, Commits, Gap.Describe(Gaps)) { Side = Instance.Name, HasAllRows = Databases.Count > 0 };
 
     /// <summary>
-    /// Checks whether it has the branch of a loss. A script is only right for the fork it was made for.
+    /// Checks whether it has the branch of a loss. An export is only right for the fork it was made for.
     /// </summary>
     public bool IsOf(Loss loss)
     {
@@ -129,18 +129,18 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
 /// <param name="IsContained">True if the primary has all of the copy.</param>
 internal sealed record RevertComparison(Lsn? Fork, bool IsContained = false);
 
-/// <summary>What the scripts of an export have, for copies whose summaries cannot be compared.</summary>
+/// <summary>What the files of an export have, for copies whose summaries cannot be compared.</summary>
 /// <param name="Commits">The ID and the time of each commit, which are the same in every copy of a branch.</param>
-/// <param name="Applicable">The commits that the scripts do not hold back themselves.</param>
-internal sealed record ScriptContent(IReadOnlySet<string> Commits, long Applicable);
+/// <param name="Applicable">The commits that the export does not hold back itself.</param>
+internal sealed record ExportContent(IReadOnlySet<string> Commits, long Applicable);
 
 /// <summary>The forms of a copy.</summary>
 internal enum CopyKind
 {
-    /// <summary>Recorded segments, from which scripts can be derived at any time.</summary>
+    /// <summary>Recorded segments, from which exports can be derived at any time.</summary>
     Wal,
 
-    /// <summary>Merge scripts.</summary>
+    /// <summary>Files with transactions.</summary>
     Export,
 
     /// <summary>Transactions that were only counted.</summary>

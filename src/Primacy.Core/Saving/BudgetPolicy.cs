@@ -18,7 +18,7 @@ internal sealed class BudgetPolicy(IReadOnlyList<Loss> losses, DateTimeOffset no
         : entry.IsSpare ? EntryState.Spare
         : EntryState.Unmerged;
 
-    /// <summary>WAL that is not spare has rows that no script has.</summary>
+    /// <summary>WAL that is not spare has rows that no export has.</summary>
     public bool IsMerged(StoredEntry entry) =>
         entry.Copies.Where(copy => copy.Kind is CopyKind.Export).ToList() is [_, ..] exports
         && exports.TrueForAll(copy => copy.IsMerged)

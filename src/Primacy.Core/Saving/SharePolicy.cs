@@ -165,7 +165,7 @@ internal sealed class SharePolicy(
 /// <param name="FreeBytes">The space on the disk that the journal does not need.</param>
 internal sealed record StoreSpace(string Directory, long BytesMax, long UsedBytes, long FreeBytes)
 {
-    /// <summary>The disk space that recordings leave for their scripts in any case.</summary>
+    /// <summary>The disk space that recordings leave for their exports in any case.</summary>
     public const long DecodingBytesMin = 32 << 20;
 
     /// <summary>As much as is used has to stay free, for decoding and for the branch of a repair.</summary>

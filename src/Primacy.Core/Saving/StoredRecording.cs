@@ -75,7 +75,7 @@ internal enum RecordingStep
     /// <summary>Find its fork in the WAL of a reverted primary.</summary>
     Compare,
 
-    /// <summary>Derive its merge scripts.</summary>
+    /// <summary>Derive its export.</summary>
     Decode,
     MarkSpare,
     Delete,

@@ -40,7 +40,7 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
         static ServiceRequest Get(string path) => ServiceRequest.Get(path) with { Errors = TextWriter.Null };
     }
 
-    /// <summary>Prints the commands for the scripts to run below a directory.</summary>
+    /// <summary>Prints the commands for the exports to merge below a directory.</summary>
     public void Print(TextWriter error, string directory)
     {
         foreach (var loss in Rescued)
@@ -65,7 +65,7 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
     /// </summary>
     static List<ExportedCopy> SelectAdvised(string download, List<ExportedCopy> all)
     {
-        var list = Path.Combine(download, SavedData.ScriptsFile);
+        var list = Path.Combine(download, SavedData.ListOfFiles);
         if (!File.Exists(list))
             return ExportedCopy.SelectBest(all.Where(copy => !ExportSummary.Exists(copy.Directory)));
         var listed = File.ReadAllLines(list);

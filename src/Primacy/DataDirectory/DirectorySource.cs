@@ -61,22 +61,20 @@ internal sealed record DirectorySource(
     }
 
     /// <summary>
-    /// Takes all decoded scripts if they are the better copy, and otherwise those of the databases that have none.
+    /// Takes all decoded transactions if they are the better copy, and otherwise those of the databases that have none.
     /// </summary>
     static DataDivergence Adopt(DataDivergence queried, string path, DataDivergence decoded, string decodedPath)
     {
         var isBetter = CopyPolicy.Surpasses(Describe(decoded, decodedPath), Describe(queried, path));
         var moves = TransactionFile
             .FindAll(new(decodedPath))
-            .Select(script =>
-                (Script: script, Target: Path.Combine(path, Path.GetRelativePath(decodedPath, script.FullName)))
-            )
+            .Select(file => (File: file, Target: Path.Combine(path, Path.GetRelativePath(decodedPath, file.FullName))))
             .Where(move => isBetter || !File.Exists(move.Target))
             .ToList();
-        foreach (var (script, target) in moves)
+        foreach (var (file, target) in moves)
         {
             PrivateDirectory.Create(Path.GetDirectoryName(target)!);
-            script.MoveTo(target, overwrite: true);
+            file.MoveTo(target, overwrite: true);
         }
         return isBetter ? decoded
             : moves is [] ? queried

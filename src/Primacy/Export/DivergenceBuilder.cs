@@ -190,7 +190,7 @@ internal sealed class DivergenceBuilder(
                 Sides = [Describe(side.Wal, one.Changes)],
             })
         );
-        // The script lacks the sequences that the role may not read, which this notes.
+        // The export lacks the sequences that the role may not read, which this notes.
         await reader.ReadSequencesAsync(side.Session);
         _gaps.AddRange(gaps);
         return tables.Any(one => one.Changes.Updated + one.Changes.Deleted > 0);

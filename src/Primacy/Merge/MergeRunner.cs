@@ -41,7 +41,7 @@ internal sealed class MergeRunner(
     /// next run or <see cref="CloseAsync"/> ends it. Null if no merge follows, or if it needs a single snapshot.
     /// </param>
     public Task<MergeResult> DryRunAsync(
-        SavedScript script,
+        ExportedDatabase exported,
         MergeOptions options,
         int rowsPerTable = 0,
         MergeListing listing = MergeListing.None,
@@ -50,13 +50,17 @@ internal sealed class MergeRunner(
         TimeSpan? staysOpenFrom = null
     ) =>
         CatchAsync(
-            script.Database,
+            exported.Database,
             async () =>
             {
                 var dryRun = options with { IsDryRun = true, MayBecomeMerge = staysOpenFrom is not null };
-                var session = await BeginAsync(script.Database, script, MergeStatements.ForMerge(script.Path, dryRun));
+                var session = await BeginAsync(
+                    exported.Database,
+                    exported,
+                    MergeStatements.ForMerge(exported.Path, dryRun)
+                );
                 await session.RunAsync(new MergeStatement("SAVEPOINT decided"));
-                var reader = new MergeResultReader(session, script.Database) { HasChosen = hasChosen };
+                var reader = new MergeResultReader(session, exported.Database) { HasChosen = hasChosen };
                 var result = await reader.ReadDryRunAsync(rowsPerTable, listing, evidence);
                 var took = time.GetElapsedTime(_open!.Started);
                 if (took >= staysOpenFrom && result.Applied > 0)
@@ -79,7 +83,7 @@ internal sealed class MergeRunner(
     /// <param name="options">They must lead to the same result as those of a dry run that is still open.</param>
     /// <param name="mayCommit">Checks the result, which can differ from a dry run while clients write.</param>
     public async Task<MergeResult> ApplyAsync(
-        SavedScript script,
+        ExportedDatabase exported,
         MergeOptions options,
         Func<MergeResult, bool> mayCommit
     )
@@ -87,14 +91,14 @@ internal sealed class MergeRunner(
         for (var attempt = 1; ; attempt++)
         {
             var result = await CatchAsync(
-                script.Database,
+                exported.Database,
                 async () =>
                 {
                     await checkPrimary();
                     var session =
-                        await TryFinishAsync(script)
-                        ?? await BeginAsync(script.Database, null, MergeStatements.ForMerge(script.Path, options));
-                    var merge = await new MergeResultReader(session, script.Database).ReadMergeAsync(rowsPerTable: 0);
+                        await TryFinishAsync(exported)
+                        ?? await BeginAsync(exported.Database, null, MergeStatements.ForMerge(exported.Path, options));
+                    var merge = await new MergeResultReader(session, exported.Database).ReadMergeAsync(rowsPerTable: 0);
                     return await EndAsync(session, options, merge, mayCommit(merge));
                 }
             );
@@ -239,11 +243,11 @@ internal sealed class MergeRunner(
         await session.RunAsync(new MergeStatement($"ROLLBACK TO decided; RELEASE decided; {limit}"));
     }
 
-    /// <summary>Turns the open dry run of a script into its merge. Returns null if there is none that can be.</summary>
-    async Task<MergeSession?> TryFinishAsync(SavedScript script)
+    /// <summary>Turns the open dry run into its merge. Returns null if there is none that can be.</summary>
+    async Task<MergeSession?> TryFinishAsync(ExportedDatabase exported)
     {
         const string Resume = "UPDATE merge_options SET dry_run = false WHERE NOT has_undrawn_numbers RETURNING true";
-        if (_open is not { } open || open.Script != script)
+        if (_open is not { } open || open.Exported != exported)
             return null;
         try
         {
@@ -261,12 +265,16 @@ internal sealed class MergeRunner(
         return open.Session;
     }
 
-    async Task<MergeSession> BeginAsync(string database, SavedScript? script, IEnumerable<MergeStatement> statements)
+    async Task<MergeSession> BeginAsync(
+        string database,
+        ExportedDatabase? exported,
+        IEnumerable<MergeStatement> statements
+    )
     {
         await CloseAsync();
         Progress?.Start();
         var session = await OpenAsync(database);
-        _open = new(session, script, time.GetTimestamp());
+        _open = new(session, exported, time.GetTimestamp());
         (session.Warn, session.Progress) = (warn, Progress);
         await session.RunAsync(statements);
         return session;
@@ -325,8 +333,8 @@ internal sealed class MergeRunner(
         }
     }
 
-    /// <param name="Script">Set for the dry run of a merge.</param>
-    sealed record OpenRun(MergeSession Session, SavedScript? Script, long Started)
+    /// <param name="Exported">Set for the dry run of a merge.</param>
+    sealed record OpenRun(MergeSession Session, ExportedDatabase? Exported, long Started)
     {
         public bool IsCommitting { get; set; }
     }

@@ -32,11 +32,8 @@ internal static class MergeStatements
 
     /// <summary>Loads an export of any release, and merges it.</summary>
     /// <exception cref="InvalidDataException">The file is not complete, or not valid.</exception>
-    public static IEnumerable<MergeStatement> ForMerge(string scriptPath, MergeOptions options) =>
-        Begin(options)
-            .Concat(DecisionStatements.Load(options))
-            .Concat(ExportLoading.Load(scriptPath))
-            .Concat(Run(options));
+    public static IEnumerable<MergeStatement> ForMerge(string path, MergeOptions options) =>
+        Begin(options).Concat(DecisionStatements.Load(options)).Concat(ExportLoading.Load(path)).Concat(Run(options));
 
     /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>

@@ -4,7 +4,7 @@ using Primacy.Topology;
 
 namespace Primacy.Saving;
 
-/// <summary>Reads the results that merge scripts have left on a primary (History.sql).</summary>
+/// <summary>Reads the results that merges have left on a primary (History.sql).</summary>
 internal static class MergeHistory
 {
     const string DatabasesSql = """

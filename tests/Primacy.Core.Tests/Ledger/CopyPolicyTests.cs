@@ -76,7 +76,7 @@ public sealed class CopyPolicyTests
 
         Assert.Equal(best, string.Join(' ', selected.Select(one => one.Copy.Path)));
 
-        static (SavedCopy Copy, Lazy<ScriptContent> Content) Old(string path, string commits, int applicable) =>
+        static (SavedCopy Copy, Lazy<ExportContent> Content) Old(string path, string commits, int applicable) =>
             (
                 Export with
                 {
@@ -84,7 +84,7 @@ public sealed class CopyPolicyTests
                     IsUnidentified = true,
                 },
                 new(
-                    new ScriptContent(commits.Split(' ', StringSplitOptions.RemoveEmptyEntries).ToHashSet(), applicable)
+                    new ExportContent(commits.Split(' ', StringSplitOptions.RemoveEmptyEntries).ToHashSet(), applicable)
                 )
             );
     }

@@ -69,7 +69,10 @@ public sealed class AutomationSequenceTests
     {
         _endings[RepairAction.Export] = EffectStatus.Failed;
 
-        Assert.Equal([Confirm, RepairAction.Export, MoveSequences, RepairAction.Export, RepairAction.Export], Poll(Closed, 100));
+        Assert.Equal(
+            [Confirm, RepairAction.Export, MoveSequences, RepairAction.Export, RepairAction.Export],
+            Poll(Closed, 100)
+        );
         Assert.Single(_log, entry => entry.Action == "repair.decline");
     }
 

@@ -43,7 +43,7 @@ internal sealed record CatalogRelation(uint Oid, string Schema, string Name, boo
     /// <summary>repmgr's tables describe the cluster as one side saw it, and are not the work of a client.</summary>
     public bool IsOfRepmgr { get; init; }
 
-    /// <summary>True if no script merges its rows, because they are not the work of a client.</summary>
+    /// <summary>True if no merge applies its rows, because they are not the work of a client.</summary>
     public bool IsBookkeeping => IsOfRepmgr || JobLogs.IsTable(Schema, Name);
 
     /// <summary>True for a materialized view.</summary>

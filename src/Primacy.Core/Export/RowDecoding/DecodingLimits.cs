@@ -20,7 +20,7 @@ internal sealed record DecodingLimits(long MemoryBytes, long SpaceBytes)
 
     public long JsonBytes => SpaceBytes / 8;
 
-    public long ScriptBytes => SpaceBytes / 8 * 5;
+    public long TransactionFileBytes => SpaceBytes / 8 * 5;
 }
 
 /// <summary>Space in files, whose second half is reserved for transactions that have taken little of it.</summary>

@@ -35,7 +35,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
             one.Value
         ));
 
-    /// <summary>Further changes and values that were not printed. A merge script may have them nevertheless.</summary>
+    /// <summary>Further changes and values that were not printed. An export may have them nevertheless.</summary>
     public IEnumerable<string> Notes => _notes;
 
     /// <summary>Returns whether the changes so far may have added, altered or dropped a column of a table.</summary>
@@ -85,7 +85,7 @@ internal sealed class RowPrinter(IReadOnlyDictionary<RelationFile, StoredTable> 
         return new(table, Print(table, change.Old), Print(table, change.New));
     }
 
-    /// <summary>The columns from the WAL end where the script does, as at a hole.</summary>
+    /// <summary>The columns from the WAL end where the export does, as at a hole.</summary>
     bool LacksColumns(StoredTable table, StoredChange change) =>
         table.HasLostColumns
             ? change.New is { } row && StoredRow.CountColumns(row) > table.Columns.Count

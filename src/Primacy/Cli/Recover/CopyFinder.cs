@@ -27,7 +27,7 @@ internal sealed class CopyFinder(
     /// <summary>The newest timeline among those that the primary's restore has left; null if there is none.</summary>
     ExportedCopy? _restored;
 
-    /// <summary>True if a timeline that the primary has left gives no script.</summary>
+    /// <summary>True if a timeline that the primary has left gives no export.</summary>
     bool _hasUndecodedBranch;
 
     /// <inheritdoc cref="RecoveryReport.RestoreTargets"/>
@@ -173,7 +173,7 @@ internal sealed class CopyFinder(
         {
             var result = await dialog.WaitAsync(
                 $"Comparing the rows of {copy.Side}",
-                () => runner.DryRunAsync(copy.ReadScripts()[0], new())
+                () => runner.DryRunAsync(copy.ReadDatabases()[0], new())
             );
             if (result.IsOwnBranch)
                 new RecoveryOutput(call).WriteSentence($"{primary.Name} already has the transactions of {copy.Side}.");
@@ -259,7 +259,7 @@ internal sealed class CopyFinder(
     }
 
     /// <summary>Returns a copy for each timeline with lost rows.</summary>
-    /// <param name="reasons">Gets a sentence for WAL that gives no script, but may have lost rows.</param>
+    /// <param name="reasons">Gets a sentence for WAL that gives no export, but may have lost rows.</param>
     /// <param name="proofs">Gets a sentence if the primary is proven to have all of its commits.</param>
     async Task<List<ExportedCopy>> DecodeAsync(WalDirectory recording, List<string> reasons, List<string> proofs)
     {

@@ -30,11 +30,11 @@ internal sealed class CopyMerge(
     /// <summary>Merges the copies of one branch in turn. The last one has all of its transactions.</summary>
     public async IAsyncEnumerable<CopyReport> RunAsync(ExportedCopy[] copies, TransactionChoice? choice)
     {
-        if (choice?.FindUnknown(TransactionChoice.ReadIds(SelectScripts(copies[^1]))) is [_, ..] unknown)
+        if (choice?.FindUnknown(TransactionChoice.ReadIds(SelectDatabases(copies[^1]))) is [_, ..] unknown)
             throw new RecoveryException(
                 $"--skip: the copy has no transaction {string.Join(", ", unknown)}; --dry-run lists them"
             );
-        answers.Select(copies[^1].ReadScripts(), cancelsSkips: choice is { Replaces: true });
+        answers.Select(copies[^1].ReadDatabases(), cancelsSkips: choice is { Replaces: true });
         // The report lists each transaction once.
         foreach (var (index, copy) in (RecoverOptions.IsHtml(call) ? [copies[^1]] : copies).Index())
         {
@@ -59,11 +59,11 @@ internal sealed class CopyMerge(
 
     async Task<CopyReport> RunAsync(ExportedCopy copy, TransactionChoice? choice)
     {
-        var scripts = SelectScripts(copy);
+        var databases = SelectDatabases(copy);
         if (copy.Staleness is { } reason)
             dialog.Warn($"{copy.Directory} is stale: {reason}");
-        _skips = choice?.Select(TransactionChoice.ReadIds(scripts));
-        var merges = await PrepareAllAsync(scripts);
+        _skips = choice?.Select(TransactionChoice.ReadIds(databases));
+        var merges = await PrepareAllAsync(databases);
         var report = new CopyReport
         {
             IsOpenEnded = copy is { Wal: not null, IsProvenComplete: false } && RecoverOptions.HasFrom(call),
@@ -71,7 +71,7 @@ internal sealed class CopyMerge(
             Gaps = copy.IsProvenComplete ? [] : ExportedCopy.ReadGaps(copy.Directory),
             HasLackedRoom = RecordedBranch.HasLackedRoom(copy.Directory),
             HasOnlyUnknownEnd = copy.Saved.Gaps is [{ Kind: GapKind.UnknownEnd }],
-            // A script that was copied alone has only its own list.
+            // A file that was copied alone has only its own list.
             NotApplied = copy.ListUnapplied(call.GetValue(RecoverOptions.Database)) is [_, ..] listed
                 ? listed
                 : [.. merges.SelectMany(one => one.Result.NotApplied)],
@@ -121,11 +121,11 @@ internal sealed class CopyMerge(
         dryRun.Error is null && (dryRun.Applied > 0 || dryRun.Held == 0 || dryRun.ChangesChoice);
 
     /// <summary>After a restore, the choice of the transactions that stay out precedes all other questions.</summary>
-    async Task<List<DatabaseMerge>> PrepareAllAsync(SavedScript[] scripts)
+    async Task<List<DatabaseMerge>> PrepareAllAsync(ExportedDatabase[] databases)
     {
         List<DatabaseMerge> merges =
         [
-            .. scripts.Select(script => new DatabaseMerge(call, dialog, runner, answers, script, _skips)),
+            .. databases.Select(exported => new DatabaseMerge(call, dialog, runner, answers, exported, _skips)),
         ];
         foreach (var merge in merges)
             await merge.DryRunAsync();
@@ -137,7 +137,7 @@ internal sealed class CopyMerge(
         )
         {
             _mayAskAgain = false;
-            return await PrepareAllAsync(scripts);
+            return await PrepareAllAsync(databases);
         }
         _transactions.WriteRestore(primary.Name, results);
         // The list lacks the transactions of a database that has failed, and the mistake may be among them.
@@ -159,7 +159,7 @@ internal sealed class CopyMerge(
         HashSet<long> ids = [.. missing.Select(one => one.Id)];
         var choice = await dialog.AskSkippedAsync(proposal, ids);
         _skips = (isAfresh ? choice with { Replaces = true } : choice).Select(ids);
-        return await PrepareAllAsync(scripts);
+        return await PrepareAllAsync(databases);
     }
 
     /// <summary>In a terminal, a restore's choice is asked for again as long as none of its work is back.</summary>
@@ -169,13 +169,13 @@ internal sealed class CopyMerge(
             dialog.MayAsk && _skips is null && _mayAskAgain && result is { Restore: not null, Earlier: 0, Applied: > 0 }
         );
 
-    SavedScript[] SelectScripts(ExportedCopy copy)
+    ExportedDatabase[] SelectDatabases(ExportedCopy copy)
     {
-        var (all, only) = (copy.ReadScripts(), call.GetValue(RecoverOptions.Database));
-        var selected = all.Where(script => only is null || script.Database == only).ToArray();
+        var (all, only) = (copy.ReadDatabases(), call.GetValue(RecoverOptions.Database));
+        var selected = all.Where(exported => only is null || exported.Database == only).ToArray();
         return selected is []
             ? throw new RecoveryException(
-                $"the copy has no database '{only}', only {string.Join(", ", all.Select(script => script.Database))}"
+                $"the copy has no database '{only}', only {string.Join(", ", all.Select(exported => exported.Database))}"
             )
             : selected;
     }

@@ -13,7 +13,7 @@ internal sealed class DatabaseMerge(
     RecoveryDialog dialog,
     MergeRunner runner,
     DecisionKeeper keeper,
-    SavedScript script,
+    ExportedDatabase exported,
     MergeSkips? skips
 )
 {
@@ -23,11 +23,11 @@ internal sealed class DatabaseMerge(
     /// <summary>A shorter dry run is repeated, rather than kept open during a question.</summary>
     static readonly TimeSpan LongRun = TimeSpan.FromSeconds(5);
 
-    readonly DatabaseDecisions _decisions = new(keeper, script.Database, skips);
+    readonly DatabaseDecisions _decisions = new(keeper, exported.Database, skips);
     RowEvidence? _evidence;
 
     /// <summary>The result of the last dry run, or of the merge.</summary>
-    public MergeResult Result { get; private set; } = new(script.Database);
+    public MergeResult Result { get; private set; } = new(exported.Database);
 
     public bool HasAnswers => _decisions.HasUnkept(Result);
 
@@ -115,8 +115,8 @@ internal sealed class DatabaseMerge(
         {
             var shown = Result;
             var real = await dialog.RunAsync(
-                $"Applying in {script.Database}",
-                () => runner.ApplyAsync(script, Options, MayCommit)
+                $"Applying in {exported.Database}",
+                () => runner.ApplyAsync(exported, Options, MayCommit)
             );
             // A real run does not search for pairs, because writers would wait for that.
             Result = real with
@@ -151,10 +151,10 @@ internal sealed class DatabaseMerge(
         // stated choice is nearly always that after a restore, when the application is stopped.
         var mayBecomeMerge = !RecoverOptions.IsDryRun(call) && (_evidence is not null || skips is not null);
         var result = await dialog.RunAsync(
-            $"Dry run in {script.Database}",
+            $"Dry run in {exported.Database}",
             () =>
                 runner.DryRunAsync(
-                    script,
+                    exported,
                     Options,
                     rows,
                     RecoverOptions.ReadListing(call),

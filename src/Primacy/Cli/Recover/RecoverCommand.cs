@@ -282,7 +282,7 @@ internal sealed class RecoverCommand(
             try
             {
                 var copy = (await finder.FetchAsync(service!, loss))[^1];
-                all.Add((loss, [.. copy.ReadScripts().SelectMany(LostCommit.ReadAll)]));
+                all.Add((loss, [.. copy.ReadDatabases().SelectMany(LostCommit.ReadAll)]));
             }
             // The recovery of that loss reports the cause.
             catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested) { }

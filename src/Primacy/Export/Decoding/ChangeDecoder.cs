@@ -34,7 +34,7 @@ internal sealed class ChangeDecoder(ForkTable table, ForkValues values, KeptRows
     ForkRow? FindOld(RowPosition? origin, string?[]? row) =>
         origin is { } at ? table.Decode(at, row) ?? kept?.Find(table.Own, at, table.Rows.Columns.Count) : null;
 
-    /// <summary>Returns a present row, and those of its unknown values that the script needs.</summary>
+    /// <summary>Returns a present row, and those of its unknown values that the export needs.</summary>
     (string?[]? Row, List<RowColumn> Unknown) Decode(List<ReadOnlyMemory<byte>> stored, RowPosition? former)
     {
         var (row, unknown) = (new string?[table.Rows.Columns.Count], new List<RowColumn>());

@@ -6,10 +6,10 @@ using Primacy.Export.Writing;
 
 namespace Primacy.Export.Decoding;
 
-/// <summary>Writes the decoded rows of a table to a script. An incomplete row holds back its transactions.</summary>
+/// <summary>Writes the decoded rows of a table to an export. An incomplete row holds back its transactions.</summary>
 internal sealed class DecodedTable(
     ForkTable table,
-    TransactionFileWriter script,
+    TransactionFileWriter writer,
     ForkValues values,
     RowVersions versions,
     KeptRows? kept,
@@ -21,7 +21,7 @@ internal sealed class DecodedTable(
 
     const int BytesPerLine = 32;
 
-    readonly MergeTable _merge = new(script, table.Own, versions) { Space = space };
+    readonly TableRowWriter _merge = new(writer, table.Own, versions) { Space = space };
     readonly ChangeDecoder _decoder = new(table, values, kept);
     readonly CatalogRelation _relation = table.Own.Changes.Relation!;
     int _undecoded;
@@ -72,7 +72,7 @@ internal sealed class DecodedTable(
     public void Dispose()
     {
         if (_lacksKeys)
-            script.HoldReferences(_relation);
+            writer.HoldReferences(_relation);
         _merge.Dispose();
     }
 
@@ -126,10 +126,10 @@ internal sealed class DecodedTable(
             : $"changed a row of {Name} that could not be decoded from the saved WAL";
         if (history is { } known)
         {
-            script.Hold(known, reason);
+            writer.Hold(known, reason);
             versions.Forget(File, known);
         }
         else
-            script.Hold(File, reason);
+            writer.Hold(File, reason);
     }
 }

@@ -60,7 +60,9 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
 
     string Side => recorded.Instance.Name;
 
-    /// <summary>Writes a file per table and the merge scripts. Without a script, the result has no side.</summary>
+    /// <summary>
+    /// Writes the files of the tables and of the transactions. Without the latter, the result has no side.
+    /// </summary>
     /// <param name="primary">It has the definitions of tables, and possibly the WAL before the recording.</param>
     public async Task<DataDivergence> ExportAsync(
         (InstanceId Instance, ConnectionSettings Settings) primary,
@@ -127,8 +129,8 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
                     cancellation
                 );
                 var side = new ExportedSide(branch, session, catalog.Database);
-                using var script = new TransactionFileWriter(directory.Enter(session.Name), side);
-                var database = new RecordedDatabase(side, catalog, script, log, decoder, Gaps);
+                using var writer = new TransactionFileWriter(directory.Enter(session.Name), side);
+                var database = new RecordedDatabase(side, catalog, writer, log, decoder, Gaps);
                 await database.ExportAsync(survey, cancellation);
                 result = result with
                 {
@@ -285,7 +287,7 @@ internal sealed class RecordedBranch(RecordedServer recorded, Lsn presumedFork, 
         return fork <= presumedFork || IsForkUnknown ? fork : null;
     }
 
-    /// <summary>Returns null if no script can be written.</summary>
+    /// <summary>Returns null if no transactions can be written.</summary>
     async Task<BranchReader?> ReadBranchAsync(
         ComparedServer kept,
         Lsn? proven,

@@ -5,14 +5,14 @@ using Primacy.Export.Writing;
 
 namespace Primacy.Export.Decoding;
 
-/// <summary>Writes the merge script of a database from recorded WAL.</summary>
+/// <summary>Writes the transactions of a database from recorded WAL.</summary>
 /// <param name="side">The recorded WAL and its relations, with a session on the kept primary.</param>
 /// <param name="log">Has seen all changes of the catalogs.</param>
-/// <param name="gaps">Gets what the script lacks.</param>
+/// <param name="gaps">Gets what the export lacks.</param>
 internal sealed class RecordedDatabase(
     ExportedSide side,
     RecordedCatalog catalog,
-    TransactionFileWriter script,
+    TransactionFileWriter writer,
     ChangeLog log,
     TableDecoder decoder,
     List<Gap> gaps
@@ -20,26 +20,26 @@ internal sealed class RecordedDatabase(
 {
     readonly BranchChanges _changes = side.Wal.Changes;
     readonly BranchCatalog _changed = catalog.Changed ?? new();
-    readonly RedefinedTables _redefined = new(side, script, decoder, gaps);
+    readonly RedefinedTables _redefined = new(side, writer, decoder, gaps);
 
-    /// <summary>The changes that the script does not apply.</summary>
+    /// <summary>The changes that a merge does not apply.</summary>
     public IReadOnlyList<UnappliedChange> Unapplied { get; private set; } = [];
 
     public async Task ExportAsync(BranchSurvey survey, CancellationToken cancellation)
     {
-        script.Migrations.Catalog = _changed;
+        writer.Migrations.Catalog = _changed;
         decoder.Use(side, catalog.Values);
         var fork = new ForkCatalog(side, survey.PresumedNewest, catalog.Columns);
         var tables = await OpenTablesAsync(fork);
         if (survey.PresumedNewest is { } newest)
-            script.Successors = await SwappedTables.ReadAsync(
+            writer.Successors = await SwappedTables.ReadAsync(
                 side.Session,
                 tables.Select(table => table.Changes.Relation!.Oid).Union(_changed.Tables.Keys),
                 newest
             );
         await HoldOmittedAsync();
         await _redefined.WriteAsync(_changed.Redefined, cancellation);
-        await decoder.WriteAsync(side, script, tables, cancellation);
+        await decoder.WriteAsync(side, writer, tables, cancellation);
         await NameReplacedColumnsAsync(fork);
         await side.Wal.RecogniseJobLogsAsync(side.Session, side.Database);
         // A merge gives a sequence another file. Its first one has its OID.
@@ -70,7 +70,7 @@ internal sealed class RecordedDatabase(
         );
         var catalogs = await UnappliedReader.ReadAsync(side, _changed, cancellation);
         Unapplied = catalogs.Unapplied;
-        script.Finish(side.Database, sequences, hasDefinitions, catalogs);
+        writer.Finish(side.Database, sequences, hasDefinitions, catalogs);
     }
 
     /// <summary>Returns the changed tables, including those whose rows are held back.</summary>
@@ -169,7 +169,7 @@ internal sealed class RecordedDatabase(
         return tables;
     }
 
-    void Hold(CatalogRelation table, string reason) => gaps.Add(script.HoldTable(table, [table.File], reason));
+    void Hold(CatalogRelation table, string reason) => gaps.Add(writer.HoldTable(table, [table.File], reason));
 
     /// <summary>Holds back the omitted transactions, and those that changed their rows or refer to them.</summary>
     async Task HoldOmittedAsync()
@@ -179,9 +179,9 @@ internal sealed class RecordedDatabase(
             if (side.Log.Files.GetValueOrDefault(relation.File)?.Incomplete is not [_, ..] transactions)
                 continue;
             foreach (var transaction in transactions)
-                script.Hold(transaction, "changed more rows than the decoder had room for, or one of these rows");
+                writer.Hold(transaction, "changed more rows than the decoder had room for, or one of these rows");
             if (relation.IsTable && !IsPlainTable(relation))
-                script.HoldReferences(relation);
+                writer.HoldReferences(relation);
             if (!IsPlainTable(relation))
                 continue;
             var rows = await RowSource.OpenAsync(side.Session, relation, mayLock: false);
@@ -192,7 +192,7 @@ internal sealed class RecordedDatabase(
                 && !transactions.Exists(MayPrecedeRecording)
                     ? log.OmittedKeys.Find(relation.File, key.Stored, key.Name)
                     : null;
-            script.HoldReferences(relation, keys);
+            writer.HoldReferences(relation, keys);
         }
     }
 

@@ -7,10 +7,10 @@ namespace Primacy.Export.Decoding;
 
 /// <summary>Decodes the tables that a side has created, altered, truncated, rewritten or dropped.</summary>
 /// <param name="side">Has a relation for each of those files.</param>
-/// <param name="gaps">Gets what the script lacks.</param>
+/// <param name="gaps">Gets what the export lacks.</param>
 internal sealed class RedefinedTables(
     ExportedSide side,
-    TransactionFileWriter script,
+    TransactionFileWriter writer,
     TableDecoder decoder,
     List<Gap> gaps
 )
@@ -29,7 +29,7 @@ internal sealed class RedefinedTables(
         foreach (var (table, rows) in _rewritten)
             Write(table, rows);
         _rewritten.Clear();
-        await decoder.WriteAsync(side, script, _files, cancellation);
+        await decoder.WriteAsync(side, writer, _files, cancellation);
     }
 
     /// <summary>Checks that every change in the last file of a table can be decoded.</summary>
@@ -122,16 +122,16 @@ internal sealed class RedefinedTables(
         foreach (var (earlier, later) in rows.Ties)
             side.Log.Join(earlier, later);
         foreach (var transaction in rows.Unconverted)
-            script.Hold(transaction, $"replaced a value of {table.Name} whose column was converted afterwards");
+            writer.Hold(transaction, $"replaced a value of {table.Name} whose column was converted afterwards");
         foreach (var conversion in table.Conversions)
-            script.Migrations.Wait(rows.Converted, conversion);
+            writer.Migrations.Wait(rows.Converted, conversion);
         if (rows.Changes.Count > 0)
             _rewritten.Add((Open(table, first, new()), rows));
     }
 
     void Write(ExportedTable table, RewrittenRows rows)
     {
-        using var merge = new MergeTable(script, table, versions: null);
+        using var merge = new TableRowWriter(writer, table, versions: null);
         foreach (var change in rows.Changes)
         {
             if (change is { Old: { } old, New: { } row })
@@ -158,5 +158,5 @@ internal sealed class RedefinedTables(
         };
 
     void Hold(TableHistory table, string reason) =>
-        gaps.Add(script.HoldTable(table.Relation, table.Files.Select(file => file.File), reason));
+        gaps.Add(writer.HoldTable(table.Relation, table.Files.Select(file => file.File), reason));
 }

@@ -4,12 +4,12 @@ using Primacy.Export.Writing;
 
 namespace Primacy.Export.Decoding;
 
-/// <summary>Writes the changed rows of tables from WAL to a script, in batches that fit into the memory.</summary>
-/// <param name="gaps">Gets what the scripts lack.</param>
+/// <summary>Writes the changed rows of tables from WAL to an export, in batches that fit into the memory.</summary>
+/// <param name="gaps">Gets what the export lacks.</param>
 internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
 {
     readonly ForkValues _values = new() { BytesMax = limits.BatchBytes };
-    readonly SpaceShare _space = new(limits.ScriptBytes);
+    readonly SpaceShare _space = new(limits.TransactionFileBytes);
 
     /// <summary>The memory of this process, and any space.</summary>
     public static DecodingLimits DefaultLimits { get; } =
@@ -51,7 +51,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
 
     public async Task WriteAsync(
         ExportedSide side,
-        TransactionFileWriter script,
+        TransactionFileWriter writer,
         IEnumerable<ExportedTable> tables,
         CancellationToken cancellation
     )
@@ -69,7 +69,7 @@ internal sealed class TableDecoder(DecodingLimits limits, List<Gap> gaps)
                 if (open is null || open.File != row.Table.File)
                 {
                     Close(ref open);
-                    open = new(Narrow(row.Table, batch), script, _values, Versions, kept, _space);
+                    open = new(Narrow(row.Table, batch), writer, _values, Versions, kept, _space);
                 }
                 if (row is { At: null, Origin: null })
                     open.WriteTransient(row.History);

@@ -21,14 +21,14 @@ internal sealed record DatabaseExport(ExportDirectory Directory, bool IsForkKnow
     public bool IsCompared { get; init; }
 }
 
-/// <summary>Writes the rows that one side has changed in a database to files per table and a merge script.</summary>
+/// <summary>Writes the rows that one side has changed in a database to files per table, and for the merge.</summary>
 /// <param name="other">A side that may supply values of the fork; null if there is none.</param>
 internal sealed class RowExporter(DatabaseExport export, ExportedSide side, ExportedSide? other)
 {
     /// <summary>False if WAL is missing since the fork. A changed row may then be a new one, or refer to one.</summary>
     readonly bool _hasHistory = export.IsForkKnown && side.Wal.HasAllCommits;
 
-    /// <summary>The tables whose rows the script has from the decoder, by their OIDs.</summary>
+    /// <summary>The tables whose rows for the merge come from the decoder, by their OIDs.</summary>
     readonly HashSet<uint> _followed = [];
 
     /// <summary>The conflicts that have files of their own, by the OID of the table.</summary>
@@ -43,9 +43,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     /// <param name="hasDefinitions">False if the side's changes of catalogs concern only temporary objects.</param>
     public async Task ExportAsync(bool hasDefinitions, CancellationToken cancellation)
     {
-        using var script = BeginScript();
+        using var writer = BeginWriter();
         var decoder = new TableDecoder(TableDecoder.DefaultLimits, export.Gaps);
-        var database = script is null ? side.Database : await FollowCatalogAsync(script, decoder, cancellation);
+        var database = writer is null ? side.Database : await FollowCatalogAsync(writer, decoder, cancellation);
         var tables = new List<(CatalogRelation Relation, ForkTable Table)>();
         var decoded = new List<ExportedTable>();
         foreach (var (relation, changes) in BranchComparer.List(side.ToBranch()).Tables)
@@ -56,14 +56,14 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             // Queries still write the files of a decoded table, if they can.
             if (_followed.Contains(relation.Oid) && !await CanQueryAsync(relation))
                 continue;
-            if (script is not null && await NeedsDecodingAsync(relation, changes))
+            if (writer is not null && await NeedsDecodingAsync(relation, changes))
             {
                 decoded.Add(new(side, changes, await RowSource.OpenAsync(side.Session, relation, mayLock: false)));
                 continue;
             }
             var (table, obstacle) = await OpenAsync(relation, changes);
             if (!_followed.Contains(relation.Oid))
-                HoldUnmerged(script, relation, changes, obstacle);
+                HoldUnmerged(writer, relation, changes, obstacle);
             if (table is { Own.HasChangedRows: true })
                 tables.Add((relation, table));
         }
@@ -73,10 +73,10 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         export.Directory.WriteList($"only-in-script.{side.Name}", names);
         if (_hasHistory)
             await ReadForkAsync(tables, cancellation);
-        await WriteAsync(script, decoder, tables, decoded, cancellation);
-        var catalogs = await UnappliedReader.ReadAsync(side, script?.Migrations.Catalog ?? new(), cancellation);
+        await WriteAsync(writer, decoder, tables, decoded, cancellation);
+        var catalogs = await UnappliedReader.ReadAsync(side, writer?.Migrations.Catalog ?? new(), cancellation);
         export.Unapplied.AddRange(catalogs.Unapplied);
-        script?.Finish(database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
+        writer?.Finish(database, await side.Session.ReadSequencesAsync(), hasDefinitions, catalogs);
     }
 
     static string NameOf(CatalogRelation table) => $"{table.Schema}.{table.Name}";
@@ -87,19 +87,19 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 
     /// <summary>Queries show only the last version of a row. The others always come from the WAL.</summary>
     async Task WriteAsync(
-        TransactionFileWriter? script,
+        TransactionFileWriter? writer,
         TableDecoder decoder,
         List<(CatalogRelation Relation, ForkTable Table)> queried,
         List<ExportedTable> decoded,
         CancellationToken cancellation
     )
     {
-        var versions = script is null
+        var versions = writer is null
             ? null
             : await ReadVersionsAsync(decoder, queried.Select(one => one.Table.Own), decoded, cancellation);
         foreach (var (relation, table) in queried)
-            await ExportAsync(_followed.Contains(relation.Oid) ? null : script, relation, table, versions);
-        if (script is null)
+            await ExportAsync(_followed.Contains(relation.Oid) ? null : writer, relation, table, versions);
+        if (writer is null)
             return;
         var written = queried.Select(one => one.Table.Own).Concat(decoded).Select(table => table.Changes.Relation!.Oid);
         foreach (
@@ -112,7 +112,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             decoded.Add(new(side, TableChanges.Of(table, TableChangeKind.Kept, null), rows));
         }
         if (decoded is not [])
-            await decoder.WriteAsync(side, script, decoded, cancellation);
+            await decoder.WriteAsync(side, writer, decoded, cancellation);
     }
 
     /// <summary>If the versions do not fit into memory, the decoder takes the tables that it can read.</summary>
@@ -152,7 +152,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             );
     }
 
-    /// <summary>Checks whether the script gets the queried rows of a table.</summary>
+    /// <summary>Checks whether the queried rows of a table are written for the merge.</summary>
     bool IsMerged(CatalogRelation table) =>
         table is { Schema: not "pg_catalog", IsBookkeeping: false } && !_followed.Contains(table.Oid);
 
@@ -179,7 +179,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
 
     /// <summary>Decodes the redefined tables that queries cannot read. Returns the database with their files.</summary>
     async Task<CatalogDatabase> FollowCatalogAsync(
-        TransactionFileWriter script,
+        TransactionFileWriter writer,
         TableDecoder decoder,
         CancellationToken cancellation
     )
@@ -190,9 +190,9 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         decoder.Use(side, values);
         if (await new ForkCatalog(side, newest: null).FollowAsync(values, cancellation) is not { } catalog)
             return side.Database;
-        script.Migrations.Catalog = catalog;
+        writer.Migrations.Catalog = catalog;
         var extended = side with { Database = catalog.Extend(side.Database) };
-        var redefined = new RedefinedTables(extended, script, decoder, export.Gaps);
+        var redefined = new RedefinedTables(extended, writer, decoder, export.Gaps);
         var tables = await catalog
             .Redefined.ToAsyncEnumerable()
             .Where((table, stop) => NeedsDecodingAsync(table, redefined, stop))
@@ -200,16 +200,16 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
         _followed.UnionWith(tables.Select(table => table.Relation.Oid));
         foreach (var queried in catalog.Redefined.Where(table => !_followed.Contains(table.Relation.Oid)))
         foreach (var former in queried.Files.SkipLast(1))
-            script.Migrations.Discard(former.File, queried.Files[^1].Transaction);
+            writer.Migrations.Discard(former.File, queried.Files[^1].Transaction);
         await redefined.WriteAsync(tables, cancellation);
         return extended.Database;
     }
 
-    void HoldUnmerged(TransactionFileWriter? script, CatalogRelation relation, TableChanges changes, string? obstacle)
+    void HoldUnmerged(TransactionFileWriter? writer, CatalogRelation relation, TableChanges changes, string? obstacle)
     {
         if (obstacle is { })
             Fail(
-                script,
+                writer,
                 relation,
                 changes,
                 new(
@@ -219,13 +219,13 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
                 )
             );
         else if (changes.Kind is TableChangeKind.Truncated)
-            script?.Hold(relation.File, $"changed {NameOf(relation)}, which was truncated");
+            writer?.Hold(relation.File, $"changed {NameOf(relation)}, which was truncated");
         else if (relation.Schema == "pg_catalog")
-            script?.Hold(relation.File, $"changed {NameOf(relation)}, which has large objects");
+            writer?.Hold(relation.File, $"changed {NameOf(relation)}, which has large objects");
     }
 
     /// <summary>Returns null if the transactions are not all known.</summary>
-    TransactionFileWriter? BeginScript()
+    TransactionFileWriter? BeginWriter()
     {
         if (!_hasHistory || side.Log.IsFull)
         {
@@ -292,7 +292,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
     }
 
     async Task ExportAsync(
-        TransactionFileWriter? script,
+        TransactionFileWriter? writer,
         CatalogRelation relation,
         ForkTable table,
         RowVersions? versions
@@ -305,7 +305,7 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             name,
             table,
             conflicts,
-            IsMerged(relation) ? script : null,
+            IsMerged(relation) ? writer : null,
             versions
         );
         var error = await DatabaseSession.TryReadTableAsync(
@@ -322,14 +322,14 @@ internal sealed class RowExporter(DatabaseExport export, ExportedSide side, Expo
             )
             : exporter.Missing;
         if (problem is { })
-            Fail(script, relation, table.Own.Changes, problem);
+            Fail(writer, relation, table.Own.Changes, problem);
     }
 
-    void Fail(TransactionFileWriter? script, CatalogRelation table, TableChanges changes, Gap gap)
+    void Fail(TransactionFileWriter? writer, CatalogRelation table, TableChanges changes, Gap gap)
     {
         export.Gaps.Add(gap);
-        script?.Hold(table.File, $"changed {NameOf(table)}, which was not exported");
+        writer?.Hold(table.File, $"changed {NameOf(table)}, which was not exported");
         if (changes.Inserted + changes.Updated > 0 || !changes.HasPositions)
-            script?.HoldReferences(table);
+            writer?.HoldReferences(table);
     }
 }

@@ -7,13 +7,13 @@ namespace Primacy.Export.Sides;
 
 /// <summary>Exports the changes of one side to a table. An incomplete row holds back its own transactions.</summary>
 /// <param name="name">The schema and name of the table.</param>
-/// <param name="script">Null if the rows are not merged.</param>
+/// <param name="writer">Null if the rows are not merged.</param>
 internal sealed class TableExporter(
     ExportDirectory directory,
     string name,
     ForkTable table,
     TableConflicts conflicts,
-    TransactionFileWriter? script,
+    TransactionFileWriter? writer,
     RowVersions? versions
 )
 {
@@ -63,7 +63,7 @@ internal sealed class TableExporter(
     /// <param name="withCsv">True if the side has too many transactions for a merge.</param>
     public async Task ExportAsync(bool withCsv)
     {
-        using var merge = script is null ? null : new MergeTable(script, _own, versions);
+        using var merge = writer is null ? null : new TableRowWriter(writer, _own, versions);
         using var files = new ChangeFiles(directory, FileName, _own, withCsv);
         var changes = _own.Changes.Rows;
         var olds = new RowPairReader<RowPosition>(null, table.Counterpart, origin => (null, table.Locate(origin)));
@@ -109,28 +109,34 @@ internal sealed class TableExporter(
         }
     }
 
-    /// <summary>Writes a new or changed row to the merge script and, unless it conflicts, to the files.</summary>
-    void Write(ChangeFiles files, MergeTable? merge, ChangedRow changed, string?[] row, string?[]? others)
+    /// <summary>Writes a new or changed row for the merge and, unless it conflicts, to the table's files.</summary>
+    void Write(ChangeFiles files, TableRowWriter? merge, ChangedRow changed, string?[] row, string?[]? others)
     {
         var history = _own.History?.Find(changed.At);
-        var old = AddToScript(merge, history, changed, row, others);
+        var old = AddToMerge(merge, history, changed, row, others);
         if (changed.Origin is not { } origin)
             files.Write(history, "insert", null, row);
         else if (!conflicts.Rows.Contains(origin) && !conflicts.Clashes.Contains(changed.At))
             files.Write(history, "update", old, row);
     }
 
-    /// <summary>Holds back a row's transaction. The script still gets the row, to find references to it.</summary>
-    void HoldOversizedRow(MergeTable? merge, ChangedRow changed, string?[] row, string?[]? others)
+    /// <summary>Holds back a row's transaction. The merge still gets the row, to find references to it.</summary>
+    void HoldOversizedRow(TableRowWriter? merge, ChangedRow changed, string?[] row, string?[]? others)
     {
         var history = _own.History?.Find(changed.At);
         _tooLarge.Add(changed.At);
         Hold(history, $"wrote a row of {name} that is too large for the export");
-        AddToScript(merge, history, changed, row, others);
+        AddToMerge(merge, history, changed, row, others);
     }
 
     /// <summary>Adds an insert or an update, and returns the row at the fork; null if it is new or unknown.</summary>
-    ForkRow? AddToScript(MergeTable? merge, RowHistory? history, ChangedRow changed, string?[] row, string?[]? others)
+    ForkRow? AddToMerge(
+        TableRowWriter? merge,
+        RowHistory? history,
+        ChangedRow changed,
+        string?[] row,
+        string?[]? others
+    )
     {
         if (changed.Origin is not { } origin)
         {
@@ -158,11 +164,11 @@ internal sealed class TableExporter(
     {
         if (history is { } known)
         {
-            script?.Hold(known, reason);
+            writer?.Hold(known, reason);
             versions?.Forget(_own.File, known);
         }
         else
-            script?.Hold(_own.File, reason);
+            writer?.Hold(_own.File, reason);
     }
 
     /// <summary>Reads rows, with those of the other side that show their values at the fork.</summary>

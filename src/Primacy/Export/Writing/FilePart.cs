@@ -109,5 +109,8 @@ internal sealed record EndPart(bool IsComplete) : FilePart;
 internal sealed partial class FilePartJson : JsonSerializerContext
 {
     sealed class FactConverter()
-        : JsonStringEnumConverter<FactKind>(System.Text.Json.JsonNamingPolicy.SnakeCaseLower, allowIntegerValues: false);
+        : JsonStringEnumConverter<FactKind>(
+            System.Text.Json.JsonNamingPolicy.SnakeCaseLower,
+            allowIntegerValues: false
+        );
 }

@@ -5,7 +5,7 @@ using Primacy.Wal;
 
 namespace Primacy.Export.Writing;
 
-/// <summary>Collects how the rows of a script depend on the side's migrations, for Migrations.sql.</summary>
+/// <summary>Collects how the rows of an export depend on the side's migrations, for Migrations.sql.</summary>
 internal sealed class MigrationFacts(TransactionLog log)
 {
     const string ChangedType = "type";
@@ -57,7 +57,7 @@ internal sealed class MigrationFacts(TransactionLog log)
     public void Wait(IEnumerable<int> transactions, int cause) =>
         _waiting.UnionWith(transactions.Select(transaction => (transaction, cause, ChangedType)));
 
-    /// <summary>Notes that the script lacks the rows of a file, which is right only if their removal stands.</summary>
+    /// <summary>Notes that the export lacks the rows of a file, which is right only if their removal stands.</summary>
     public void Discard(RelationFile file, int removedBy) =>
         _waiting.UnionWith(
             from writer in ListWriters(file)
@@ -146,7 +146,7 @@ internal sealed class MigrationFacts(TransactionLog log)
             .Concat(ListLater(table, table.ColumnDrops, DroppedColumn))
             .Concat(ListErased(table));
 
-    /// <summary>Returns the writers of dropped columns that the script lacks, such as one that was new.</summary>
+    /// <summary>Returns the writers of dropped columns that the export lacks, such as one that was new.</summary>
     IEnumerable<(int Transaction, int Cause, string Kind)> ListErased(TableHistory table) =>
         from column in table.Columns
         where column.DroppedBy is not null

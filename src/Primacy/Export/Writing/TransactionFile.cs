@@ -91,7 +91,9 @@ internal static class TransactionFile
         try
         {
             foreach (
-                var facts in Read(path).OfType<FactsPart>().Where(one => one.Fact is FactKind.Transactions or FactKind.Held)
+                var facts in Read(path)
+                    .OfType<FactsPart>()
+                    .Where(one => one.Fact is FactKind.Transactions or FactKind.Held)
             )
             foreach (var group in facts.Lines.Select(line => line.Split('\t')[0]))
             {

@@ -45,8 +45,7 @@ internal sealed class DecisionKeeper(
     public string? File => file;
 
     /// <summary>True if the file has typed lines about transactions, whose times must be those of a loss.</summary>
-    public bool HasTypedTransactions =>
-        _given.Parse().Any(line => line.Transactions is { Verb: not Verb.Review });
+    public bool HasTypedTransactions => _given.Parse().Any(line => line.Transactions is { Verb: not Verb.Review });
 
     /// <inheritdoc cref="DecisionCheck.OpenCommits"/>
     public IReadOnlyList<LostCommit> OpenCommits { get; set; } = [];
@@ -65,13 +64,13 @@ internal sealed class DecisionKeeper(
     /// <summary>Compares the lines about transactions with all databases of the longest copy of a loss.</summary>
     /// <param name="cancelsSkips">True with "--skip none", which makes the lines "skip" void.</param>
     /// <exception cref="RecoveryException">A line is invalid, under any heading.</exception>
-    public void Select(IReadOnlyList<SavedScript> scripts, bool cancelsSkips)
+    public void Select(IReadOnlyList<ExportedDatabase> exported, bool cancelsSkips)
     {
         var onlyLasting = file is not null && !Current.HasReviews();
         if (Describe(_given.FindError(), _kept.FindError(onlyLasting)) is { } invalid)
             throw new RecoveryException(invalid);
-        string[] databases = [.. scripts.Select(script => script.Database)];
-        var check = new DecisionCheck(databases, scripts.SelectMany(LostCommit.ReadAll), _kept, _given, cancelsSkips)
+        string[] databases = [.. exported.Select(one => one.Database)];
+        var check = new DecisionCheck(databases, exported.SelectMany(LostCommit.ReadAll), _kept, _given, cancelsSkips)
         {
             OpenCommits = OpenCommits,
             HasOnlyLasting = onlyLasting,

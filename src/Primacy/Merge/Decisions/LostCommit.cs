@@ -9,16 +9,16 @@ namespace Primacy.Merge.Decisions;
 internal sealed record LostCommit(string Database, long Id, string Time)
 {
     /// <summary>Returns none for an unreadable export, whose merge reports the error.</summary>
-    public static LostCommit[] ReadAll(SavedScript script)
+    public static LostCommit[] ReadAll(ExportedDatabase exported)
     {
         try
         {
             return
             [
-                .. from commit in TransactionFile.ReadCommits(script.Path)
+                .. from commit in TransactionFile.ReadCommits(exported.Path)
                 let words = commit.Split(' ', 2)
                 select new LostCommit(
-                    script.Database,
+                    exported.Database,
                     long.Parse(words[0], CultureInfo.InvariantCulture),
                     ToTime(words[1])
                 ),

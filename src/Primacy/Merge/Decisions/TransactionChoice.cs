@@ -24,11 +24,11 @@ internal sealed partial record TransactionChoice(IReadOnlyList<(long First, long
         return words is [] ? null : new(ranges, Replaces: numbers.Length < words.Length);
     }
 
-    /// <summary>Returns the IDs of all transactions in these scripts.</summary>
-    public static HashSet<long> ReadIds(IEnumerable<SavedScript> scripts) =>
+    /// <summary>Returns the IDs of all transactions in these databases.</summary>
+    public static HashSet<long> ReadIds(IEnumerable<ExportedDatabase> databases) =>
         [
-            .. scripts
-                .SelectMany(script => TransactionFile.ReadCommits(script.Path))
+            .. databases
+                .SelectMany(exported => TransactionFile.ReadCommits(exported.Path))
                 .Select(commit => ParseId(commit.Split(' ')[0]))
                 .OfType<long>(),
         ];

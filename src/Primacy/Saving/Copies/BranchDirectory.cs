@@ -213,7 +213,7 @@ internal sealed record BranchManifest
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? IntactFrom { get; init; }
 
-    /// <summary>The fork for which its scripts were last derived; null if unknown.</summary>
+    /// <summary>The fork for which its export was last derived; null if unknown.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? DecodedFor { get; init; }
 

@@ -12,7 +12,7 @@ namespace Primacy.Saving.Copies;
 /// <summary>Lists the copies in any directory, for the ledger, downloads, the budget and merges.</summary>
 internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRegistry losses, SnapshotFeed feed)
 {
-    /// <summary>The file in a directory of a download that states why its scripts are not the ones to run.</summary>
+    /// <summary>The file in a directory of a download that states why it is not the one to merge.</summary>
     public const string StaleFile = "stale.txt";
 
     /// <summary>The name of the side in an export that does not know its member, such as that of a rescue.</summary>
@@ -72,8 +72,10 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
         var exports = parts
             .DefaultIfEmpty(entry)
             .SelectMany(part => ExportSummary.Read(part)?.ToCopies(part, bookkeeping) ?? [])
-            // A reading that has failed may have counted transactions for which it has written no script.
-            .Select(one => one.Gaps is [] || ListScripts(one).Any() ? one : one with { Kind = CopyKind.Count });
+            // A reading that has failed may have counted transactions for which it has written no file.
+            .Select(one =>
+                one.Gaps is [] || ListTransactionFiles(one).Any() ? one : one with { Kind = CopyKind.Count }
+            );
         if (BranchDirectory.ReadManifest(entry) is not { } manifest)
             return [.. exports];
         var wal = ReadWal(entry, manifest);
@@ -98,23 +100,25 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
         ];
     }
 
-    /// <summary>Returns the sides of all finished exports below a directory, or the copy that one script is.</summary>
+    /// <summary>Returns the sides of all finished exports below a directory, or the copy that one file is.</summary>
     public static List<ExportedCopy> FindExports(string path) =>
         [
-            .. from script in File.Exists(path) ? [new FileInfo(path)] : TransactionFile.FindAll(new(path))
-            let export = script.Directory?.Parent?.FullName ?? path
+            .. from file in File.Exists(path) ? [new FileInfo(path)] : TransactionFile.FindAll(new(path))
+            let export = file.Directory?.Parent?.FullName ?? path
             where Path.GetExtension(export) != WalSegmentWriter.PartialSuffix
-            orderby script.FullName
-            group script by (Export: export, Side: SideOf(script)) into files
+            orderby file.FullName
+            group file by (Export: export, Side: SideOf(file)) into files
             select new ExportedCopy(ReadSide(files.Key.Export, files.Key.Side), [.. files]),
         ];
 
-    /// <summary>Only its scripts show that an export is not of an earlier cluster with this name.</summary>
+    /// <summary>Only its transactions show that an export is not of an earlier cluster with this name.</summary>
     static SavedCopy WithSystem(SavedCopy copy) =>
         copy is { Kind: CopyKind.Export, System: null, Commits: > 0, IsMerged: false }
             ? copy with
             {
-                System = ListScripts(copy).Select(TransactionFile.ReadSystem).FirstOrDefault(one => one is not null),
+                System = ListTransactionFiles(copy)
+                    .Select(TransactionFile.ReadSystem)
+                    .FirstOrDefault(one => one is not null),
             }
             : copy;
 
@@ -130,8 +134,8 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
         }
     }
 
-    static string SideOf(FileInfo script) =>
-        Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(script.Name).Split('.', 2)[^1]);
+    static string SideOf(FileInfo file) =>
+        Uri.UnescapeDataString(Path.GetFileNameWithoutExtension(file.Name).Split('.', 2)[^1]);
 
     /// <summary>Two rescues have the same name, so they are not known to be of the same branch.</summary>
     static SavedCopy ReadSide(string export, string side) =>
@@ -150,13 +154,16 @@ internal sealed class CopyCatalog(SplitStore store, IServerLookup lookup, LossRe
     static SavedCopy DescribeOldExport(string export, string side) =>
         new(CopyKind.Export, new(side), export, default) { IsUnidentified = true };
 
-    /// <summary>Returns the name of a side's file in each database. An export on another host has today's name.</summary>
+    /// <summary>
+    /// Returns the name of a side's file in each database. An export on another host has today's name.
+    /// </summary>
     public static string FindFileName(string export, string side) =>
-        Path.GetFileName(ListScripts(export, side).FirstOrDefault(TransactionFile.NameOf(side)));
+        Path.GetFileName(ListTransactionFiles(export, side).FirstOrDefault(TransactionFile.NameOf(side)));
 
-    public static IEnumerable<string> ListScripts(SavedCopy export) => ListScripts(export.Path, export.Instance.Name);
+    public static IEnumerable<string> ListTransactionFiles(SavedCopy export) =>
+        ListTransactionFiles(export.Path, export.Instance.Name);
 
-    public static IEnumerable<string> ListScripts(string export, string side) =>
+    public static IEnumerable<string> ListTransactionFiles(string export, string side) =>
         from database in SplitStore.List(export)
         from name in TransactionFile.NamesOf(side)
         let file = Path.Combine(database, name)

@@ -106,23 +106,23 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
         }
     }
 
-    /// <summary>Adds what the scripts in a directory can apply. One may only advance sequences.</summary>
+    /// <summary>Adds what the files in a directory can apply. One may only advance sequences.</summary>
     public ExportSummary WithApplicable(string directory) =>
         this with
         {
             Sides =
             [
                 .. from side in Sides
-                let scripts = CopyCatalog.ListScripts(directory, side.Instance)
+                let paths = CopyCatalog.ListTransactionFiles(directory, side.Instance)
                 select side with
                 {
-                    Applicable = scripts.Sum(TransactionFile.CountApplicable),
+                    Applicable = paths.Sum(TransactionFile.CountApplicable),
                     Period = CommitPeriod.Covering(
-                        scripts.SelectMany(TransactionFile.ReadCommitTimes).Select(at => new CommitPeriod(at, at))
+                        paths.SelectMany(TransactionFile.ReadCommitTimes).Select(at => new CommitPeriod(at, at))
                     ),
-                    Bookkeeping = side.CountBookkeeping(scripts),
+                    Bookkeeping = side.CountBookkeeping(paths),
                     Databases = side
-                        .Databases?.Union(scripts.Select(file => TransactionFile.ReadSource(file).Database))
+                        .Databases?.Union(paths.Select(file => TransactionFile.ReadSource(file).Database))
                         .ToArray(),
                 },
             ],
@@ -138,7 +138,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
 /// <summary>The transactions of one server in an export.</summary>
 internal sealed record SavedSide(string Instance, string Fork, long Commits, LostTable[] Tables)
 {
-    /// <summary>The tables of repmgr and the logs of job schedulers, which get no script.</summary>
+    /// <summary>The tables of repmgr and the logs of job schedulers, which are not merged.</summary>
     public static EquatableArray<TablePattern> Omitted { get; } = [new(null, "repmgr", null), .. JobLogs.Tables];
 
     /// <summary>The databases in which it changed anything; null unless all are known.</summary>
@@ -176,9 +176,9 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     /// <summary>True if tables were left out of <see cref="Tables"/>. It is not stored.</summary>
     bool HasOmittedTables { get; init; }
 
-    /// <summary>The scripts of a complete export have every transaction that has changed a row of a client.</summary>
-    public long CountBookkeeping(IEnumerable<string> scripts) =>
-        HasOmittedTables && OnlyRows && scripts.SelectMany(TransactionFile.ReadCommits).Count() is > 0 and var listed
+    /// <summary>A complete export has every transaction that has changed a row of a client.</summary>
+    public long CountBookkeeping(IEnumerable<string> paths) =>
+        HasOmittedTables && OnlyRows && paths.SelectMany(TransactionFile.ReadCommits).Count() is > 0 and var listed
             ? Math.Max(0, Commits - listed)
             : Bookkeeping;
 
@@ -240,7 +240,7 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
         };
     }
 
-    /// <summary>Adds the changes that no script applies. Only they show the definitions in a recording.</summary>
+    /// <summary>Adds the changes that no merge applies. Only they show the definitions in a recording.</summary>
     public SavedSide With(DataDivergence export)
     {
         var unapplied = export.Unapplied.Where(one => one.Instance.Name == Instance).ToArray();

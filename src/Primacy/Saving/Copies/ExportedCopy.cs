@@ -5,11 +5,11 @@ using Primacy.Topology;
 
 namespace Primacy.Saving.Copies;
 
-/// <summary>The merge scripts of one server in an export.</summary>
+/// <summary>The files with the transactions of one server in an export.</summary>
 internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Files)
 {
-    /// <summary>Scripts can be large, so they are read only for a comparison that needs them.</summary>
-    readonly Lazy<ScriptContent> _content = new(() =>
+    /// <summary>The files can be large, so they are read only for a comparison that needs them.</summary>
+    readonly Lazy<ExportContent> _content = new(() =>
         new(
             Files.SelectMany(ReadCommits).ToHashSet(),
             Files.Sum(file => TransactionFile.CountApplicable(file.FullName))
@@ -49,7 +49,7 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
                 && !Files.Any(file => TransactionFile.ReadSource(file.FullName).Added is not [])
                 && Files.Any(file => TransactionFile.HasTiedTransactions(file.FullName));
         }
-        // The merge of that script reports the cause.
+        // The merge of that file reports the cause.
         catch (InvalidDataException)
         {
             return false;
@@ -117,15 +117,20 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
                 ) || line.StartsWith($"{Side}: ", StringComparison.Ordinal)
         );
 
-    public IReadOnlyList<SavedScript> ReadScripts() =>
-        [.. Files.Select(file => new SavedScript(file.FullName, TransactionFile.ReadSource(file.FullName).Database))];
+    public IReadOnlyList<ExportedDatabase> ReadDatabases() =>
+        [
+            .. Files.Select(file => new ExportedDatabase(
+                file.FullName,
+                TransactionFile.ReadSource(file.FullName).Database
+            )),
+        ];
 
-    /// <summary>A script that cannot be read has no commits; its merge reports the cause.</summary>
-    static string[] ReadCommits(FileInfo script)
+    /// <summary>A file that cannot be read has no commits; its merge reports the cause.</summary>
+    static string[] ReadCommits(FileInfo file)
     {
         try
         {
-            return [.. TransactionFile.ReadCommits(script.FullName)];
+            return [.. TransactionFile.ReadCommits(file.FullName)];
         }
         catch (InvalidDataException)
         {
@@ -140,4 +145,4 @@ internal sealed record ExportedCopy(SavedCopy Saved, IReadOnlyList<FileInfo> Fil
     }
 }
 
-internal sealed record SavedScript(string Path, string Database);
+internal sealed record ExportedDatabase(string Path, string Database);

@@ -251,7 +251,7 @@ internal sealed class SplitStore(string stateDirectory, SplitOptions options, Ti
     }
 
     /// <summary>
-    /// Returns the space for the scripts of a recording. They leave half of the budget to further recordings, but get
+    /// Returns the space for the exports of a recording. They leave half of the budget to further recordings, but get
     /// a quarter of it even if it is used up.
     /// </summary>
     public long FindRoomToDecode()

@@ -31,8 +31,8 @@ internal sealed class SavedData(
     /// <summary>The directory of a download that has the rows of the servers that are diverged now.</summary>
     public const string Current = "current";
 
-    /// <summary>The file of a download that lists the scripts to run, by their paths in it.</summary>
-    public const string ScriptsFile = "scripts.txt";
+    /// <summary>The file of a download that lists the files to merge, by their paths in it.</summary>
+    public const string ListOfFiles = "scripts.txt";
 
     static readonly TimeSpan DecodingTimeout = TimeSpan.FromMinutes(1);
 
@@ -68,8 +68,8 @@ internal sealed class SavedData(
     }
 
     /// <summary>
-    /// Writes the best copy of one loss that this service can deliver: the scripts of the lost side, or else the WAL.
-    /// Returns false, without any output, if there is none, or if the primary has the branch again.
+    /// Writes the best copy of one loss that this service can deliver: the transactions of the lost side, or else the
+    /// WAL. Returns false, without any output, if there is none, or if the primary has the branch again.
     /// </summary>
     /// <param name="key">The key of its incident.</param>
     /// <exception cref="BranchStorageException">A member has the only copy, and its export does not fit.</exception>
@@ -146,7 +146,7 @@ internal sealed class SavedData(
     static Dictionary<string, string> ListExport(SavedCopy export, string prefix) =>
         Directory
             .GetFiles(export.Path)
-            .Concat(CopyCatalog.ListScripts(export))
+            .Concat(CopyCatalog.ListTransactionFiles(export))
             .ToDictionary(file => prefix + Path.GetRelativePath(export.Path, file));
 
     /// <summary>Includes the segments of the recordings that it continues.</summary>
@@ -170,7 +170,7 @@ internal sealed class SavedData(
             entries,
             snapshot.FindSplit() is not null || Directory.Exists(current)
         );
-        List<string> scripts = [];
+        List<string> paths = [];
         foreach (var (name, path) in store.FindEntries(snapshot.Cluster).Prepend((Current, current)))
         {
             // Nothing of it is lost so far.
@@ -185,8 +185,9 @@ internal sealed class SavedData(
                 one.Kind is CopyKind.Export && (one.Path == path || Path.GetDirectoryName(one.Path) == path)
             );
             var best = own.FindAll(recommended.Contains);
-            scripts.AddRange(
-                best.SelectMany(CopyCatalog.ListScripts).Select(file => $"{name}/{Path.GetRelativePath(path, file)}")
+            paths.AddRange(
+                best.SelectMany(CopyCatalog.ListTransactionFiles)
+                    .Select(file => $"{name}/{Path.GetRelativePath(path, file)}")
             );
             if (name != Current && best is [] && own is [var first, ..])
                 await archive.AddTextAsync(
@@ -196,8 +197,8 @@ internal sealed class SavedData(
             if (catalog.Obstacles.GetValueOrDefault(path) is { } obstacle)
                 await archive.AddTextAsync($"{name}/{ExportDirectory.GapsFile}", obstacle);
         }
-        if (scripts.Count > 0)
-            await archive.AddTextAsync(ScriptsFile, string.Join('\n', scripts));
+        if (paths.Count > 0)
+            await archive.AddTextAsync(ListOfFiles, string.Join('\n', paths));
     }
 
     /// <summary>Returns a sentence if the rows of the last failover are not ready in time.</summary>

@@ -89,7 +89,7 @@ internal abstract record ExportSource
     /// <summary>The gap of a source that ends before its branch does; null if it does not.</summary>
     public Gap? CutOff { get; init; }
 
-    /// <summary>Writes the scripts and the files of the tables.</summary>
+    /// <summary>Writes the transactions and the files of the tables.</summary>
     /// <param name="spaceBytes">The size to which a decoder limits them.</param>
     public abstract Task<DataDivergence> ReadAsync(
         ExportDirectory files,

@@ -8,8 +8,8 @@ using Primacy.Topology;
 namespace Primacy.Saving.Fetching;
 
 /// <summary>
-/// Copies the scripts that a hook has exported beside its WAL. They were read by queries before the rewind, so they
-/// depend neither on the WAL before the fork nor on what has become of the primary's tables.
+/// Copies the transactions that a hook has exported beside its WAL. They were read by queries before the rewind, so
+/// they depend neither on the WAL before the fork nor on what has become of the primary's tables.
 /// </summary>
 /// <param name="place">The directory of the export on the member.</param>
 internal sealed partial class RowDownload(MemberFiles files, string place, ExportSummary summary)
@@ -63,7 +63,7 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
             foreach (var (source, name) in fileNames)
                 await SaveFileAsync($"{database}/{source}", $"{database}/{name}");
             // To a function that does not know the name of a file, that file looks as if it did not exist.
-            if (Saved.Period is not null && !CopyCatalog.ListScripts(partial, loss.Instance.Name).Any())
+            if (Saved.Period is not null && !CopyCatalog.ListTransactionFiles(partial, loss.Instance.Name).Any())
                 throw new BranchStorageException(
                     $"The transactions in {place} cannot be read. After an upgrade, run 'primacy init' again, "
                         + $"which renews the functions in the schema {WalFunctions.Schema}."

@@ -4,9 +4,9 @@ using Primacy.Postgres;
 namespace Primacy.Saving.Fetching;
 
 /// <summary>
-/// Functions of a superuser that read a member's WAL, the scripts from it and the label of its last rewind or clone,
-/// and nothing else. A path follows the name of the data directory: "/pg_wal" or ".rescue/rescue-1/pg_wal". A superuser
-/// runs their queries without them.
+/// Functions of a superuser that read a member's WAL, the transactions exported from it and the label of its last
+/// rewind or clone, and nothing else. A path follows the name of the data directory: "/pg_wal" or
+/// ".rescue/rescue-1/pg_wal". A superuser runs their queries without them.
 /// </summary>
 internal static class WalFunctions
 {

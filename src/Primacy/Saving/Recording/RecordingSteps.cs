@@ -116,7 +116,7 @@ internal sealed partial class RecordingSteps(
         var (wal, target) = (CopyCatalog.ReadWal(path, manifest), Path.Combine(path, SplitStore.DecodedRows));
         var (primary, entries) = (FindPrimary(wal, facts.View), facts.Ledger.Losses);
         var fork = CopyPolicy.FindFork(wal, entries, facts.View);
-        // The scripts for another fork go, so the WAL is the only copy again.
+        // The export for another fork goes, so the WAL is the only copy again.
         BranchDirectory.WriteManifest(path, manifest with { Spare = false });
         SplitStore.TryDelete(target);
         catalog.Synchronize(manifest.Cluster);

@@ -8,7 +8,7 @@ namespace Primacy.Web.Api;
 /// <param name="Timeline">The timeline that it was on.</param>
 /// <param name="Fork">The last position that it has in common with the primary; null if unknown.</param>
 /// <param name="Host">The name of the host.</param>
-/// <param name="Path">The directory with the merge scripts, or after a failure with the WAL.</param>
+/// <param name="Path">The directory with the export, or after a failure with the WAL.</param>
 /// <param name="Commits">The transactions after the fork; null if the rescue has failed.</param>
 /// <param name="Tables">The changed rows by table.</param>
 /// <param name="Gaps">The parts that the export lacks, one sentence each.</param>

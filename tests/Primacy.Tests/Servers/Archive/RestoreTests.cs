@@ -5,8 +5,8 @@ using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Merge;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Archive;
 

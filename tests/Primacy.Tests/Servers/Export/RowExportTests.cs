@@ -238,7 +238,11 @@ public sealed class RowExportTests
         var reader = new DivergenceReader(TimeProvider.System, ProbeExtensions.GenerousTimeout, sizeMax: 2_050);
 
         var result = await reader.ReadAsync(
-            [.. Enumerable.Range(1, 2).Select(one => (WalEvidenceLab.Id(one), WalEvidenceLab.Settings(servers.Lab, one)))],
+            [
+                .. Enumerable
+                    .Range(1, 2)
+                    .Select(one => (WalEvidenceLab.Id(one), WalEvidenceLab.Settings(servers.Lab, one))),
+            ],
             ExportDirectory.Create(temporary["rows"]),
             Cancellation
         );

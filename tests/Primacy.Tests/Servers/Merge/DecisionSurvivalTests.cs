@@ -7,8 +7,8 @@ using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Tidy;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Merge;
 

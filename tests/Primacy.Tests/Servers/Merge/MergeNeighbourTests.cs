@@ -3,8 +3,8 @@ using Primacy.Lab;
 using Primacy.Merge;
 using Primacy.Tests.Evidence;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Merge;
 

@@ -2,9 +2,9 @@ using System.Text.Json;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Xunit;
+using static Primacy.Tests.Merge.MergeLab;
 using static Primacy.Tests.Merge.ProposalCases;
 using static Primacy.Tests.Merge.Terminal;
-using static Primacy.Tests.Merge.MergeLab;
 
 namespace Primacy.Tests.Merge;
 

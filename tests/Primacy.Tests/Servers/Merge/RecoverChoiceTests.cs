@@ -7,8 +7,8 @@ using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
 using Primacy.Tests.Saving;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Merge;
 
@@ -232,7 +232,7 @@ public sealed class RecoverChoiceTests : IAsyncLifetime
         foreach (var (database, before, between, content) in cases)
         {
             var runner = new MergeRunner(login, () => Task.CompletedTask, _ => { }, TimeProvider.System, Cancellation);
-            var script = new SavedScript(_lab.FindExport(database), database);
+            var script = new ExportedDatabase(_lab.FindExport(database), database);
             await using var client = await MergeSession.OpenAsync(
                 login with
                 {

@@ -6,8 +6,8 @@ using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Upgrades;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Merge;
 

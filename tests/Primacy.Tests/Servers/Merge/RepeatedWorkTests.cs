@@ -4,8 +4,8 @@ using Primacy.Merge;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Merge;
 

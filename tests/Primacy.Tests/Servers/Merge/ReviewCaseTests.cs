@@ -6,9 +6,9 @@ using Primacy.Postgres;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Xunit;
+using static Primacy.Tests.Merge.MergeLab;
 using static Primacy.Tests.Merge.ProposalCases;
 using static Primacy.Tests.Merge.Terminal;
-using static Primacy.Tests.Merge.MergeLab;
 
 namespace Primacy.Tests.Merge;
 

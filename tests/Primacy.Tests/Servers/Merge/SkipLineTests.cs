@@ -2,8 +2,8 @@ using System.Text.RegularExpressions;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Xunit;
-using static Primacy.Tests.Merge.Terminal;
 using static Primacy.Tests.Merge.MergeLab;
+using static Primacy.Tests.Merge.Terminal;
 
 namespace Primacy.Tests.Merge;
 

@@ -93,7 +93,7 @@ public sealed class TransactionFileTests : IDisposable
         var table = Assert.IsType<TablePart>(
             ScriptStatement.Parse(
                 @"CALL stage('merge_rows_2', E'it''s \\', 7, ARRAY['a'', ''b', 'E', E'\\n']::name[], "
- + "ARRAY['E']::name[]);"
+                    + "ARRAY['E']::name[]);"
             )
         );
         var rows = Assert.IsType<RowsPart>(

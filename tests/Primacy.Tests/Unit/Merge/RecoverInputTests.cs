@@ -101,7 +101,10 @@ public sealed class RecoverInputTests
     {
         LostCommit[] own = [new("shop", 740, "20260301030002.500000")];
 
-        var check = new DecisionCheck(["shop"], own, new(kept), new(file), cancelsSkips: false) { HasOnlyLasting = true };
+        var check = new DecisionCheck(["shop"], own, new(kept), new(file), cancelsSkips: false)
+        {
+            HasOnlyLasting = true,
+        };
 
         Assert.Contains("it has no effect on transaction 740", check.FindInFile(), StringComparison.Ordinal);
     }

@@ -8,7 +8,7 @@ namespace Primacy.Export.Writing;
 /// <summary>
 /// Writes the changes of one side to a table into its file of transactions, with the fields that Input.sql explains.
 /// </summary>
-internal sealed class MergeTable : IDisposable
+internal sealed class TableRowWriter : IDisposable
 {
     /// <summary>Unchanged values up to this length are exported, to show what the other side has changed.</summary>
     const int ComparedLengthMax = 200;
@@ -18,7 +18,7 @@ internal sealed class MergeTable : IDisposable
 
     const int BytesPerStep = 96;
 
-    readonly TransactionFileWriter _script;
+    readonly TransactionFileWriter _writer;
     readonly ExportedTable _from;
     readonly RowVersions? _versions;
     readonly int _firstRow;
@@ -31,18 +31,18 @@ internal sealed class MergeTable : IDisposable
     readonly StringBuilder _line = new();
 
     /// <param name="versions">Supplies each transaction's own changes; null to write only net changes.</param>
-    public MergeTable(TransactionFileWriter script, ExportedTable from, RowVersions? versions)
+    public TableRowWriter(TransactionFileWriter writer, ExportedTable from, RowVersions? versions)
     {
         if (from is not { Rows: { } source, Changes.Relation: { } table })
             throw new ArgumentException("The side does not have the table.", nameof(from));
-        (_script, _from, _name) = (script, from, $"{table.Schema}.{table.Name}");
+        (_writer, _from, _name) = (writer, from, $"{table.Schema}.{table.Name}");
         _columns = [.. Enumerable.Range(0, source.Columns.Count)];
         _matched = source.HasPrimaryKey ? [.. _columns.Where(i => source.Columns[i].IsKey)] : _columns;
-        (_firstRow, _versions) = (script.RowCount + 1, versions);
+        (_firstRow, _versions) = (writer.RowCount + 1, versions);
         var names = source.Columns.Select(column => column.Name).ToArray();
-        _staged = script.Migrations.Staged.GetValueOrDefault(table.Oid) ?? Stage(table, names);
+        _staged = writer.Migrations.Staged.GetValueOrDefault(table.Oid) ?? Stage(table, names);
         string[] all = ["#row", "#net", "#group", "#transaction", "#change", "#columns", "#unknown", .. names];
-        script.Write(new RowsPart(_staged, all));
+        writer.Write(new RowsPart(_staged, all));
     }
 
     /// <summary>Limits the steps; null for any space.</summary>
@@ -51,13 +51,13 @@ internal sealed class MergeTable : IDisposable
     public void Insert(RowHistory? history, string?[] row)
     {
         if (Require(history) is { } known && !TryWriteSteps(known, null, row))
-            Write(_script.NumberRow(known.Transaction), Kind('i'), row);
+            Write(_writer.NumberRow(known.Transaction), Kind('i'), row);
     }
 
     public void Delete(RowHistory? history, ForkRow old)
     {
         if (Require(history) is { } known && IsIdentified(known, old) && !TryWriteSteps(known, old, null))
-            Write(_script.NumberRow(known.Transaction), Kind(RemovalOf(known), null, ListUnknown(old)), old.Values);
+            Write(_writer.NumberRow(known.Transaction), Kind(RemovalOf(known), null, ListUnknown(old)), old.Values);
     }
 
     public void Update(RowHistory? history, ForkRow old, string?[] row)
@@ -67,7 +67,7 @@ internal sealed class MergeTable : IDisposable
         var changed = Array.FindAll(_columns, i => !old.IsKnown(i) || old.Values[i] != row[i]);
         if (changed.Length == 0)
             return;
-        var start = _script.NumberRow(known.Transaction);
+        var start = _writer.NumberRow(known.Transaction);
         Write(start, Kind('o', changed, ListUnknown(old)), old.Values, Widen(changed, old.Values, ComparedLengthMax));
         Write(start, Kind('u', changed), row, changed);
     }
@@ -77,8 +77,8 @@ internal sealed class MergeTable : IDisposable
 
     public void Dispose()
     {
-        _script.EndLines();
-        _script.Migrations.AddRows(_from.File, _firstRow, _script.RowCount);
+        _writer.EndLines();
+        _writer.Migrations.AddRows(_from.File, _firstRow, _writer.RowCount);
     }
 
     static char RemovalOf(RowHistory row) => row.IsMoved ? 'm' : 'd';
@@ -94,12 +94,12 @@ internal sealed class MergeTable : IDisposable
     /// <summary>Creates the table for the changes, which all files of a table share. Returns its name.</summary>
     string Stage(CatalogRelation table, string[] names)
     {
-        var migrations = _script.Migrations;
+        var migrations = _writer.Migrations;
         // The other side may have given the OID of a new table to another one.
         var oid = _from.Changes.Kind is TableChangeKind.Kept && !migrations.IsNew(table) ? table.Oid : 0;
         var staged = migrations.AddTable(table, oid, _from.Rows!);
-        var name = migrations.FindName(table) ?? _script.Successors.GetValueOrDefault(oid, SqlText.QuoteName(table));
-        _script.Write(new TablePart(staged, name, oid, names, Array.ConvertAll(_matched, i => names[i])));
+        var name = migrations.FindName(table) ?? _writer.Successors.GetValueOrDefault(oid, SqlText.QuoteName(table));
+        _writer.Write(new TablePart(staged, name, oid, names, Array.ConvertAll(_matched, i => names[i])));
         return staged;
     }
 
@@ -125,7 +125,7 @@ internal sealed class MergeTable : IDisposable
             versions = versions.Append(new(history.Transaction, row));
         if (Survey(old?.Values, versions) is not var (changed, bytes) || Space?.TryTakeForVersions(bytes) is false)
             return false;
-        var net = _script.NumberNet(_from.File, history);
+        var net = _writer.NumberNet(_from.File, history);
         if (old is not null && row is null)
             Write(net, Kind('b'), old.Values);
         else if (old is not null && changed is [])
@@ -135,11 +135,11 @@ internal sealed class MergeTable : IDisposable
         var before = old?.Values;
         foreach (var (transaction, after) in versions)
         {
-            WriteStep(_script.NumberRow(transaction, net.Number), before, after!);
+            WriteStep(_writer.NumberRow(transaction, net.Number), before, after!);
             before = after;
         }
         if (row is null)
-            Write(_script.NumberRow(history.Transaction, net.Number), Kind(RemovalOf(history)), before!);
+            Write(_writer.NumberRow(history.Transaction, net.Number), Kind(RemovalOf(history)), before!);
         return true;
     }
 
@@ -177,7 +177,7 @@ internal sealed class MergeTable : IDisposable
     RowHistory? Require(RowHistory? history)
     {
         if (history is null)
-            _script.Hold(_from.File, $"changed {_name}, which has rows of unknown transactions");
+            _writer.Hold(_from.File, $"changed {_name}, which has rows of unknown transactions");
         return history;
     }
 
@@ -185,7 +185,7 @@ internal sealed class MergeTable : IDisposable
     {
         var isKnown = _matched.All(old.IsKnown);
         if (!isKnown)
-            _script.Hold(history, $"changed a row of {_name} whose values at the fork are unknown");
+            _writer.Hold(history, $"changed a row of {_name} whose values at the fork are unknown");
         return isKnown;
     }
 
@@ -198,6 +198,6 @@ internal sealed class MergeTable : IDisposable
         _line.Append(change);
         foreach (var i in _columns)
             _line.Append('\t').Append(SqlText.CopyValue(needed is null || needed.Contains(i) ? row[i] : null));
-        _script.WriteLine(_line);
+        _writer.WriteLine(_line);
     }
 }
