@@ -25,6 +25,20 @@ public sealed class FolderDependencyTests
         Assert.True(cycle is null, Explain(cycle, references));
     }
 
+    [Fact]
+    public void Stages_OfALostRow_UseOnlyEarlierOnes()
+    {
+        List<string> stages = ["Export", "Saving", "Archive", "Merge"];
+        var references = TypeReferences.In(typeof(Primacy.Cli.CommandLine).Assembly, "Primacy").ToList();
+        Assert.Contains(references, reference => reference is { FromFolder: "Merge", ToFolder: "Export" });
+
+        Repository.AssertNone(
+            from reference in references
+            where stages.IndexOf(reference.FromFolder) is >= 0 and var own && stages.IndexOf(reference.ToFolder) > own
+            select $"{reference.From.Name} in {reference.FromFolder} uses {reference.To.Name} in {reference.ToFolder}"
+        );
+    }
+
     [Theory]
     [InlineData("A>B B>C", null)]
     [InlineData("A>B B>C C>B", "B C B")]
