@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Primacy.Export.Released;
+using Primacy.Export.Writing.Released;
 using Primacy.Files;
 using Primacy.Topology;
 

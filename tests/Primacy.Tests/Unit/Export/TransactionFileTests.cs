@@ -1,5 +1,5 @@
-using Primacy.Export.Released;
 using Primacy.Export.Writing;
+using Primacy.Export.Writing.Released;
 using Xunit;
 
 namespace Primacy.Tests.Export;

@@ -1,8 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Primacy.Export.Writing;
 
-namespace Primacy.Export.Released;
+namespace Primacy.Export.Writing.Released;
 
 /// <summary>
 /// Turns a statement with which a script has loaded its export into a part of a file.

@@ -1,6 +1,4 @@
-using Primacy.Merge;
-
-namespace Primacy.Archive;
+namespace Primacy.Merge;
 
 /// <summary>The transactions that may be the mistake which a restore was meant to remove.</summary>
 /// <param name="missing">All that the restore has left out, in the order of their commits.</param>

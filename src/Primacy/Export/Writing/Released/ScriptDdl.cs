@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
-using Primacy.Export.Writing;
 
-namespace Primacy.Export.Released;
+namespace Primacy.Export.Writing.Released;
 
 /// <summary>
 /// Derives the codes of a change of a definition from the words in which a script has described it. These words can no

@@ -1,8 +1,7 @@
 using System.Text;
-using Primacy.Export.Writing;
 using Primacy.Files;
 
-namespace Primacy.Export.Released;
+namespace Primacy.Export.Writing.Released;
 
 /// <summary>
 /// Reads the psql scripts that releases up to 0.8 have saved, such as merge.db1.sql, as the parts of a
