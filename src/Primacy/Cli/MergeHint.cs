@@ -56,7 +56,7 @@ internal sealed record MergeHint((string Host, int Port)? Primary = null, string
             from copy in advised
             group copy by copy.Directory into export
             select $"primacy recover --from {ConsoleOutput.ShellQuoted(export.Key)}{SelectSide(export, all)} "
-                + $"--primary {ConsoleOutput.ShellQuoted($"{conninfo} {Security}".TrimEnd())}";
+                + $"--primary {ShellWord.Quoted(ConsoleOutput.Sanitize($"{conninfo} {Security}".TrimEnd()))}";
         new ConsoleOutput(error).Commands("To get the rows back:", [.. recoveries]);
     }
 

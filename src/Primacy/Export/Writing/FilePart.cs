@@ -27,8 +27,8 @@ namespace Primacy.Export.Writing;
 internal abstract partial record FilePart
 {
     /// <summary>
-    /// A file may come from a member's host, and a superuser loads it. So it can only name the tables and columns that take
-    /// an export: the others have the merge's options and decisions, and text that it runs.
+    /// A file may come from a member's host, and a superuser loads it. So it can only name the tables and columns that
+    /// take an export: the others have the merge's options and decisions, and text that it runs.
     /// </summary>
     public bool IsValid() =>
         this switch

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Primacy.Analysis;
 using Primacy.Export.Writing;
 using Primacy.Files;
 using Primacy.Losses;
@@ -49,7 +50,7 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
     /// <summary>Stores it as an export of the former primary, completely or not at all.</summary>
     /// <param name="end">The end of the branch, if known. The rescue has written more WAL, without commits.</param>
     /// <exception cref="BranchStorageException">It does not fit, or cannot be read.</exception>
-    public async Task SaveAsync(Loss loss, Lsn? end, SplitStore store, string directory)
+    public async Task SaveAsync(Loss loss, Lsn? end, SplitStore store, string directory, bool inPods)
     {
         var partial = directory + WalSegmentWriter.PartialSuffix;
         try
@@ -65,8 +66,8 @@ internal sealed partial class RowDownload(MemberFiles files, string place, Expor
             // To a function that does not know the name of a file, that file looks as if it did not exist.
             if (Saved.Period is not null && !CopyCatalog.ListTransactionFiles(partial, loss.Instance.Name).Any())
                 throw new BranchStorageException(
-                    $"The transactions in {place} cannot be read. After an upgrade, run 'primacy init' again, "
-                        + $"which renews the functions in the schema {WalFunctions.Schema}."
+                    $"The transactions in {place} cannot be read by the functions of an earlier release. To renew "
+                        + $"them, {PlatformAdvice.Grant(inPods)}."
                 );
             foreach (var list in lists)
                 await SaveFileAsync(list, list);

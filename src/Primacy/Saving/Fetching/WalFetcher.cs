@@ -39,7 +39,7 @@ internal sealed partial class WalFetcher(
                 : JobResult.Done;
         var request = new Request(view.Cluster, loss, member.Id, state, lineage);
         var (all, longest) = await FindLongestAsync(files, request, FetchPolicy.HasRejoined(member));
-        var lackOfRows = await SaveRowsAsync(request, files, all);
+        var lackOfRows = await SaveRowsAsync(request, files, all, cluster.Policy.InPods);
         var result = lackOfRows is null ? JobResult.Done : new(JobOutcome.Failed, lackOfRows);
         if (longest is not var (branch, found))
             return result;
@@ -66,7 +66,12 @@ internal sealed partial class WalFetcher(
             );
 
     /// <summary>Saves the fullest export of a hook. Returns why that has failed; null if it has not.</summary>
-    async Task<string?> SaveRowsAsync(Request request, MemberFiles files, List<(RemoteBranch Branch, FoundWal Wal)> all)
+    async Task<string?> SaveRowsAsync(
+        Request request,
+        MemberFiles files,
+        List<(RemoteBranch Branch, FoundWal Wal)> all,
+        bool inPods
+    )
     {
         if (!saving(request.Cluster).SavesRows)
             return null;
@@ -98,7 +103,7 @@ internal sealed partial class WalFetcher(
         {
             if (Directory.Exists(directory))
                 return null;
-            await best.SaveAsync(request.Loss, end, store, directory);
+            await best.SaveAsync(request.Loss, end, store, directory, inPods);
             LogFetchedRows(request.Cluster, request.Member, directory);
             return null;
         }

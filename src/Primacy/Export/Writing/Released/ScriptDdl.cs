@@ -18,8 +18,8 @@ internal static partial class ScriptDdl
     public const string Null = @"\N";
 
     /// <summary>
-    /// Completes a line of <see cref="FactKind.Unapplied"/>, which has the words and, since release 0.7, their transaction.
-    /// The words are escaped for COPY, and so is the name that is taken from them.
+    /// Completes a line of <see cref="FactKind.Unapplied"/>, which has the words and, since release 0.7, their
+    /// transaction. The words are escaped for COPY, and so is the name that is taken from them.
     /// </summary>
     public static string AddCodes(string line)
     {
