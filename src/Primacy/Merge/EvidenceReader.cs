@@ -61,6 +61,7 @@ internal sealed class EvidenceReader(MergeSession session)
         var question = await ReadAnswersAsync();
         var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided(evidence.At));
         WorkPair[] open = [.. byDecision[false]];
+        await MaskAsync([.. open.SelectMany(PairDescription.ListSources).Distinct()]);
         List<MergeQuestion> questions =
         [
             .. open.GroupBy(pair => pair.MainTable)
@@ -84,6 +85,21 @@ internal sealed class EvidenceReader(MergeSession session)
                 .. result.Questions.Select(later => later with { Dependent = later.Dependent || questions is not [] }),
             ],
         };
+    }
+
+    async Task MaskAsync(ComparedRow[] rows)
+    {
+        var masks = await MaskedValues.ReadAsync(
+            session,
+            from row in rows
+            from cell in row.Cells
+            select new MaskedValues.Cell(row.Table.Name, cell.Column.Name, cell.Value)
+        );
+        foreach (var table in rows.Select(row => row.Table).Distinct())
+        {
+            foreach (var column in table.Columns)
+                column.Mask = value => masks.Show(table.Name, column.Name, value);
+        }
     }
 
     /// <summary>Reads the pairs that wait, but whose twins have changed or become common since.</summary>
@@ -122,7 +138,7 @@ internal sealed class EvidenceReader(MergeSession session)
     async Task<Dictionary<string, ComparedTable>> ReadTablesAsync()
     {
         var columns = await session.ListAsync(
-            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, is_secret, "
+            "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, "
                 + "is_timestamp, is_generated FROM merge_compared_columns ORDER BY number",
             row => (Table: row.Text("root"), Column: ToColumn(row))
         );
@@ -162,7 +178,6 @@ internal sealed class EvidenceReader(MergeSession session)
                 IsSum = row.Text("rule") is "add",
                 HasRule = row.Text("rule") is not "",
                 IsNumber = row.Flag("is_number"),
-                IsSecret = row.Flag("is_secret"),
                 IsTimestamp = row.Flag("is_timestamp"),
                 IsGenerated = row.Flag("is_generated"),
             };

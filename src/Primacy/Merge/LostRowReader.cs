@@ -7,12 +7,12 @@ namespace Primacy.Merge;
 internal sealed class LostRowReader(MergeSession session)
 {
     const string RowsSql = """
-        SELECT r.id, t.name, r.change, r.before, r.after, r.context
-          FROM merge_tables AS t, list_lost_rows(t) AS r ORDER BY t.name, r.number
-        """;
-
-    const string SecretsSql = """
-        SELECT name, col FROM merge_tables, unnest(columns) AS col WHERE hint_in(staged, col) = 'secret'
+        WITH tables AS MATERIALIZED (
+            SELECT t, (SELECT jsonb_object_agg(col, hint_in(staged, col)) FROM unnest(columns) AS col) AS hints
+              FROM merge_tables AS t)
+        SELECT r.id, (t).name, r.change, mask_row(r.before, hints) AS before, mask_row(r.after, hints) AS after,
+               mask_row(r.context, hints) AS context
+          FROM tables, list_lost_rows(t) AS r ORDER BY (t).name, r.number
         """;
 
     const string KeysSql = """
@@ -23,14 +23,14 @@ internal sealed class LostRowReader(MergeSession session)
         """;
 
     const string ParentsSql = """
-        SELECT t.name, f.col, p.key, f.parent, p.texts, f.is_guess, f.kind, f.kind_value
+        SELECT t.name, f.col, mask(p.key, hint_in(t.staged, f.col)) AS key, f.parent, p.texts, f.is_guess, f.kind,
+               mask(f.kind_value, hint_in(t.staged, f.kind)) AS kind_value
           FROM merge_tables AS t, list_references(t) AS f, list_parent_rows(t, f.col, f.parent, f.parent_col) AS p
          WHERE t.rel IS NOT NULL
         """;
 
     public async Task<IReadOnlyList<LostRow>> ReadAsync(bool withParents)
     {
-        var secrets = (await session.ListAsync(SecretsSql)).ToLookup(row => row.Text("name"), row => row.Text("col"));
         var keys = (await session.ListAsync(KeysSql)).ToLookup(
             CellOf,
             row => new NewKey(row.Text("name"), row.Text("col"), row.Number("key"), row.Number("new"))
@@ -58,7 +58,6 @@ internal sealed class LostRowReader(MergeSession session)
             return new(row.Number("id"), row.Text("name"), row.Text("change"), row.Text("before"), row.Text("after"))
             {
                 Context = row.Text("context"),
-                Secrets = [.. secrets[row.Text("name")]],
                 Keys = [.. cells.SelectMany(cell => keys[cell]).Distinct()],
                 Parents =
                 [

@@ -31,14 +31,11 @@ internal sealed record LostTransaction(
 
 internal sealed record ChangedTable(string Table, long Inserted, long Updated, long Deleted);
 
-/// <summary>A row on the former primary. Its values are JSON objects, or empty if it did not exist.</summary>
+/// <summary>A row on the old primary. Its masked values are JSON objects, or empty if it did not exist.</summary>
 internal sealed record LostRow(long Transaction, string Table, string Change, string Before, string After)
 {
     /// <summary>Its keys and references that differ on the primary, or would after the merge.</summary>
     public IReadOnlyList<NewKey> Keys { get; init; } = [];
-
-    /// <summary>The columns whose values a report has to mask.</summary>
-    public IReadOnlyList<string> Secrets { get; init; } = [];
 
     /// <summary>The other short values of an updated row, as a JSON object; empty if none are known.</summary>
     public string Context { get; init; } = "";
@@ -46,21 +43,13 @@ internal sealed record LostRow(long Transaction, string Table, string Change, st
     /// <summary>The rows that it refers to, such as the customer of an order.</summary>
     public IReadOnlyList<ParentRow> Parents { get; init; } = [];
 
-    public MaskedRow Mask() => new(Transaction, Table, Change, Mask(Before), Mask(After), Keys);
+    public MaskedRow Parse() => new(Transaction, Table, Change, Parse(Before), Parse(After), Keys);
 
-    /// <summary>Returns one of its JSON objects by columns, without the secrets; null if it is empty.</summary>
-    public Dictionary<string, string?>? Mask(string values)
-    {
-        if (values is "")
-            return null;
-        using var json = JsonDocument.Parse(values);
-        return json
-            .RootElement.EnumerateObject()
-            .ToDictionary(
-                one => one.Name,
-                one => Secrets.Contains(one.Name) && one.Value.GetString() is [_, ..] ? "***" : one.Value.GetString()
-            );
-    }
+    /// <summary>Returns one of its JSON objects by columns; null if it is empty.</summary>
+    public static Dictionary<string, string?>? Parse(string values) =>
+        values is ""
+            ? null
+            : JsonElement.Parse(values).EnumerateObject().ToDictionary(one => one.Name, one => one.Value.GetString());
 }
 
 /// <summary>A lost row as the terminal and JSON show it.</summary>

@@ -110,12 +110,12 @@ internal sealed record MergeResult(string Database)
     /// <summary>All transactions in the order of their commits, if a dry run has listed them.</summary>
     public IReadOnlyList<LostTransaction> Transactions { get; init; } = [];
 
-    /// <summary>All rows with their full values, if they were requested.</summary>
+    /// <summary>All rows with their values uncut, if they were requested.</summary>
     [JsonIgnore]
     public IReadOnlyList<LostRow> LostRows { get; init; } = [];
 
     [JsonPropertyName("lostRows")]
-    public IEnumerable<MaskedRow> MaskedRows => LostRows.Select(row => row.Mask());
+    public IEnumerable<MaskedRow> MaskedRows => LostRows.Select(row => row.Parse());
 
     /// <summary>The decisions for which transactions wait, if they were requested.</summary>
     [JsonIgnore]

@@ -13,6 +13,7 @@ internal static class MergeSql
         "Catalog",
         "Roles",
         "Queries",
+        "Masking",
         "Printing",
         "Troubles",
         "Owners",

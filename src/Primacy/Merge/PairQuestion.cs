@@ -87,12 +87,15 @@ internal sealed class PairQuestion(
         var others =
             from row in pair.Twins.All.Keys.Except(pair.NeededRows.Select(needed => needed.Row))
             let key = Array.FindAll(row.Table.Columns, column => column.IsNaming)
-            where key is not [] && !key.Any(column => column.IsSecret)
+            where key is not [] && !HasSecret(row, key) && !HasSecret(pair.Twins.All[row], key)
             select new NeededRow(row, key);
         var json = ListNeededTwins(pair);
         json["rows"] = ToJson(pair, others);
         return json.ToJsonString();
     }
+
+    static bool HasSecret(ComparedRow row, ComparedColumn[] key) =>
+        key.Any(column => row.ValueOf(column) is { } value && column.Mask(value) != value);
 
     static JsonArray ToJson(WorkPair pair, IEnumerable<NeededRow> rows) =>
         new([

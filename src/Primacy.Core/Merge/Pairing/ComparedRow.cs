@@ -50,8 +50,8 @@ internal sealed class ComparedColumn
     /// <summary>True for a key that the database draws, from a sequence or by its default.</summary>
     public bool IsGenerated { get; init; }
 
-    /// <summary>True if its name is that of a secret, even if it has the role of a key.</summary>
-    public bool IsSecret { get; init; }
+    /// <summary>Returns a value without its secrets. It is set before a pair is described.</summary>
+    public Func<string, string> Mask { get; set; } = value => value;
 
     /// <summary>True if a decision says what becomes of a value that both servers have changed.</summary>
     public bool HasRule { get; init; }
@@ -96,6 +96,9 @@ internal sealed class ComparedRow(ComparedTable table, long transaction, string?
     }
 
     public string? ValueOf(ComparedColumn column) => values[Array.IndexOf(table.Columns, column)];
+
+    /// <summary>Returns a value as people may see it.</summary>
+    public string Show(ComparedColumn column) => ValueOf(column) is { } value ? column.Mask(value) : "NULL";
 }
 
 /// <summary>A lost update or deletion.</summary>

@@ -8,6 +8,15 @@ internal static class PairDescription
     const int LengthShown = 40;
     const int LengthBeforeDifference = 15;
 
+    /// <summary>Returns the rows from which the texts take their values.</summary>
+    public static IEnumerable<ComparedRow> ListSources(WorkPair pair) =>
+        pair
+            .Work.SelectMany(one => one.Rows)
+            .Concat(pair.Twins.All.Values)
+            .Concat(pair.Findings.Select(one => one.Again))
+            .Concat(pair.LaterChanges.Select(one => one.After))
+            .OfType<ComparedRow>();
+
     /// <summary>Returns the equal values, the most telling first, and names each table that the work changed.</summary>
     public static string DescribeContent(WorkPair pair)
     {
@@ -83,11 +92,11 @@ internal static class PairDescription
             : $"delete from {change.Before.Table.Name}";
 
     static string DescribeValue(ComparedRow row, ComparedColumn column) =>
-        column.Role is ColumnRole.Secret ? column.Name : $"{column.Name}={Excerpt(row.ValueOf(column) ?? "NULL", 0)}";
+        column.Role is ColumnRole.Secret ? column.Name : $"{column.Name}={Excerpt(row.Show(column), 0)}";
 
     static string DescribeKeys(WorkPair pair, ComparedRow row) =>
         Array.Find(row.Table.Columns, column => column.Role is ColumnRole.Key) is { } key
-            ? $" ({key.Name} {row.ValueOf(key)}, now {pair.Twins.All[row].ValueOf(key)})"
+            ? $" ({key.Name} {row.Show(key)}, now {pair.Twins.All[row].Show(key)})"
             : "";
 
     static string Describe(PairFinding finding)
@@ -99,7 +108,7 @@ internal static class PairDescription
         }
         if (column.Role is ColumnRole.Secret)
             return $"{lost.Table.Name}.{column.Name}";
-        var (ours, theirs) = (lost.ValueOf(column) ?? "NULL", again.ValueOf(column) ?? "NULL");
+        var (ours, theirs) = (lost.Show(column), again.Show(column));
         var start = Math.Max(0, ours.AsSpan().CommonPrefixLength(theirs) - LengthBeforeDifference);
         return $"{lost.Table.Name}.{column.Name}: '{Excerpt(ours, start)}' lost, '{Excerpt(theirs, start)}' now";
     }

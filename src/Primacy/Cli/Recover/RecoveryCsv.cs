@@ -46,7 +46,7 @@ internal static class RecoveryCsv
             transaction.Fate,
             Text(row is null ? null : TransactionOutput.DescribeKeys(row.Keys)),
             Text(transaction.DecidedBy),
-            CsvCells.Json(row?.Mask(row.Context) is { } others ? ToJson(others) : null),
+            CsvCells.Json(LostRow.Parse(row?.Context ?? "") is { } others ? ToJson(others) : null),
         ];
         output.Write($"{string.Join(',', cells)}\r\n");
     }

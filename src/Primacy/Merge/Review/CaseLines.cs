@@ -7,7 +7,7 @@ namespace Primacy.Merge.Review;
 
 /// <summary>Writes a choice as a line "review", whose facts Reviews.sql describes.</summary>
 /// <param name="salt">Keeps a reader of the report from trying out the values of a short secret.</param>
-internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt)
+internal sealed class CaseLines(ILookup<string, CaseColumn> columns, MaskedValues masks, string salt)
 {
     /// <summary>Returns the primary's values that must stay as they are for a choice to count.</summary>
     public JsonArray ListSeen(CaseDraft draft, ChoiceDraft choice)
@@ -32,9 +32,8 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt
         facts["case"] = Hash($"{draft.Subject} {draft.Case.Transactions[0]}")[..12];
         facts["seen"] = ListSeen(draft, choice);
         facts["fingerprint"] = fingerprint;
-        var lists = facts.Select(fact => fact.Value).OfType<JsonArray>();
-        foreach (var row in lists.SelectMany(list => list.OfType<JsonArray>()))
-            HideSecrets(row);
+        foreach (var (table, key) in ListKeys(facts))
+            HideSecrets(table, key);
         var ids = draft.Case.Transactions.Concat(choice.Further);
         return new TransactionDecision(Verb.Review, [.. ids], anchor is "" ? null : anchor)
         {
@@ -42,16 +41,19 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns, string salt
         }.Format();
     }
 
-    /// <param name="row">The name of a table, followed by keys.</param>
-    void HideSecrets(JsonArray row)
+    /// <summary>In the lists of the facts, a row is the name of a table, followed by keys.</summary>
+    public static IEnumerable<(string Table, JsonObject Values)> ListKeys(JsonObject? facts) =>
+        from list in (facts ?? []).Select(fact => fact.Value).OfType<JsonArray>()
+        from row in list.OfType<JsonArray>()
+        from key in row.OfType<JsonObject>()
+        select ((string)row[0]!, key);
+
+    void HideSecrets(string table, JsonObject key)
     {
-        foreach (var column in columns[(string)row[0]!].Where(one => one.IsSecret))
+        foreach (var (column, part) in key.ToArray())
         {
-            foreach (var key in row.OfType<JsonObject>())
-            {
-                if (key[column.Name] is JsonValue secret)
-                    key[column.Name] = new JsonObject { ["#secret"] = Hash(salt + (string?)secret) };
-            }
+            if (part is JsonValue && (string?)part is { } value && masks.Show(table, column, value) != value)
+                key[column] = new JsonObject { ["#secret"] = Hash(salt + value) };
         }
     }
 

@@ -18,15 +18,16 @@ internal sealed class CaseReader(MergeSession session)
             "root",
             row => new CaseColumn(
                 row.Text("name"),
-                row.Flag("is_secret"),
                 row.Flag("is_incidental"),
                 row.Flag("is_busy"),
                 row.Flag("is_reference")
             )
         );
-        var rows = new CaseRows(columns, await ReadPresentAsync(drafts.SelectMany(one => one.Rows)));
+        var present = await ReadPresentAsync(drafts.SelectMany(one => one.Rows));
+        var masks = await MaskedValues.ReadAsync(session, ListCells(drafts, present));
+        var rows = new CaseRows(columns, present, masks);
         var systems = await session.ListTextsAsync("SELECT system FROM merge_source");
-        var lines = new CaseLines(columns, systems[0]);
+        var lines = new CaseLines(columns, masks, systems[0]);
         var seen =
             from draft in drafts
             from choice in draft.Choices.Append(draft.Default).OfType<ChoiceDraft>()
@@ -55,6 +56,22 @@ internal sealed class CaseReader(MergeSession session)
                 Settles = choice.Settles,
             };
         }
+    }
+
+    /// <summary>Returns the values that the cases show, or have in their lines.</summary>
+    static IEnumerable<MaskedValues.Cell> ListCells(List<CaseDraft> drafts, Dictionary<WaitingRow, JsonObject> present)
+    {
+        var shown =
+            from row in drafts.SelectMany(draft => draft.Rows)
+            from values in (JsonObject?[])[row.Before, row.Lost, row.Key, row.Twin, present.GetValueOrDefault(row)]
+            select (row.Table, Values: values ?? []);
+        var named = drafts
+            .SelectMany(draft => draft.Choices.Append(draft.Default))
+            .SelectMany(choice => CaseLines.ListKeys(choice?.Facts));
+        return from row in shown.Concat(named)
+            from cell in row.Values
+            where cell.Value is JsonValue
+            select new MaskedValues.Cell(row.Table, cell.Key, (string)cell.Value!);
     }
 
     async Task<WaitingWork> ReadWorkAsync()

@@ -3,7 +3,11 @@ using System.Text.Json.Nodes;
 namespace Primacy.Merge.Review;
 
 /// <summary>Puts the lost rows of a case beside those of the primary, and masks their secrets.</summary>
-internal sealed class CaseRows(ILookup<string, CaseColumn> columns, Dictionary<WaitingRow, JsonObject> present)
+internal sealed class CaseRows(
+    ILookup<string, CaseColumn> columns,
+    Dictionary<WaitingRow, JsonObject> present,
+    MaskedValues masks
+)
 {
     const int LengthShown = 4000;
 
@@ -46,9 +50,9 @@ internal sealed class CaseRows(ILookup<string, CaseColumn> columns, Dictionary<W
             var differs = current is not null && (row.Lost is null ? before : lost) != now;
             return new(
                 column.Name,
-                Mask(column, before),
-                Mask(column, lost),
-                Mask(column, now),
+                Mask(row.Table, column, before),
+                Mask(row.Table, column, lost),
+                Mask(row.Table, column, now),
                 differs,
                 differs && !matters
             );
@@ -60,11 +64,9 @@ internal sealed class CaseRows(ILookup<string, CaseColumn> columns, Dictionary<W
 
     static string? ValueOf(JsonObject? row, CaseColumn column) => (string?)row?[column.Name];
 
-    static string? Mask(CaseColumn column, string? value) =>
-        value switch
-        {
-            [_, ..] when column.IsSecret => "***",
-            { Length: > LengthShown } => $"{string.Concat(value.EnumerateRunes().Take(LengthShown))}...",
-            _ => value,
-        };
+    string? Mask(string table, CaseColumn column, string? value)
+    {
+        var shown = value is null ? null : masks.Show(table, column.Name, value);
+        return shown?.Length > LengthShown ? $"{string.Concat(shown.EnumerateRunes().Take(LengthShown))}..." : shown;
+    }
 }

@@ -76,7 +76,7 @@ internal sealed record WaitingRow(string Table, long Transaction, string Number,
 internal sealed record DisputedValue(string Column, string? Before, string? Lost, bool MayTake, string Total);
 
 /// <summary>A row of the view merge_case_columns.</summary>
-internal sealed record CaseColumn(string Name, bool IsSecret, bool IsIncidental, bool IsBusy, bool IsReference);
+internal sealed record CaseColumn(string Name, bool IsIncidental, bool IsBusy, bool IsReference);
 
 /// <summary>A case before the primary's rows are read.</summary>
 /// <param name="Subject">Distinguishes the cases of one transaction.</param>

@@ -252,6 +252,12 @@ INSERT INTO bird_migration_notes VALUES (repeat('crane ', 20), 'none'); INSERT I
 -- lost applied
 INSERT INTO bird_migration_notes VALUES (repeat('swift ', 20), 'none'); INSERT INTO log VALUES ('swift')
 
+-- A token, which the list of rows masks.
+-- fork
+CREATE TABLE invitation (link text);
+-- lost applied
+INSERT INTO invitation VALUES ('xKpQmZrTbWdYhLnVcFgJs')
+
 -- Neighbours.
 -- fork
 CREATE TABLE published (line text); CREATE PUBLICATION news FOR TABLE published;

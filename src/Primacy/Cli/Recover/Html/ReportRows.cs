@@ -3,7 +3,7 @@ using Primacy.Merge;
 
 namespace Primacy.Cli.Recover.Html;
 
-/// <summary>Prepares the rows of a transaction for the report: masks secrets, and cuts what is too long.</summary>
+/// <summary>Prepares the rows of a transaction for the report, and cuts what is too long.</summary>
 internal static class ReportRows
 {
     public const int RowsMax = 1_000;
@@ -37,23 +37,17 @@ internal static class ReportRows
         new(
             row.Table,
             row.Change,
-            ReadValues(row.Before, row.Secrets),
-            ReadValues(row.After, row.Secrets),
-            ReadValues(row.Context, row.Secrets),
+            ReadValues(row.Before),
+            ReadValues(row.After),
+            ReadValues(row.Context),
             [.. row.Keys.Select(key => new ReportKey(key.Column, $"{key.Old}", $"{key.New}"))],
             [
                 .. from one in row.Parents
-                select new ReportParent(
-                    one.Table,
-                    ReadValues(one.Values, []),
-                    one.Column,
-                    row.Secrets.Contains(one.Column) ? "***" : one.Key,
-                    one.IsGuess
-                ),
+                select new ReportParent(one.Table, ReadValues(one.Values), one.Column, one.Key, one.IsGuess),
             ]
         );
 
-    static Dictionary<string, string?>? ReadValues(string json, IReadOnlyList<string> secrets)
+    static Dictionary<string, string?>? ReadValues(string json)
     {
         if (json is "")
             return null;
@@ -63,7 +57,6 @@ internal static class ReportRows
             values[column.Name] = column.Value.ValueKind switch
             {
                 JsonValueKind.Null => null,
-                _ when secrets.Contains(column.Name) => "***",
                 JsonValueKind.String => Cut(column.Value.GetString()!),
                 _ => Cut(column.Value.GetRawText()),
             };

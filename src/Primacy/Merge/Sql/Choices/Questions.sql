@@ -55,6 +55,7 @@ CREATE FUNCTION preview(s merge_slots, parent regclass, parent_col name) RETURNS
 DECLARE
     m record;
     before text;
+    after text;
     place int;
 BEGIN
     SELECT staged, r, value, k.root, k.col INTO m
@@ -65,9 +66,10 @@ BEGIN
     END IF;
     EXECUTE format('SELECT %I::text FROM %I WHERE "#row" = $1 AND "#change" IN (''i'', ''u'')', s.col, m.staged)
        INTO before USING m.r;
+    after := mask(replace_keys(before, key_pattern(nullif(s.prefix, '')), m.root, m.col), hint_in(m.staged, s.col));
+    before := mask(before, hint_in(m.staged, s.col));
     place := place_of(before, s.prefix, m.value);
-    RETURN format(': %s becomes %s', excerpt(before, place),
-                  excerpt(replace_keys(before, key_pattern(nullif(s.prefix, '')), m.root, m.col), place));
+    RETURN format(': %s becomes %s', excerpt(before, place), excerpt(after, place));
 END $$;
 
 -- The matches with a key that is not carried as it is. The key of a held row matters only to a group that has no other
@@ -175,8 +177,8 @@ CREATE FUNCTION may_be_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
                 WHERE (root, col) = (c.root, c.name) AND 2 * close > matches))
 $$;
 
-CREATE FUNCTION quote_value(value text, hint text) RETURNS text LANGUAGE sql AS $$
-    SELECT CASE WHEN value IS NULL THEN 'NULL' ELSE quote_literal(show_value(value, hint)) END
+CREATE FUNCTION quote_value(value text, c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT CASE WHEN value IS NULL THEN 'NULL' ELSE quote_literal(show_value(value, hint_in(c.staged, c.name))) END
 $$;
 
 -- Returns the value that each disputed row gets if a column is added up. The last lost value would not do: it includes
@@ -203,8 +205,8 @@ CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[],
             (1, 'add', (SELECT 'Add both changes, giving ' || total FROM list_totals(c) AS t
                          WHERE t.net = coalesce(x.net, x.r))),
             (2, 'kept', format('Keep the value of the current primary, %s, and apply the rest',
-                               quote_value(x.kept, c.hint))),
-            (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value, ' || quote_value(x.loser, c.hint) END),
+                               quote_value(x.kept, c))),
+            (3, 'loser', CASE WHEN x.is_known THEN 'Take the lost value, ' || quote_value(x.loser, c) END),
             (4, 'greatest', 'Take the greater value, ' || CASE
                     WHEN is_number(c.type) THEN greatest(x.kept::numeric, x.loser::numeric)::text
                     WHEN c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
@@ -239,8 +241,8 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
            SELECT format(CASE WHEN (x).is_known AND (x).fork IS NOT DISTINCT FROM (x).kept
                               THEN 'The current primary has written a row since the fork, and may have set %s back'
                               ELSE 'Both servers changed %s' END, name),
-                  CASE WHEN (x).is_known THEN quote_value((x).fork, (c).hint) ELSE 'unknown' END,
-                  quote_value((x).loser, (c).hint), quote_value((x).kept, (c).hint)
+                  CASE WHEN (x).is_known THEN quote_value((x).fork, c) ELSE 'unknown' END,
+                  quote_value((x).loser, c), quote_value((x).kept, c)
            ) AS words (heading, before, lost, present)
      WHERE answer_of(c) IS NULL
 $$;

@@ -52,7 +52,8 @@ BEGIN
                coalesce(a.columns, '{NULL}'), "#row", "#group", "#transaction", concat_ws(', ', %2$s, a.changes)
           FROM %1$I AS o LEFT JOIN (
                SELECT r, array_agg(col ORDER BY col) AS columns,
-                      string_agg(format('%%I=%%s', col, show_value(kept, hint)), ', ' ORDER BY col) AS changes
+                      string_agg(format('%%I=%%s', col, show_value(kept, hint_in($1, col))), ', ' ORDER BY col)
+                          AS changes
                  FROM merge_agreements WHERE staged = $1 AND is_sign GROUP BY r) AS a ON a.r = "#row"
          WHERE "#change" = 'o' AND a.r IS NOT NULL
             OR ("#change" = 'd' OR "#change" = 'o' AND "#net" IS NOT NULL) AND "#group" >= carried_group()

@@ -88,7 +88,7 @@ SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, compar
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
        CASE WHEN has_terms(c) THEN 'add'
             ELSE coalesce(answer_of(c), CASE WHEN is_decided(c, 'later') THEN 'later' END) END AS rule,
-       is_number(type) AS is_number, c.hint = 'secret' AS is_secret, is_timestamp(type) AS is_timestamp,
+       is_number(type) AS is_number, is_timestamp(type) AS is_timestamp,
        c.role = 'key' AND (c.has_default OR c.is_identity) AS is_generated
   FROM tables AS t JOIN merge_columns AS c USING (staged),
        LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)

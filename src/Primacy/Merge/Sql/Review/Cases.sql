@@ -1,4 +1,4 @@
--- Lists what waits, and why. Only the dry run for a report loads this, after its steps. The client masks the secrets.
+-- Lists what waits, and why. Only the dry run for a report loads this, after its steps. Its values are not masked yet.
 
 -- A "follower" may be freed by the decision about another transaction.
 CREATE TEMP TABLE merge_case_work AS
@@ -20,7 +20,7 @@ SELECT parent, g, bool_or(is_certain) AS is_certain FROM (
 
 -- Each server gives an "incidental" column its own value, and any use of a row may change a "busy" one.
 CREATE TEMP VIEW merge_case_columns AS
-SELECT DISTINCT ON (c.root, number) c.root, c.name, hint = 'secret' AS is_secret,
+SELECT DISTINCT ON (c.root, number) c.root, c.name,
        role IN ('key', 'clock', 'token', 'version') AS is_incidental,
        is_touched OR role = 'version' OR role = 'clock' AND hint <> 'event' OR is_decided(c, 'later')
            OR has_terms(c) OR answer_of(c) = 'add' AS is_busy,

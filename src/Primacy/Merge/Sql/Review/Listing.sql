@@ -50,6 +50,12 @@ BEGIN
         $query$, original_of(t)) USING t.columns::text[], t.matched::text[];
 END $$;
 
+-- Takes a row and the hints of its columns as objects.
+CREATE FUNCTION mask_row(row_values json, hints jsonb) RETURNS json LANGUAGE sql AS $$
+    SELECT json_object_agg(key, mask(value, hints ->> key) ORDER BY i)
+      FROM json_each_text(row_values) WITH ORDINALITY AS c (key, value, i)
+$$;
+
 -- The keys of rows that are applied, would be, or were entered again.
 CREATE TEMP VIEW merge_listed_keys AS
 SELECT DISTINCT root, col, old, new FROM merge_keys AS k
@@ -74,7 +80,7 @@ LANGUAGE sql AS $$
        AND kind_of(c) IS NULL AND NOT is_decided(c, 'reference') AND NOT is_decided(c, 'plain');
 $$;
 
--- Returns the rows that the lost rows of a table refer to by a column, with their first short texts. A lost parent
+-- Returns the rows that the lost rows of a table refer to by a column, with their first texts, masked. A lost parent
 -- takes precedence, because this server may have given its key to another row.
 CREATE FUNCTION list_parent_rows(t merge_tables, col name, parent regclass, parent_col name)
 RETURNS TABLE (key text, texts json) LANGUAGE plpgsql AS $$
@@ -82,7 +88,7 @@ DECLARE
     key_type text := (SELECT atttypid::regtype FROM pg_attribute
                        WHERE (attrelid, attname) = (parent, parent_col)
                          AND atttypid = ANY ('{int2,int4,int8,uuid,text,varchar}'::regtype[]));
-    shown text := list('%1$L, nullif(left(concat(%1$I), 100), '''')', ARRAY(
+    shown text := list('%1$L, nullif(left(concat(%1$I), 1000), '''')', ARRAY(
         SELECT attname FROM pg_attribute JOIN pg_type ON oid = atttypid
          WHERE attrelid = parent AND typcategory = 'S' AND hint_of(attname, atttypid) <> 'secret'
          ORDER BY attnum LIMIT 6));
@@ -101,7 +107,10 @@ BEGIN
                              pair, original_of(p)), '')
       INTO lost FROM merge_tables AS p WHERE parent = ANY (ancestors);
     RETURN QUERY EXECUTE format($query$
-        SELECT DISTINCT ON (1) pair ->> 0, pair -> 1
+        SELECT DISTINCT ON (1) pair ->> 0, (
+               SELECT coalesce(json_object_agg(key, left(mask(value, masking_hint(
+                          $1::text, key, hint_of(key, 'text'::regtype))), 100) ORDER BY i), '{}')
+                 FROM json_each_text(pair -> 1) WITH ORDINALITY AS c (key, value, i))
           FROM (SELECT consult($1, $2)::json, 2 %s) AS p (pair, rank) ORDER BY 1, rank
         $query$, lost)
       USING root_of(parent), format('SELECT %s FROM %s WHERE %I = ANY (%L::%s[])', pair, whole(parent), parent_col,

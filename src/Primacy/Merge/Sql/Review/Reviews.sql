@@ -2,7 +2,7 @@
 --
 --   review CHOICE ID... at TIME 'FACTS'
 --
--- The facts are JSON, in which a secret key is replaced by its hash:
+-- The facts are JSON, in which a masked key is replaced by its hash:
 --   case                   the same in all choices of one case
 --   seen, fingerprint      rows of this server, each as [table, key, columns], and the hash of these values
 --   timeline, twins, rows  for "same", "distinct" and "wait", which is a pair that was left open: the pair (Twins.sql)
@@ -62,6 +62,12 @@ CREATE FUNCTION find_stale_reviews() RETURNS SETOF text LANGUAGE sql AS $$
      WHERE problem IS NULL AND NOT is_settled AND fingerprint(facts -> 'seen') IS DISTINCT FROM facts ->> 'fingerprint';
 $$;
 
+-- The columns of which the choices have only hashes.
+CREATE TEMP VIEW merge_masked_keys AS
+SELECT one ->> 0 AS root, col #>> '{}' AS col
+  FROM merge_reviews, unnest('{seen,twins,rows}'::text[]) AS list, jsonb_array_elements(facts -> list) AS one,
+       jsonb_path_query(one, '$[*] ? (@.type() == "object").keyvalue() ? (exists (@.value."#secret")).key') AS col;
+
 -- Puts the secret keys of a column in place of their hashes. That reads its whole table, before the locks.
 CREATE FUNCTION reveal_secrets(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -103,7 +109,7 @@ BEGIN
       FROM judged AS j WHERE j.place = v.place AND problem IS NULL;
     -- Such a pair waits like one whose choice is refused, whatever has become of its rows.
     UPDATE merge_reviews SET problem = 'it was left open' WHERE choice = 'wait';
-    PERFORM reveal_secrets(c) FROM merge_columns AS c WHERE hint = 'secret';
+    PERFORM reveal_secrets(c) FROM merge_columns AS c WHERE (root::text, name::text) IN (TABLE merge_masked_keys);
     stale := ARRAY(SELECT find_stale_reviews());
     UPDATE merge_reviews SET problem = 'a row has changed since the report was made' WHERE place = ANY (stale);
     UPDATE merge_reviews AS v SET problem = 'the same case has another choice' FROM merge_reviews AS other

@@ -97,7 +97,7 @@ BEGIN
             IF failed IS NULL OR failed IN (SELECT root FROM merge_unreadable) OR SQLSTATE ~ '^5[378]' THEN
                 RAISE;
             END IF;
-            problem := concat(failed, ': ', regexp_replace(SQLERRM, '[[:cntrl:]]', ' ', 'g'), advise(SQLSTATE));
+            problem := concat(failed, ': ', printable(mask(SQLERRM)), advise(SQLSTATE));
             RAISE WARNING 'continuing without %', problem;
             INSERT INTO merge_troubles VALUES (failed, problem) ON CONFLICT (root) DO UPDATE SET is_unreadable = true;
         END;

@@ -11,14 +11,9 @@ CREATE FUNCTION cut_out(value text, place int, size int) RETURNS text IMMUTABLE 
       FROM greatest(1, least(place - size / 2, length(value) - size + 1)) AS start
 $$;
 
-CREATE FUNCTION show_value(value text, hint text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT CASE WHEN value IS NULL THEN 'NULL' WHEN hint = 'secret' AND value <> '' THEN '***'
-                ELSE excerpt(value, 1) END
-$$;
-
--- Returns the hint of an exported column, which this server may lack.
-CREATE FUNCTION hint_in(staged text, col name) RETURNS text LANGUAGE sql AS $$
-    SELECT coalesce((SELECT hint FROM merge_columns WHERE (staged, name) = ($1, $2)), hint_of(col, 'text'::regtype))
+-- A token is masked before the cut, which could leave a part that does not look like one.
+CREATE FUNCTION show_value(value text, hint text) RETURNS text LANGUAGE sql AS $$
+    SELECT coalesce(excerpt(mask(CASE hint WHEN 'secret' THEN value ELSE left(value, 4000) END, hint), 1), 'NULL')
 $$;
 
 -- Returns an expression that shows values of a staged row on one line, as in: id=7, name=Ann. The condition selects
@@ -48,7 +43,8 @@ BEGIN
     EXECUTE format('SELECT concat_ws('', '', %s, nullif(%s, '''')) FROM %I AS b '
                    'WHERE ("#row" = $1) IS NOT FALSE AND "#change" IN (''i'', ''u'')',
                    CASE WHEN is_around_key
-                        THEN format('%1$L || ''='' || excerpt(%1$I::text, place_of(%1$I::text, $2, $3))', first)
+                        THEN format('(SELECT %1$L || ''='' || excerpt(v, place_of(v, $2, $3)) '
+                                    'FROM mask(b.%1$I::text, %2$L) AS v)', first, hint_in(staged, first))
                         ELSE 'NULL' END,
                    describe_row(staged, 'b', others, 'b.%1$I IS NOT NULL'), staged) INTO result USING r, prefix, key;
     RETURN result;

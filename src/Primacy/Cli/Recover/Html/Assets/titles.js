@@ -4,7 +4,7 @@ const timestamp = /^\d{4}-\d\d-\d\d([T ]\d|$)/;
 const blankRank = 4;
 
 /** Flags, hashes, binary data, and JSON or other serialized values. */
-const technical = /^([tf]|true|false|null)$|^[\da-f-]{16,}$|^\\x|^[[{]|^[a-z]:\d+:|^---\n|^\$\w+\$/i;
+const technical = /^([tf]|true|false|null)$|^[\da-f-]{16,}$|^\\x|^[[{]|^[a-z]:\d+:|^---\n|^\$\w+\$|^\w*\*{3}\w+$/i;
 
 /** The names of columns with telling texts, the best first. A name only orders what is shown. */
 const tellingNames = [/title|subject|summary|^name$/i, /mail|login|name/i, /content|body|text|note|comment|descr/i];
