@@ -173,7 +173,7 @@ internal sealed class MergeRunner(
         await session.RunAsync(MergeStatements.ForPrune(options));
         var forks = openForks is null ? "NULL" : SqlText.ArrayOf(openForks, "text");
         var pruned = await session.ListAsync(
-            FormattableString.Invariant($"SELECT prune_journals('{(long)age.TotalSeconds} s', {forks}) AS merged"),
+            FormattableString.Invariant($"SELECT primacy_merge.prune({forks}, '{(long)age.TotalSeconds} s') AS merged"),
             row => row.Time("merged")
         );
         await session.RunAsync(new MergeStatement(MergeStatements.End(options)));

@@ -27,6 +27,7 @@ internal static class MergeSql
         "Journal",
         "History",
         "KeyList",
+        "Prune",
         "Continuation",
         "Bases",
         "LostMerges",

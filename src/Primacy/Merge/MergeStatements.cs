@@ -39,9 +39,9 @@ internal static class MergeStatements
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
         Begin(options).Append(new(MergeSql.Read("Undo")));
 
-    /// <summary>Defines the function prune_journals, which the client then calls.</summary>
+    /// <summary>Defines the function primacy_merge.prune, which the client then calls.</summary>
     public static IEnumerable<MergeStatement> ForPrune(MergeOptions options) =>
-        Begin(options).Append(new(MergeSql.Read("Prune")));
+        Begin(options).Append(new("CALL check_history_owner(); CALL protect_history()"));
 
     /// <summary>Only reads the decisions, which fails if one is invalid.</summary>
     public static IEnumerable<MergeStatement> ForCheck(MergeOptions options) =>

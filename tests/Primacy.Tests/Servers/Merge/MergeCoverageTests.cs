@@ -246,7 +246,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         );
         await _lab.RunAsync(Kept, Database, "UPDATE orders SET mark = 'shipped' WHERE mark = 'two'");
         await ExpectAsync("changed-later dependent", Kept, Database, MergeStatements.ForUndo);
-        var prune = new MergeStatement("SELECT prune_journals('0 s', '{}')");
+        var prune = new MergeStatement("SELECT primacy_merge.prune('{}', '0 s')");
         await ExpectAsync("", Kept, Database, options => MergeStatements.ForPrune(options).Append(prune));
         await _lab.RunAsync(Lost, Database, "UPDATE orders SET mark = 'returned'");
         await _lab.ExportAsync("third");

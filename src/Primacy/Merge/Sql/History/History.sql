@@ -112,10 +112,12 @@ END $$;
 
 CREATE PROCEDURE protect_history() LANGUAGE plpgsql AS $$
 BEGIN
+    CALL define_pruning();
     CALL revoke_defaults(to_regnamespace('primacy_merge'));
     CALL protect_keys();
     CALL grant_to_readers('primacy_merge.transactions');
     GRANT USAGE ON SCHEMA primacy_merge TO PUBLIC;
+    GRANT EXECUTE ON FUNCTION primacy_merge.prune TO pg_monitor;
 END $$;
 
 -- Adds a line to the schema's comment, from which the service learns of the merge. Reading it needs no grant, and runs
