@@ -34,6 +34,14 @@ public sealed partial class MergePrivacyTests(MergePrivacyTests.Split split) : I
     {
         ["shown"] = Tokens,
         ["decided"] = Tokens,
+        ["sealed"] = (
+            """
+            CREATE TABLE patient (id int PRIMARY KEY, note text); ALTER TABLE patient ENABLE ROW LEVEL SECURITY;
+            INSERT INTO patient VALUES (1, 'diagnosis "a", für'), (2, repeat('diagnosis ü ', 1000))
+            """,
+            "UPDATE patient SET note = 'diagnosis b' WHERE id = 1 | DELETE FROM patient WHERE id = 2",
+            "SELECT"
+        ),
     };
 
     MergeLab Lab => split.Lab;
@@ -117,6 +125,23 @@ public sealed partial class MergePrivacyTests(MergePrivacyTests.Split split) : I
                 .EnumerateArray()
                 .Single(one => one.GetProperty("code").ValueEquals(code))
                 .GetProperty("lines")[0];
+    }
+
+    [Fact]
+    public async Task UndoLog_OfATableWithRowSecurity_ShowsNoValue_AndStillUndoesInTwoSteps()
+    {
+        const string Database = "sealed";
+        const string Shown = "SELECT FROM primacy_merge.run_000001 AS j WHERE j::text ~ 'diagnosis'";
+        var before = await Lab.DumpAsync(Database);
+        await Lab.AssertMergesAllAsync(Database);
+        Assert.Equal("", await Lab.ListAsync(Kept, Database, Shown));
+
+        await Lab.RunAsync(Kept, Database, "INSERT INTO patient VALUES (2, 'in the way')");
+        Assert.Contains("1 done, 1 held", await Lab.UndoAsync(Database), StringComparison.Ordinal);
+        Assert.Equal("", await Lab.ListAsync(Kept, Database, Shown));
+        await Lab.RunAsync(Kept, Database, "DELETE FROM patient WHERE id = 2");
+        Assert.Equal("1 done, 0 held", await Lab.UndoAsync(Database));
+        Assert.Equal(before, await Lab.DumpAsync(Database));
     }
 
     static string LogIn(string side) =>

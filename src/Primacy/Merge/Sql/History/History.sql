@@ -26,14 +26,14 @@ BEGIN
               LEFT JOIN merge_transactions AS m ON (m.id, m.committed) = (j.transaction, j.committed)
              WHERE entry = 'transaction'),
         proposals AS (
-            INSERT INTO merge_stored_lines SELECT 'accepted', name FROM %1$s
+            INSERT INTO merge_stored_lines SELECT 'accepted', name FROM %2$s AS j
              WHERE entry = 'proposal' AND EXISTS (SELECT FROM carried WHERE id IS NOT NULL)),
         keys AS (
             INSERT INTO merge_keys SELECT rel, col, before::int8, after::int8 FROM %1$s
              WHERE entry = 'key' AND g IN (SELECT g FROM carried WHERE id IS NOT NULL))
         INSERT INTO merge_carried SELECT id, CASE WHEN is_covered THEN $1 END FROM carried WHERE id IS NOT NULL
             ON CONFLICT DO NOTHING
-        $query$, journal) USING CASE WHEN NOT is_pruned THEN journal END;
+        $query$, journal, open_journal(journal)) USING CASE WHEN NOT is_pruned THEN journal END;
 END $$;
 
 CREATE PROCEDURE read_earlier_runs() LANGUAGE plpgsql AS $$

@@ -22,6 +22,8 @@
 --   dispute      the column "col" of the row "r" is still disputed by the step "name" (Disputes.sql)
 --   key          the old key "before" and the new one "after", in the table "rel"
 --   link         "numbers" are the groups that the group refers to, or shares a row with
+--   sealed       a piece of the text of another entry, in the further column "sealed" (create_journal). "numbers" are
+--                the number of that entry, and the start of the piece
 CREATE TEMP TABLE merge_journal (
     entry text, g int, transaction int8, committed timestamptz, name text, col name, r int, change "char",
     rel oid, numbers int[], fork text, loser text, before text, after text, facts jsonb);
@@ -94,17 +96,60 @@ $$;
 
 -- The view reads a function, which returns the query once and the view's own rows from then on. So the view does not
 -- depend on temporary tables, and REFRESH leaves it as it is.
+--
+-- A member of pg_read_all_data can read any journal, but not the rows that row security hides. Row security is not
+-- available for a view, and on a table it would make dumps fail. So if a table of the merge has it, the entries with
+-- values are sealed: they are stored as the type gtsvector, which has no casts or operators, and of which PostgreSQL
+-- prints only the size, if its first four bytes have the flag 1. Only a superuser can create the function that
+-- converts it back. That type is never moved to a TOAST table, so it is cut into pieces that fit into a page.
 CREATE PROCEDURE create_journal(name text, query text, comment text) LANGUAGE plpgsql AS $$
 DECLARE
+    is_sealed CONSTANT bool := name ~ '^run' AND EXISTS (
+        SELECT FROM merge_saved_tables JOIN pg_class ON oid IN (rel, root_of(rel)) WHERE relrowsecurity);
     definition CONSTANT text := format(
-        'CREATE OR REPLACE FUNCTION primacy_merge.%I() RETURNS TABLE (%s) STABLE LANGUAGE sql AS ', name,
+        'CREATE OR REPLACE FUNCTION primacy_merge.%I() RETURNS TABLE (%s%s) STABLE LANGUAGE sql AS ', name,
         (SELECT string_agg(format('%I %s', attname, atttypid::regtype), ', ' ORDER BY attnum) FROM pg_attribute
-          WHERE attrelid = 'merge_journal'::regclass AND attnum > 0));
+          WHERE attrelid = 'merge_journal'::regclass AND attnum > 0),
+        CASE WHEN is_sealed THEN ', sealed gtsvector' END);
 BEGIN
+    IF is_sealed THEN
+        CREATE FUNCTION seal(bytea) RETURNS gtsvector STRICT LANGUAGE internal AS 'byteasend';
+        query := format($query$
+            WITH j (entry) AS (%s)
+            SELECT *, NULL::gtsvector FROM j WHERE entry <> ALL (%2$L)
+            UNION ALL
+            SELECT piece.*, primacy_merge_run.seal('\x01010101'::bytea || substr(bytes, start, 4000))
+              FROM (SELECT row_number() OVER (), convert_to(j::text, getdatabaseencoding()) FROM j
+                     WHERE entry = ANY (%2$L)) AS e (i, bytes), generate_series(1, length(bytes), 4000) AS start,
+                   json_populate_record(NULL::merge_journal,
+                                        json_build_object('entry', 'sealed', 'numbers', ARRAY[i, start])) AS piece
+            $query$, query, '{row,sum,proposal}');
+    END IF;
     EXECUTE definition || quote_literal(query);
     EXECUTE format('CREATE MATERIALIZED VIEW primacy_merge.%1$I AS SELECT * FROM primacy_merge.%1$I()', name);
     EXECUTE definition || quote_literal(format('TABLE primacy_merge.%I', name));
     EXECUTE format('COMMENT ON MATERIALIZED VIEW primacy_merge.%I IS %L', name, comment);
+END $$;
+
+-- Returns the source from which a query reads all entries of a journal, including the sealed ones.
+CREATE FUNCTION open_journal(journal regclass) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM pg_attribute WHERE (attrelid, attname) = (journal, 'sealed')) THEN
+        RETURN journal;
+    END IF;
+    IF to_regproc('unseal') IS NULL THEN
+        CREATE FUNCTION unseal(gtsvector) RETURNS bytea STRICT LANGUAGE internal AS 'byteasend';
+        REVOKE ALL ON FUNCTION unseal FROM PUBLIC;
+    END IF;
+    RETURN format($query$(
+        SELECT %2$s FROM %1$s WHERE entry <> 'sealed'
+        UNION ALL
+        SELECT (e).* FROM (
+            SELECT convert_from(string_agg(substr(unseal(sealed), 5), '' ORDER BY numbers), getdatabaseencoding())
+                   ::merge_journal FROM %1$s WHERE entry = 'sealed' GROUP BY numbers[1]) AS opened (e))
+        $query$, journal, list('%I', ARRAY(SELECT attname FROM pg_attribute
+                                            WHERE attrelid = 'merge_journal'::regclass AND attnum > 0
+                                            ORDER BY attnum)));
 END $$;
 
 -- Collects the entries that do not belong to a group.
@@ -192,7 +237,7 @@ DECLARE
     t merge_saved_tables;
 BEGIN
     TRUNCATE merge_journal, merge_saved_rows;
-    EXECUTE format('INSERT INTO merge_journal TABLE %s', journal);
+    EXECUTE format('INSERT INTO merge_journal SELECT * FROM %s AS j', open_journal(journal));
     ANALYZE merge_journal (entry, name, g, transaction);
     FOR t IN TABLE merge_saved_tables LOOP
         EXECUTE format('CREATE TYPE saved_row AS (%s)', list('%I text', t.saved));
