@@ -62,25 +62,24 @@ CREATE FUNCTION find_stale_reviews() RETURNS SETOF text LANGUAGE sql AS $$
      WHERE problem IS NULL AND NOT is_settled AND fingerprint(facts -> 'seen') IS DISTINCT FROM facts ->> 'fingerprint';
 $$;
 
--- The columns of which the choices have only hashes.
-CREATE TEMP VIEW merge_masked_keys AS
-SELECT one ->> 0 AS root, col #>> '{}' AS col
-  FROM merge_reviews, unnest('{seen,twins,rows}'::text[]) AS list, jsonb_array_elements(facts -> list) AS one,
-       jsonb_path_query(one, '$[*] ? (@.type() == "object").keyvalue() ? (exists (@.value."#secret")).key') AS col;
-
--- Puts the secret keys of a column in place of their hashes. That reads its whole table, before the locks.
-CREATE FUNCTION reveal_secrets(c merge_columns) RETURNS void LANGUAGE plpgsql AS $$
+-- Puts masked keys in place of their hashes. That reads their whole tables, before the locks.
+CREATE PROCEDURE reveal_secrets() LANGUAGE plpgsql AS $$
 DECLARE
-    hashes text[] := ARRAY(SELECT jsonb_path_query(facts, format('$.*[*][*].%s."#secret"', to_json(c.name))::jsonpath)
-                                  #>> '{}' FROM merge_reviews);
+    masked CONSTANT jsonpath := '$[*] ? (@.type() == "object").keyvalue() ? (exists (@.value."#secret"))';
     secret text[];
 BEGIN
-    FOR secret IN SELECT ask_owner(c.root, format($query$
-        SELECT ARRAY[hash, v] FROM (SELECT %1$s FROM %2$s AS a UNION SELECT %1$s FROM %3$I AS a) AS s (v),
-               encode(sha256(convert_to(%5$L || v, 'UTF8')), 'hex') AS hash
-         WHERE hash IN (SELECT unnest(%4$L::text[]))
-        $query$, comparable(c, format('a.%I', c.name)), whole(c.root), c.staged, hashes,
-        (SELECT concat(system) FROM merge_source))) WHERE hashes <> '{}'
+    FOR secret IN
+        WITH keys AS MATERIALIZED (
+            SELECT one ->> 0 AS root, part ->> 'key' AS col, array_agg(part #>> '{value,#secret}') AS hashes
+              FROM merge_reviews, unnest('{seen,twins,rows}'::text[]) AS list,
+                   jsonb_array_elements(facts -> list) AS one, jsonb_path_query(one, masked) AS part GROUP BY 1, 2)
+        SELECT ask_owner(c.root, format($query$
+            SELECT ARRAY[hash, v] FROM (SELECT %1$s FROM %2$s AS a UNION SELECT %1$s FROM %3$I AS a) AS s (v),
+                   encode(sha256(convert_to(%5$L || v, 'UTF8')), 'hex') AS hash
+             WHERE hash IN (SELECT unnest(%4$L::text[]))
+            $query$, comparable(c, format('a.%I', c.name)), whole(c.root), c.staged, hashes,
+            (SELECT concat(system) FROM merge_source)))
+          FROM merge_columns AS c JOIN keys AS k ON (k.root, k.col) = (c.root::text, c.name::text)
     LOOP
         UPDATE merge_reviews
            SET facts = replace(facts::text, format('{"#secret": "%s"}', secret[1]), to_json(secret[2])::text)::jsonb
@@ -109,7 +108,7 @@ BEGIN
       FROM judged AS j WHERE j.place = v.place AND problem IS NULL;
     -- Such a pair waits like one whose choice is refused, whatever has become of its rows.
     UPDATE merge_reviews SET problem = 'it was left open' WHERE choice = 'wait';
-    PERFORM reveal_secrets(c) FROM merge_columns AS c WHERE (root::text, name::text) IN (TABLE merge_masked_keys);
+    CALL reveal_secrets();
     stale := ARRAY(SELECT find_stale_reviews());
     UPDATE merge_reviews SET problem = 'a row has changed since the report was made' WHERE place = ANY (stale);
     UPDATE merge_reviews AS v SET problem = 'the same case has another choice' FROM merge_reviews AS other
