@@ -145,6 +145,7 @@ internal sealed class DemoService : IAsyncDisposable
                   mode: protect
                   user: {LabCluster.RepairRole}
                   passwordFile: {Quoted(LabInit.PasswordFileOf(lab))}
+                  sequenceGap: auto
                   vetoTime: 0s
                   maxLostTransactions: 10000
                   {rejoin}

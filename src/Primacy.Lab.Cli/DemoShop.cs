@@ -28,6 +28,15 @@ internal sealed class DemoShop(Demo demo)
         _acknowledged.Add((customer, item));
     }
 
+    /// <summary>Returns the last value of the sequence if it has skipped numbers; otherwise null.</summary>
+    public async Task<string?> FindGapAsync(int server, CancellationToken cancellation)
+    {
+        await using var connection = await OpenAsync(demo.Lab, server, cancellation);
+        const string Sql = "SELECT last_value::text FROM orders_id_seq WHERE last_value > 100";
+        await using var select = new NpgsqlCommand(Sql, connection);
+        return (string?)await select.ExecuteScalarAsync(cancellation);
+    }
+
     /// <summary>Prints the orders of a server, and returns whether it has each acknowledged one exactly once.</summary>
     public async Task<bool> ShowAsync(int server)
     {

@@ -49,6 +49,7 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
     /// <summary>Returns the HTML report from before the merge, in which the repeated order still waits.</summary>
     async Task<string> LoseAndRecoverAsync()
     {
+        await UntilGapAsync();
         await _shop.OrderAsync(Promoted, "Bob", "lemon cake");
         Output.WriteEvent("lost", "red", $"The three orders are gone. Bob orders again, so {Name(Promoted)} has:");
         await _shop.ShowAsync(Promoted);
@@ -69,9 +70,13 @@ internal sealed class LostCommitsDemo(Demo demo, bool catchesUp)
         return report;
     }
 
+    /// <summary>An order before the gap could take the ID of a lost one, which would then wait for an answer.</summary>
+    async Task UntilGapAsync() =>
+        await demo.UntilAsync(stop => _shop.FindGapAsync(Promoted, stop), _ => true, "the gap");
+
     async Task<string> CreateReportAsync()
     {
-        string[] command = ["recover", Lab.Name, "--dry-run", "--auto", "--output", "html"];
+        string[] command = ["recover", Lab.Name, "--dry-run", "--output", "html"];
         var result = await demo.Service.RunCommandAsync(Lab, command, demo.Cancellation);
         return result.ExitCode == ExitCodes.Incomplete ? result.StandardOutput : Check(result);
     }

@@ -1,42 +1,71 @@
 using System.Text.Json;
+using Primacy.Merge.Decisions;
 using Primacy.Merge.Pairing;
 using Primacy.Merge.Proposals;
 using Primacy.Postgres;
 
 namespace Primacy.Merge;
 
-/// <summary>Reads the rows of both servers after a dry run, and adds the pairs and the proposals.</summary>
-internal sealed class EvidenceReader(MergeSession session)
+/// <summary>Reads the rows of both servers during a dry run, for its pairs and its suggested sums.</summary>
+/// <param name="known">The evidence of an earlier dry run, which spares another search.</param>
+internal sealed class EvidenceReader(MergeSession session, string database, RowEvidence? known)
 {
     const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
 
-    /// <summary>Returns a row if no transaction has committed on this server since the fork.</summary>
-    const string UntouchedSql = """
+    /// <summary>Returns a row if work is missing, and a transaction has committed on this server since the fork.</summary>
+    const string MayHavePairsSql = """
         SELECT first FROM first_after_fork() AS first
-         WHERE first IS NOT NULL AND NOT EXISTS (
-                   SELECT FROM (SELECT generate_series(first, first + count_ids_from(first) - 1)) AS used (id)
-                    WHERE status_of(id) IS DISTINCT FROM 'aborted')
+         WHERE EXISTS (SELECT FROM merge_transactions WHERE g NOT IN (SELECT g FROM merge_held WHERE state = 'earlier'))
+           AND NOT EXISTS (SELECT FROM merge_restore WHERE needs_choice)
+           AND EXISTS (SELECT FROM (SELECT generate_series(first, first + count_ids_from(first) - 1)) AS used (id)
+                        WHERE status_of(id) IS DISTINCT FROM 'aborted')
         """;
 
-    /// <summary>A failed search does not fail the recovery, which then has no proposals.</summary>
-    public async Task<MergeResult> AddEvidenceAsync(MergeResult result, RowEvidence? known)
+    RowEvidence? _evidence = known;
+    TransactionDecision[] _waits = [];
+
+    /// <summary>Lets the pairs wait. It precedes the decisions, so that one dry run is enough.</summary>
+    public async Task HoldPairsAsync()
+    {
+        if (_evidence is null && await session.ListTextsAsync(MayHavePairsSql) is [_])
+            _evidence = await TrySearchAsync();
+        if (_evidence is not { Pairs: [_, ..] pairs, At: var at })
+            return;
+        _waits = [.. (await ReadAnswersAsync()).ListWaits(pairs.Where(pair => !pair.IsDecided(at)))];
+        await session.RunAsync(DecisionStatements.LoadWaits(_waits));
+    }
+
+    /// <summary>Adds the questions about pairs, and the suggested sums.</summary>
+    public async Task<MergeResult> AddToAsync(MergeResult result)
+    {
+        // Without newer rows, a sum can still free the work after a skipped transaction.
+        if (result.Held > 0)
+            _evidence ??= await TrySearchAsync();
+        return _evidence is null ? result : await AddAsync(result, _evidence);
+    }
+
+    /// <summary>A failed search does not fail the recovery: equal rows make work wait without it.</summary>
+    async Task<RowEvidence> TrySearchAsync()
     {
         await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
+        RowEvidence? found = null;
         try
         {
-            if (result is { Restore: not null, Held: 0 } && await session.ListTextsAsync(UntouchedSql) is [_])
-                known ??= RowEvidence.Of([], [], isWholeLoss: true, default);
-            return await AddAsync(result, known ?? await SearchAsync(result.Held > 0));
+            found = await SearchAsync();
         }
         catch (ServerErrorException fault)
         {
-            session.Warn?.Invoke($"the search for repeated work in {result.Database} has failed: {fault.MessageText}");
-            await session.RunAsync(new MergeStatement("ROLLBACK TO pairs"));
-            return result with { PartlyCompared = [.. result.Tables.Select(one => one.Table)] };
+            session.Warn?.Invoke($"the search for repeated work in {database} has failed: {fault.MessageText}");
         }
+        await session.RunAsync(new MergeStatement("ROLLBACK TO pairs; RELEASE pairs"));
+        return found
+            ?? RowEvidence.Of([], [], isWholeLoss: true, default) with
+            {
+                PartlyCompared = await session.ListTextsAsync("SELECT name FROM merge_tables ORDER BY 1"),
+            };
     }
 
-    async Task<RowEvidence> SearchAsync(bool holdsAny)
+    async Task<RowEvidence> SearchAsync()
     {
         await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
         var tables = await ReadTablesAsync();
@@ -45,7 +74,7 @@ internal sealed class EvidenceReader(MergeSession session)
             "SELECT id FROM merge_sizes WHERE id > 0 EXCEPT SELECT id FROM merge_carried "
                 + "EXCEPT TABLE merge_compared LIMIT 1"
         );
-        var lost = holdsAny || primary is not [] ? await ReadLostAsync(tables) : [];
+        var lost = await ReadLostAsync(tables);
         var now = (await session.ListAsync("SELECT clock_timestamp() AS now"))[0].Time("now");
         return RowEvidence.Of(lost, primary, isWholeLoss: others is [], now) with
         {
@@ -57,7 +86,6 @@ internal sealed class EvidenceReader(MergeSession session)
 
     async Task<MergeResult> AddAsync(MergeResult result, RowEvidence evidence)
     {
-        evidence = await Refusals.RemoveDeclinedAsync(session, evidence);
         var question = await ReadAnswersAsync();
         var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided(evidence.At));
         WorkPair[] open = [.. byDecision[false]];
@@ -65,7 +93,7 @@ internal sealed class EvidenceReader(MergeSession session)
         List<MergeQuestion> questions =
         [
             .. open.GroupBy(pair => pair.MainTable)
-                .Select(pairs => question.Create([.. pairs], evidence.Chance[pairs.Key], result)),
+                .Select(pairs => question.Create([.. pairs], evidence.Chance[pairs.Key])),
         ];
         if (await ReadOtherWaitsAsync(open) is [_, ..] others)
             questions.Add(PairQuestion.OfEarlierPairs(others));
@@ -74,15 +102,32 @@ internal sealed class EvidenceReader(MergeSession session)
             Evidence = evidence,
             PartlyCompared = evidence.PartlyCompared,
             ImpliedDecisions = [.. byDecision[true].Select(question.FormatSame)],
-            Proposals =
-            [
-                .. result.Held > 0 || open is not [] ? evidence.Columns : [],
-                .. question.Propose(open, evidence.Unique),
-            ],
+            Waits = [.. _waits.Select(one => one.Format())],
+            Proposals = result.Held > 0 ? evidence.Sums : [],
             Questions =
             [
                 .. questions,
-                .. result.Questions.Select(later => later with { Dependent = later.Dependent || questions is not [] }),
+                .. result
+                    .Questions.Select(later => later with { Dependent = later.Dependent || questions is not [] })
+                    .Select(one => evidence.Sums.Aggregate(one, Suggest)),
+            ],
+        };
+    }
+
+    /// <summary>Where a question offers to add up the column, it then offers the sum that checks each row.</summary>
+    static MergeQuestion Suggest(MergeQuestion question, Proposal sum)
+    {
+        if (question.Schema is not { } schema || schema.Yes != $"add {sum.Subject}")
+            return question;
+        var lines = string.Join('\n', sum.Lines);
+        return question with
+        {
+            Schema = schema with { Yes = lines, Suggestion = "yes", Evidence = sum.Evidence },
+            Choices =
+            [
+                .. question.Choices.Select(one =>
+                    one.Line == schema.Yes ? new(one.Number, $"{one.Label}, where {sum.Evidence}", lines) : one
+                ),
             ],
         };
     }
@@ -102,7 +147,7 @@ internal sealed class EvidenceReader(MergeSession session)
         }
     }
 
-    /// <summary>Reads the pairs that wait, but whose twins have changed or become common since.</summary>
+    /// <summary>Reads the pairs that wait, but whose twins have changed since.</summary>
     Task<IReadOnlyList<QuestionItem>> ReadOtherWaitsAsync(WorkPair[] found)
     {
         var ids = SqlText.ArrayOf(found.SelectMany(pair => pair.Work).Select(work => $"{work.Id}"), "int8");

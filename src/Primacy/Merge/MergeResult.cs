@@ -78,7 +78,11 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> UnusedReviews { get; init; } = [];
 
-    /// <summary>The proposals of this run, accepted or not.</summary>
+    /// <summary>The lines "wait" for the pairs that a dry run has found, which its merge needs.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<string> Waits { get; init; } = [];
+
+    /// <summary>The suggested sums, accepted or not.</summary>
     public IReadOnlyList<Proposal> Proposals { get; init; } = [];
 
     /// <summary>What a dry run has found in the rows of both servers.</summary>
@@ -86,13 +90,11 @@ internal sealed record MergeResult(string Database)
     public RowEvidence? Evidence { get; init; }
 
     [JsonIgnore]
-    public IReadOnlyList<DecidedColumn> DecidedColumns { get; init; } = [];
+    public IReadOnlyList<OverwrittenColumn> Overwritten { get; init; } = [];
 
     /// <summary>The word after "at" in the decisions that hold only for this loss.</summary>
     [JsonIgnore]
     public string Fork { get; init; } = "";
-
-    public IReadOnlyList<MergeInference> Inferences { get; init; } = [];
 
     /// <summary>Changes that are not rows, such as definitions and truncations.</summary>
     public IReadOnlyList<string> NotApplied { get; init; } = [];
@@ -125,7 +127,7 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> ReviewLines { get; init; } = [];
 
-    /// <summary>The accepted proposals and choices from a report in the undo logs that this run has read.</summary>
+    /// <summary>The waiting pairs, accepted sums and choices from a report in the undo logs that this run has read.</summary>
     [JsonIgnore]
     public IReadOnlyList<string> LoggedLines { get; init; } = [];
 
@@ -162,9 +164,8 @@ internal sealed record HeldTransactions(string Reason, IReadOnlyList<long> Trans
     public bool ArePairs { get; init; }
 }
 
-/// <param name="Proposed">The rows in which a proposal decides a conflict.</param>
-/// <param name="Overwritten">The rows in which an answer replaces a newer value by the lost one.</param>
-internal sealed record DecidedColumn(string Name, long Proposed, long Overwritten);
+/// <param name="Rows">The rows in which an answer replaces a newer value by the lost one.</param>
+internal sealed record OverwrittenColumn(string Name, long Rows);
 
 internal sealed record NewKey(string Table, string Column, long Old, long New);
 
@@ -172,8 +173,7 @@ internal sealed record NewKey(string Table, string Column, long Old, long New);
 /// <param name="Kept">The change of the current primary.</param>
 internal sealed record OverlappingRow(string Table, string Key, string Lost, string Kept, string Result);
 
-/// <param name="Code">unfinished, tainted, doubled or unmigrated, as Caveats.sql describes them.</param>
-/// <param name="Transactions">The held transactions in the first case, and the applied ones otherwise.</param>
+/// <param name="Code">tainted, doubled or unmigrated, as Caveats.sql describes them.</param>
 internal sealed record MergeCaveat(string Code, string Table, string Text, IReadOnlyList<long> Transactions);
 
 /// <param name="Subject">Identifies the question in every run.</param>
@@ -226,12 +226,22 @@ internal sealed record MergeQuestion(
 }
 
 /// <param name="Column">Its name, with the words that limit the question to some of its values.</param>
-/// <param name="Guess">What it may be, such as "a count or sum". The choice 1 confirms that.</param>
+/// <param name="Guess">What it may be, such as "a count or sum".</param>
 /// <param name="Holds">The transactions of the question, with all that depend on them.</param>
-internal sealed record SchemaGuess(string Column, string Guess, string Evidence, long Holds);
+internal sealed record SchemaGuess(string Column, string Guess, string Evidence, long Holds)
+{
+    /// <summary>The lines that confirm the guess; null if that needs the full question.</summary>
+    public string? Yes { get; init; }
+
+    /// <summary>The line that denies it; null if the work then simply keeps waiting.</summary>
+    public string? No { get; init; }
+
+    /// <summary>"yes" or "no" if the evidence points to an answer; otherwise null.</summary>
+    public string? Suggestion { get; init; }
+}
 
 /// <param name="Number">The number to type. A rule for a conflict has the same one in every question.</param>
-/// <param name="Line">The answer as a line in a file of decisions; several lines for pairs.</param>
+/// <param name="Line">The answer as a line in a file of decisions; several lines for pairs and sums.</param>
 internal sealed record MergeChoice(int Number, string Label, string Line);
 
 /// <param name="Same">The line of the decision that it was done again.</param>
@@ -244,9 +254,6 @@ internal sealed record QuestionItem(
     string Other
 )
 {
-    /// <summary>False if the work is applied while there is no answer.</summary>
-    public bool Held { get; init; } = true;
-
     /// <summary>The keys of the newer rows, as in the decision "wait"; empty if they are unknown.</summary>
     [JsonIgnore]
     public string Twins { get; init; } = "";
@@ -268,9 +275,6 @@ internal sealed record QuestionItem(
     /// <summary>The lost rows, each followed by the newer one.</summary>
     public IReadOnlyList<string> Rows { get; init; } = [];
 }
-
-/// <summary>A decision that follows from the primary's existing rows.</summary>
-internal sealed record MergeInference(string Line, string Reason);
 
 /// <param name="Held">True if it is not applied, for any reason.</param>
 /// <param name="Skipped">True if it stays out for good, as a mistake or as repeated work.</param>

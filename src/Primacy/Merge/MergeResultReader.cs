@@ -1,4 +1,3 @@
-using Primacy.Merge.Proposals;
 using Primacy.Merge.Review;
 
 namespace Primacy.Merge;
@@ -89,15 +88,11 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 """SELECT code, "table", caveat, array_to_string(transactions, ' ') AS ids FROM merge_caveat_report""",
                 row => new MergeCaveat(row.Text("code"), row.Text("table"), row.Text("caveat"), row.Numbers("ids"))
             ),
-            DecidedColumns = await session.ListAsync(
-                "TABLE merge_column_report ORDER BY 1",
-                row => new DecidedColumn(row.Text("name"), row.Number("proposed"), row.Number("overwritten"))
+            Overwritten = await session.ListAsync(
+                "TABLE merge_overwritten_report ORDER BY 1",
+                row => new OverwrittenColumn(row.Text("name"), row.Number("rows"))
             ),
             Questions = await ReadQuestionsAsync(),
-            Inferences = await session.ListAsync(
-                "SELECT line, reason FROM merge_inferences ORDER BY 1",
-                row => new MergeInference(row.Text("line"), row.Text("reason"))
-            ),
             UnusedReviews = await session.ListTextsAsync(
                 "SELECT line FROM merge_reviews WHERE problem IS NOT NULL OR is_settled"
             ),
@@ -108,7 +103,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         };
 
     /// <summary>Adds what a real run has no time for, since it holds locks.</summary>
-    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing, RowEvidence? evidence = null)
+    public async Task<MergeResult> ReadDryRunAsync(int rowsPerTable, MergeListing listing, EvidenceReader search)
     {
         var result = await ReadMergeAsync(rowsPerTable);
         var choices = await session.ListAsync(
@@ -129,7 +124,7 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         if (result.NeedsChoice || result is { Held: 0, Skipped: > 0 })
             result = result with { Questions = [] };
         if (!result.NeedsChoice && result.Applied + result.Held > 0)
-            result = await new EvidenceReader(session).AddEvidenceAsync(result, evidence);
+            result = await search.AddToAsync(result);
         if (listing is MergeListing.Cases)
             result = result with { Cases = await new CaseReader(session).ReadAsync(result) };
         if (listing is MergeListing.None && (result.Restore is null || (HasChosen && result.Applied > 0)))
@@ -227,8 +222,8 @@ internal sealed class MergeResultReader(MergeSession session, string database)
         );
         return await session.ListAsync(
             """
-            SELECT number, subject, question, example, transactions, is_cause, guess, evidence, holds,
-                   array_to_string(work, chr(10)) AS work, array_to_string(overview, chr(10)) AS overview
+            SELECT number, subject, question, example, transactions, is_cause, guess, evidence, yes, no, suggestion,
+                   holds, array_to_string(work, chr(10)) AS work, array_to_string(overview, chr(10)) AS overview
               FROM merge_questions ORDER BY number
             """,
             row => new MergeQuestion(
@@ -245,6 +240,11 @@ internal sealed class MergeResultReader(MergeSession session, string database)
                 Overview = row.Lines("overview"),
                 Schema = row.TextOrNull("guess") is { } guess
                     ? new(row.Text("subject").Split(' ', 2)[1], guess, row.Text("evidence"), row.Number("holds"))
+                    {
+                        Yes = row.TextOrNull("yes"),
+                        No = row.TextOrNull("no"),
+                        Suggestion = row.TextOrNull("suggestion"),
+                    }
                     : null,
                 Items = [.. items.Where(one => one.Subject == row.Text("subject")).Select(one => one.Item)],
             }

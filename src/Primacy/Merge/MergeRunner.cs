@@ -57,11 +57,14 @@ internal sealed class MergeRunner(
                 var session = await BeginAsync(
                     exported.Database,
                     exported,
-                    MergeStatements.ForMerge(exported.Path, dryRun)
+                    MergeStatements.ForComparison(exported.Path, dryRun)
                 );
+                var search = new EvidenceReader(session, exported.Database, evidence);
+                await search.HoldPairsAsync();
+                await session.RunAsync(MergeStatements.Decide());
                 await session.RunAsync(new MergeStatement("SAVEPOINT decided"));
                 var reader = new MergeResultReader(session, exported.Database) { HasChosen = hasChosen };
-                var result = await reader.ReadDryRunAsync(rowsPerTable, listing, evidence);
+                var result = await reader.ReadDryRunAsync(rowsPerTable, listing, search);
                 var took = time.GetElapsedTime(_open!.Started);
                 if (took >= staysOpenFrom && result.Applied > 0)
                     await KeepOpenAsync(session, took);

@@ -33,7 +33,13 @@ internal static class MergeStatements
     /// <summary>Loads an export of any release, and merges it.</summary>
     /// <exception cref="InvalidDataException">The file is not complete, or not valid.</exception>
     public static IEnumerable<MergeStatement> ForMerge(string path, MergeOptions options) =>
-        Begin(options).Concat(DecisionStatements.Load(options)).Concat(ExportLoading.Load(path)).Concat(Run(options));
+        ForComparison(path, options).Append(Decide());
+
+    /// <summary>The part of <see cref="ForMerge"/> that the search for pairs needs. <see cref="Decide"/> is the rest.</summary>
+    public static IEnumerable<MergeStatement> ForComparison(string path, MergeOptions options) =>
+        Begin(options).Concat(DecisionStatements.Load(options)).Concat(ExportLoading.Load(path)).Concat(Compare());
+
+    public static MergeStatement Decide() => RunFrom("decide_without_locks");
 
     /// <summary>Takes back a merge of the database. Without one, the server reports SQLSTATE P0002.</summary>
     public static IEnumerable<MergeStatement> ForUndo(MergeOptions options) =>
@@ -50,11 +56,7 @@ internal static class MergeStatements
     /// <summary>
     /// Takes the locks and writes what a dry run with <see cref="MergeOptions.MayBecomeMerge"/> has decided.
     /// </summary>
-    public static MergeStatement Finish()
-    {
-        var sql = MergeSql.Read("Run");
-        return new(sql[sql.IndexOf("CALL run_steps('lock_all')", StringComparison.Ordinal)..]);
-    }
+    public static MergeStatement Finish() => RunFrom("lock_all");
 
     public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
 
@@ -68,19 +70,23 @@ internal static class MergeStatements
         throw new InvalidDataException($"The file of decisions has {encoding}. Save it as UTF-8.");
     }
 
-    /// <summary>Sends the preparation by itself, because its time predicts that of the rest.</summary>
-    static MergeStatement[] Run(MergeOptions options)
+    /// <summary>Sends the comparison by itself, because its time predicts that of the rest.</summary>
+    static MergeStatement[] Compare()
     {
         var sql = MergeSql.Read("Run");
         var aligned = sql.IndexOf("CALL find_prepared_locks()", StringComparison.Ordinal);
-        var rest = sql.IndexOf("CALL run_steps('decide_without_locks')", StringComparison.Ordinal);
         return
         [
             new(sql[..aligned]),
             DecisionStatements.LoadAccepted,
-            new(sql[aligned..rest]) { Share = options.IsDryRun ? 0.35 : 0.3 },
-            new(sql[rest..]),
+            new(sql[aligned..^Decide().Sql.Length]) { Share = 0.4 },
         ];
+    }
+
+    static MergeStatement RunFrom(string phase)
+    {
+        var sql = MergeSql.Read("Run");
+        return new(sql[sql.IndexOf($"CALL run_steps('{phase}')", StringComparison.Ordinal)..]);
     }
 
     static IEnumerable<MergeStatement> Begin(MergeOptions options)
@@ -155,7 +161,7 @@ internal sealed record MergeOptions
     /// <summary>Further lines of decisions, from the dialogue.</summary>
     public IReadOnlyList<string> Answers { get; init; } = [];
 
-    /// <summary>The lines of the accepted proposals. A merge saves them for later runs, until it is undone.</summary>
+    /// <summary>The waiting pairs, and the sums of --auto. A merge saves them for later runs, until it is undone.</summary>
     public IReadOnlyList<string> Proposals { get; init; } = [];
 
     /// <summary>The number of the database's last merges that an undo passes over.</summary>

@@ -2,11 +2,10 @@ using System.Text.Json.Nodes;
 using Primacy.Analysis;
 using Primacy.Merge.Decisions;
 using Primacy.Merge.Pairing;
-using Primacy.Merge.Proposals;
 
 namespace Primacy.Merge;
 
-/// <summary>Turns pairs into questions and proposals, with the lines of decisions that Twins.sql reads.</summary>
+/// <summary>Turns pairs into questions, with the lines of decisions that Twins.sql reads.</summary>
 /// <param name="answers">The transactions that are decided as "same", "distinct", "wait" or "skip".</param>
 /// <param name="namedTwins">The lost rows whose twins these decisions name.</param>
 internal sealed class PairQuestion(
@@ -21,15 +20,14 @@ internal sealed class PairQuestion(
         && !(pair.Work.All(work => answers.Contains(("skip", work.Id))) && pair.NeededRows.All(IsNamed));
 
     /// <summary>Asks about the pairs of one table.</summary>
-    public MergeQuestion Create(WorkPair[] pairs, double chance, MergeResult result)
+    public MergeQuestion Create(WorkPair[] pairs, double chance)
     {
-        HashSet<long> held = [.. result.HeldBack.SelectMany(one => one.Transactions)];
         var count = HumanReadable.Count(pairs.Sum(pair => pair.Work.Count), "lost transaction");
         var table = pairs[0].MainTable.Name;
         var question = Create(
             $"The current primary has newer rows with the content of {count}, in {table}. "
                 + DescribeChance(pairs.Length, chance),
-            [.. pairs.Select(pair => ToItem(pair, held))]
+            [.. pairs.Select(ToItem)]
         );
         return question with { Table = table, Chance = chance };
     }
@@ -37,24 +35,14 @@ internal sealed class PairQuestion(
     public static MergeQuestion OfEarlierPairs(IReadOnlyList<QuestionItem> items) =>
         Create("An earlier run has found newer rows with the content of these lost transactions.", items);
 
-    /// <summary>Proposes something for each pair that nothing decides yet.</summary>
-    public IEnumerable<Proposal> Propose(IEnumerable<WorkPair> open, IReadOnlySet<long> unique) =>
-        from pair in open
+    /// <summary>Returns a line "wait" for each pair that nothing decides yet.</summary>
+    public IEnumerable<TransactionDecision> ListWaits(IEnumerable<WorkPair> pairs) =>
+        from pair in pairs.Where(IsOpen)
         where !pair.Work.All(work => answers.Contains(("wait", work.Id)) || answers.Contains(("skip", work.Id)))
-        group pair by unique.Contains(pair.Work[0].Id) into pairs
-        let tables = string.Join(", ", pairs.Select(pair => pair.MainTable.Name).Distinct())
-        orderby pairs.Key descending
-        select pairs.Key
-            ? new Proposal(Proposal.Unique, tables, "equal rows have their unique keys", [.. pairs.Select(FormatSame)])
-            : new Proposal(
-                Proposal.Wait,
-                tables,
-                "newer rows have their content",
-                [.. pairs.Select(pair => FormatLine(Verb.Wait, pair, FormatAllTwins(pair)))]
-            );
+        select Decide(Verb.Wait, pair, FormatAllTwins(pair));
 
     public string FormatSame(WorkPair pair) =>
-        FormatLine(Verb.Same, pair, pair.NeededRows is [] ? null : ListNeededTwins(pair).ToJsonString());
+        Decide(Verb.Same, pair, pair.NeededRows is [] ? null : ListNeededTwins(pair).ToJsonString()).Format();
 
     public static string DescribeChance(int pairs, double chance)
     {
@@ -111,16 +99,15 @@ internal sealed class PairQuestion(
             .Row.Cells.Where(cell => cell.Column.IsNaming)
             .All(cell => namedTwins.Contains((needed.Row.Table.Name, cell.Column.Name, cell.Value)));
 
-    QuestionItem ToItem(WorkPair pair, HashSet<long> held) =>
+    QuestionItem ToItem(WorkPair pair) =>
         new(
             [.. pair.Work.Select(work => work.Id)],
             pair.Work[0].Committed,
             PairDescription.DescribeContent(pair),
             FormatSame(pair),
-            FormatLine(Verb.Distinct, pair)
+            Decide(Verb.Distinct, pair).Format()
         )
         {
-            Held = pair.Work.All(work => held.Contains(work.Id) || answers.Contains(("skip", work.Id))),
             Again = PairDescription.FindTimeOfRepetition(pair),
             Twins = FormatAllTwins(pair),
             Dependents = pair.Dependents,
@@ -129,10 +116,10 @@ internal sealed class PairQuestion(
             Rows = [.. PairDescription.ListRows(pair)],
         };
 
-    static string FormatLine(Verb verb, WorkPair pair, string? twins = null)
+    static TransactionDecision Decide(Verb verb, WorkPair pair, string? twins = null)
     {
         var time = TransactionDecision.FormatTime(pair.Work[0].Committed);
-        return new TransactionDecision(verb, [.. pair.Work.Select(work => work.Id)], time) { Twins = twins }.Format();
+        return new TransactionDecision(verb, [.. pair.Work.Select(work => work.Id)], time) { Twins = twins };
     }
 
     public static JsonObject ToJson(ComparedRow row, IEnumerable<ComparedColumn> columns) =>

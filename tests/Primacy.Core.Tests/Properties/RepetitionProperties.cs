@@ -1,5 +1,4 @@
 using CsCheck;
-using Primacy.Merge.Pairing;
 using Primacy.Merge.Proposals;
 using Xunit;
 
@@ -18,10 +17,6 @@ public sealed class RepetitionProperties
             );
 
     [Fact]
-    public void Only_an_exact_repetition_without_an_amount_is_skipped() =>
-        Losses.ForAll(loss => Assert.Equal(loss.Where(one => one.IsProven), Skipped(loss)), Iterations);
-
-    [Fact]
     public void A_repetition_with_equal_content_is_always_paired() =>
         Losses.ForAll(
             loss =>
@@ -33,37 +28,26 @@ public sealed class RepetitionProperties
         );
 
     [Fact]
-    public void Removing_an_unrelated_transaction_skips_nothing_more() =>
-        Gen.Select(Losses, Gen.Int[0, 7])
+    public void Older_rows_with_equal_content_remove_no_pair() =>
+        Gen.Select(Losses, Gen.Int[1, 6])
             .ForAll(
-                (loss, removed) =>
-                    Assert.Subset(
-                        Skipped(loss).ToHashSet(),
-                        Skipped([.. loss.Where(one => one.Number != removed)]).ToHashSet()
-                    ),
+                (loss, copies) => Assert.Equal(ListPaired(Search(loss)), ListPaired(Search(loss, copies))),
                 Iterations
             );
 
-    [Fact]
-    public void Misleading_names_skip_nothing_more() =>
-        Gen.Select(Losses, Gen.Enum<ColumnRole>().Array[5])
-            .ForAll(
-                (loss, roles) =>
-                    Assert.All(
-                        Skipped(loss, name => roles[name.Sum(letter => letter) % roles.Length]),
-                        one => Assert.True(one.IsProven)
-                    ),
-                Iterations
-            );
-
-    static RowEvidence Search(SignUp[] loss, Func<string, ColumnRole>? roleOf = null) =>
-        new ShopRows(roleOf).Search(
+    /// <param name="copies">How often each lost transaction has also run before the fork.</param>
+    static RowEvidence Search(SignUp[] loss, int copies = 0) =>
+        new ShopRows().Search(
             string.Join(" | ", loss.Select(one => one.Lost)),
-            string.Join(" | ", loss.Select(one => one.Again).OfType<string>())
+            string.Join(
+                " | ",
+                loss.Select(one => one.Again)
+                    .OfType<string>()
+                    .Concat(loss.SelectMany(one => Enumerable.Repeat($"old {one.Lost.Split(';')[0]}", copies)))
+            )
         );
 
-    static IEnumerable<SignUp> Skipped(SignUp[] loss, Func<string, ColumnRole>? roleOf = null) =>
-        Search(loss, roleOf).Unique.Order().Select(id => loss[id]);
+    static IEnumerable<long> ListPaired(RowEvidence evidence) => evidence.Pairs.Select(pair => pair.Work[0].Id);
 
     enum Difference
     {
@@ -77,8 +61,6 @@ public sealed class RepetitionProperties
 
     sealed record SignUp(int Number, Difference Difference, int Delay, bool HasCredit, bool HasCharge)
     {
-        public bool IsProven => Difference is Difference.None && !HasCredit;
-
         public string Lost => Write(1 + Number, 0, ShopRows.Hash, Difference.None);
 
         public string? Again =>

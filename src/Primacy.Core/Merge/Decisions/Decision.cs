@@ -46,9 +46,12 @@ internal sealed record NameDecision(Verb Verb, EquatableArray<string> Names) : D
 
     /// <summary>
     /// True if it states what a column is, and so holds for later losses. One that ends with "otherwise" is about the
-    /// rows that a proposal has left open today, and must not cover those of tomorrow.
+    /// rows that a sum has left open today, and must not cover those of tomorrow.
     /// </summary>
-    public bool IsSchemaAnswer => Verb is Verb.Reference or Verb.Plain or Verb.Add or Verb.Sequence && !IsOtherwise;
+    public bool IsSchemaAnswer =>
+        Verb is Verb.Reference or Verb.Plain or Verb.Add or Verb.Sum or Verb.Sequence or Verb.Ignore
+        && !IsOtherwise
+        && Fork is null;
 
     public bool AppliesTo(string fork) => Fork is null || Fork == fork;
 

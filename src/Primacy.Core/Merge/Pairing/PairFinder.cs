@@ -1,16 +1,13 @@
 namespace Primacy.Merge.Pairing;
 
 /// <summary>
-/// Finds lost transactions that were done again on the primary. A pair is only a proposal: equal content can be a
-/// second order, so a person decides.
+/// Finds lost transactions that were done again on the primary. Equal content can be a second order, so a pair waits
+/// for a person, however often that content has occurred before.
 /// </summary>
 internal sealed class PairFinder
 {
     /// <summary>The number of rare texts, and of other rare values, from which a search starts.</summary>
     const int StartingValues = 4;
-
-    /// <summary>If more transactions of one server have the same content, that content is common.</summary>
-    const int EqualWorkMax = 3;
 
     readonly ContentIndex _index;
     readonly RowUses _uses;
@@ -19,7 +16,7 @@ internal sealed class PairFinder
     PairFinder(ContentIndex index, RowUses uses) => (_index, _uses) = (index, uses);
 
     /// <param name="lost">The transactions in the order of their commits, so that parents are paired first.</param>
-    /// <param name="primary">Its rows since the fork, in the order of their keys, and some older ones.</param>
+    /// <param name="primary">Its rows since the fork, in the order of their keys. Older ones are ignored.</param>
     /// <param name="isWholeLoss">False if further lost transactions exist, which may need any twin.</param>
     public static IReadOnlyList<WorkPair> Find(
         IReadOnlyList<LostWork> lost,
@@ -27,9 +24,10 @@ internal sealed class PairFinder
         bool isWholeLoss
     )
     {
-        if (lost is [] || primary.All(row => row.IsOld))
+        ComparedRow[] newer = [.. primary.Where(row => !row.IsOld)];
+        if (lost is [] || newer is [])
             return [];
-        var index = new ContentIndex(lost, primary);
+        var index = new ContentIndex(lost, newer);
         var uses = new RowUses(index, isWholeLoss);
         var finder = new PairFinder(index, uses);
         List<WorkPair> pairs = [];
@@ -44,10 +42,7 @@ internal sealed class PairFinder
         return pairs.ConvertAll(uses.AddTo);
     }
 
-    /// <summary>
-    /// Returns the newer work that fits best. A few rows that fit as well do not show that it is other work: an author
-    /// may have written the lost text again, and then copied it. Only content that many rows have pairs nothing.
-    /// </summary>
+    /// <summary>Returns the newer work that fits best.</summary>
     WorkPair? FindPair(LostWork work)
     {
         List<(Start Start, WorkPair Pair)> found = [];
@@ -57,30 +52,14 @@ internal sealed class PairFinder
                 continue;
             if (Search(start.Lost, start.Again) is not { } pair)
                 continue;
-            if (pair is { Cost: 0, IsOld: false, SharesUniqueText: true })
+            if (pair is { Cost: 0, SharesUniqueText: true })
                 return pair;
             found.Add((start, pair));
-            if (IsCommon(found, cost: 0))
-                return null;
+            if (Rank(pair) is (0, 0, _))
+                break;
         }
-        var (origin, best) = found.Where(one => !one.Pair.IsOld).OrderBy(one => Rank(one.Pair)).FirstOrDefault();
-        // A row from before the fork that fits better shows a habit, of which the newer row is only a variant.
-        return
-            best is null
-            || found.Exists(one => one.Pair.Cost < best.Cost)
-            || IsCommon(found, best.Cost)
-            || HasLostRival(origin, best)
-            ? null
-            : best;
-    }
-
-    /// <summary>Counts the separate pieces of work on the primary that fit at least this well.</summary>
-    static bool IsCommon(List<(Start Start, WorkPair Pair)> found, int cost)
-    {
-        List<WorkPair> separate = [];
-        foreach (var (_, pair) in found.Where(one => one.Pair.Cost <= cost && !separate.Exists(one.Pair.Overlaps)))
-            separate.Add(pair);
-        return separate.Count > EqualWorkMax;
+        var (origin, best) = found.OrderBy(one => Rank(one.Pair)).FirstOrDefault();
+        return best is null || HasLostRival(origin, best) ? null : best;
     }
 
     /// <summary>
@@ -88,15 +67,14 @@ internal sealed class PairFinder
     /// fits better, or only the first was cancelled or changed later.
     /// </summary>
     bool HasLostRival(Start start, WorkPair pair) =>
-        start
+        Rank(pair) is not (0, 0, false)
+        && start
             .Similar.Where(row => pair.Work.All(work => work.Id != row.Transaction))
             .Where(row => !_twins.Covers(_index.Work[row.Transaction]) && !_uses.IsSameRow(row, start.Lost))
             .Take(TwinSearch.CandidatesMax)
             .Select(row => Search(row, start.Again))
             .OfType<WorkPair>()
-            .Where(rival => rival.Cost <= pair.Cost)
-            .Index()
-            .Any(rival => rival.Index + 1 >= EqualWorkMax || Rank(rival.Item).CompareTo(Rank(pair)) < 0);
+            .Any(rival => Rank(rival).CompareTo(Rank(pair)) < 0);
 
     /// <summary>Returns a lower value for a likelier pair.</summary>
     (int Cost, int Differences, bool IsChanged) Rank(WorkPair pair) =>
@@ -116,7 +94,7 @@ internal sealed class PairFinder
             from term in search.ListTerms(row)
             let candidates = _index.Primary[(term.Column, term.Again)]
             let count = candidates.Count()
-            where count <= TwinSearch.CandidatesMax && candidates.Any(one => !one.IsOld)
+            where count is > 0 and <= TwinSearch.CandidatesMax
             orderby count, !term.Column.IsUnique
             let similar = _index.Lost[(term.Column, term.Lost)]
             group candidates.Select(again => new Start(row, again, similar)) by term.Lost.Any(char.IsLetter);

@@ -18,13 +18,11 @@ internal sealed class TwinSearch(ContentIndex index, TwinMap earlier)
     /// <summary>The rows that twins refer to, where their lost rows refer to a row that has no twin yet.</summary>
     readonly Dictionary<ComparedRow, List<ComparedRow>> _referred = [];
 
-    bool _isOld;
     long _firstWriter = long.MaxValue;
 
     /// <summary>Returns null if the work was not repeated with this twin.</summary>
     public WorkPair? Run(ComparedRow lost, ComparedRow again)
     {
-        _isOld = again.IsOld;
         if (!IsFree(again) || Rate(lost, again) is null)
             return null;
         _work.Add(index.Work[lost.Transaction]);
@@ -61,7 +59,7 @@ internal sealed class TwinSearch(ContentIndex index, TwinMap earlier)
 
     ComparedRow? TwinOf(ComparedRow lost) => _twins.Find(lost) ?? earlier.Find(lost);
 
-    bool IsFree(ComparedRow row) => row.IsOld == _isOld && !_twins.IsTaken(row) && !earlier.IsTaken(row);
+    bool IsFree(ComparedRow row) => !_twins.IsTaken(row) && !earlier.IsTaken(row);
 
     /// <summary>Rows that nothing tells apart are paired in their order, after all others.</summary>
     bool AssignRest(bool breaksTies)
@@ -145,7 +143,7 @@ internal sealed class TwinSearch(ContentIndex index, TwinMap earlier)
         }
         foreach (var row in ListFurtherChildren())
             yield return new(Likeness.Minor, null, row, null);
-        foreach (var change in _work.SelectMany(one => one.Modifications).Where(_ => !_isOld))
+        foreach (var change in _work.SelectMany(one => one.Modifications))
         foreach (var finding in CompareModification(change, comparer))
             yield return finding;
     }

@@ -25,8 +25,6 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
             .First()
             .Key;
 
-    public bool IsOld => Twins.All.Values.First().IsOld;
-
     /// <summary>Equal content is enough. Any difference needs distinctive words that outweigh it.</summary>
     public bool IsConvincing
     {
@@ -59,8 +57,6 @@ internal sealed record WorkPair(IReadOnlyList<LostWork> Work, TwinMap Twins, IRe
     public bool SharesUniqueText => ListSharedKeys().Any(shared => shared.IsDistinctive);
 
     public static int CostOf(Likeness likeness) => Math.Max(0, likeness - Likeness.Expected);
-
-    public bool Overlaps(WorkPair other) => other.Twins.All.Values.Any(Twins.IsTaken);
 
     IEnumerable<(UniqueKey Key, bool IsDistinctive)> ListSharedKeys() =>
         from finding in Findings

@@ -3,13 +3,10 @@ using Primacy.Merge.Pairing;
 namespace Primacy.Merge.Proposals;
 
 /// <summary>What the rows of both servers show about the lost work in one database.</summary>
-/// <param name="Columns">The proposals for sums and clocks.</param>
-/// <param name="Unique">The transactions whose pairs share a natural unique key.</param>
 /// <param name="Chance">The number of pairs in each table that chance alone would give.</param>
 internal sealed record RowEvidence(
-    IReadOnlyList<Proposal> Columns,
+    IReadOnlyList<Proposal> Sums,
     IReadOnlyList<WorkPair> Pairs,
-    IReadOnlySet<long> Unique,
     IReadOnlyDictionary<ComparedTable, double> Chance
 )
 {
@@ -27,30 +24,19 @@ internal sealed record RowEvidence(
         DateTimeOffset now
     )
     {
-        List<Proposal> columns = [];
-        // The answer "add" does not show that the repetition has added the same amount.
-        HashSet<long> unexplained =
-        [
-            .. lost.Where(work => work.Modifications.Any(change => change.Changed.Any(column => column.IsSum)))
-                .Select(work => work.Id),
-        ];
+        List<Proposal> sums = [];
         foreach (var changes in ColumnChange.ListUndecided(lost).Where(ColumnChange.HaveOtherWriters))
         {
-            var column = changes.Key;
-            if (
-                (SumRule.Propose(column, [.. changes], unexplained) ?? ClockRule.Propose(column, [.. changes]))
-                is not { } proposal
-            )
+            if (SumRule.Propose(changes.Key, [.. changes]) is not { } sum)
                 continue;
-            columns.Add(proposal);
+            sums.Add(sum);
             // Otherwise the search would take its values for a difference.
-            column.IsSum = proposal.Rule is Proposal.Sum;
+            changes.Key.IsSum = true;
         }
         var pairs = PairFinder.Find(lost, primary, isWholeLoss);
         return new(
-            [.. columns.OrderBy(one => one.Subject, StringComparer.Ordinal)],
+            [.. sums.OrderBy(one => one.Subject, StringComparer.Ordinal)],
             pairs,
-            UniqueRule.Find([.. pairs.Where(pair => !unexplained.Contains(pair.Work[0].Id))], lost, now),
             pairs
                 .Select(pair => pair.MainTable)
                 .Distinct()
@@ -61,14 +47,14 @@ internal sealed record RowEvidence(
         };
     }
 
-    /// <summary>A lost row has one equal row by chance as often as the primary's own rows have.</summary>
+    /// <summary>A lost row has an equal row by chance as often as the primary's own rows have.</summary>
     static double EstimateChance(ComparedTable table, IReadOnlyList<LostWork> lost, IReadOnlyList<ComparedRow> primary)
     {
         ComparedRow[] rows = [.. primary.Where(row => row.Table == table)];
         var content = Array.FindAll(table.Columns, IsContent);
         var twins = rows.CountBy(row => string.Join('\0', content.Select(row.ValueOf)))
-            .Count(equal => equal.Value == 2);
-        return Math.Round(2.0 * twins / rows.Length * table.Inserters, 1);
+            .Sum(equal => equal.Value > 1 ? equal.Value : 0);
+        return Math.Round((double)twins / rows.Length * table.Inserters, 1);
 
         bool IsContent(ComparedColumn column) =>
             column.Role is ColumnRole.Reference

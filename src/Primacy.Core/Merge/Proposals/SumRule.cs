@@ -13,20 +13,17 @@ internal static partial class SumRule
     /// <summary>The changes from which the possible terms are taken.</summary>
     const int SampleSize = 200;
 
-    /// <param name="unexplained">Gets the transactions that have changed a proposed sum in another way.</param>
-    public static Proposal? Propose(ComparedColumn column, ColumnChange[] changes, HashSet<long> unexplained) =>
+    /// <summary>Fewer changes of a column can fit a term by chance.</summary>
+    const int ChangesMin = 3;
+
+    public static Proposal? Propose(ComparedColumn column, ColumnChange[] changes) =>
         column.IsNumber
             ? ListKeys(changes[0].Row.Before.Table)
-                .Select(key => Propose(column, key, changes, unexplained))
+                .Select(key => Propose(column, key, changes))
                 .FirstOrDefault(proposal => proposal is not null)
             : null;
 
-    static Proposal? Propose(
-        ComparedColumn column,
-        ComparedColumn key,
-        ColumnChange[] changes,
-        HashSet<long> unexplained
-    )
+    static Proposal? Propose(ComparedColumn column, ComparedColumn key, ColumnChange[] changes)
     {
         List<Term> terms = [];
         var rest = Array.FindAll(changes, one => DifferenceOf(one) is not (null or 0));
@@ -42,9 +39,7 @@ internal static partial class SumRule
         var hasAdded = explained.Exists(one => ParseNumber(one.Before) != 0);
         if (!hasAdded || 2 * explained.Count < changes.Length || IsCopied(explained, terms))
             return null;
-        unexplained.UnionWith(changes.Except(explained).Select(one => one.Work.Id));
         return new(
-            Proposal.Sum,
             column.FullName,
             $"it {string.Join(" and ", terms.Select(term => term.Describe()).Distinct())}",
             [.. terms.Select(term => term.FormatLine(column))]
@@ -67,7 +62,7 @@ internal static partial class SumRule
             from term in ListTerms(key, change).Distinct()
             where term.Explains(change)
             group change by term into fitting
-            where fitting.Count() >= Proposal.ChangesMin
+            where fitting.Count() >= ChangesMin
             orderby fitting.Count() descending, fitting.Key.Link.Parent is null, fitting.Key.Amount is not null
             select fitting.Key
         ).FirstOrDefault();
@@ -97,7 +92,7 @@ internal static partial class SumRule
             )
             group use by cells.Key;
         return columns.Any(uses =>
-            uses.Count() >= Proposal.ChangesMin && (uses.All(one => one.HasOld) || uses.All(one => one.HasNew))
+            uses.Count() >= ChangesMin && (uses.All(one => one.HasOld) || uses.All(one => one.HasNew))
         );
 
         static decimal? Magnitude(string? text) => ParseNumber(text?.TrimStart('-'));

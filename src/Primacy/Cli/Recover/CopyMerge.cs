@@ -81,12 +81,16 @@ internal sealed class CopyMerge(
         // Without anything to confirm, only an answer can help.
         if (
             dialog.MayAsk
-            && merges.Exists(one => isDryRun ? one.Result.Questions is not [] : one.HasChoices)
+            && merges.Exists(one => one.HasChoices)
             && (isDryRun ? await dialog.ConfirmAsync("Answer the open questions now?") : ChangesNothing(merges))
         )
             await DecideAsync(report, merges);
         var isDeclined = !isDryRun && !(await ConfirmAsync(report, merges) && await ApplyAsync(merges));
-        if (merges.Exists(one => one.HasAnswers) && await dialog.ConfirmAsync("Keep your answers for the next run?"))
+        if (isDryRun || isDeclined)
+            merges.ForEach(one => one.WriteUnkeptAnswers());
+        else if (
+            merges.Exists(one => one.HasAnswers) && await dialog.ConfirmAsync("Keep your answers for the next run?")
+        )
         {
             foreach (var merge in merges)
                 await merge.KeepAnswersAsync();
@@ -191,20 +195,17 @@ internal sealed class CopyMerge(
         foreach (var result in results.Where(one => one.Error is null && (showsAll || !one.NeedsChoice)))
         {
             _output.WriteHeading(result);
-            if (dialog.AcceptsProposals)
-                _summary.Write(result);
+            _summary.Write(result);
             if (answers.File is null)
                 _output.WriteKeptAnswers(answers.Current.List(result.Database, result.Fork));
             if (showsAll || !isBrief)
                 WriteDetails(result);
             else
-                _output.WriteWarnings(result, isBrief: true);
+                _output.WriteWarnings(result);
             _summary.WriteOverwrites(result);
-            if (!dialog.AcceptsProposals)
-                _summary.WriteOffer(result);
         }
         _output.WriteMissing(report.WithResults(results, _skips?.Transactions ?? []));
-        if (results.Exists(one => one.Tables.Any(table => table.Inserted > 0)))
+        if (results.Exists(one => one.Tables is not []))
             _output.WriteBlindSpot(results);
         results.ForEach(_output.WriteExpectedWait);
     }

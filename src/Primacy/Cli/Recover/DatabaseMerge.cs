@@ -6,7 +6,7 @@ using Primacy.Saving.Copies;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>The merge in one database: its dry runs, with the proposals and the answers so far.</summary>
+/// <summary>The merge in one database: its dry runs, with the answers so far.</summary>
 /// <param name="skips">The choice for the whole copy; null if none was stated.</param>
 internal sealed class DatabaseMerge(
     CommandCall call,
@@ -31,12 +31,12 @@ internal sealed class DatabaseMerge(
 
     public bool HasAnswers => _decisions.HasUnkept(Result);
 
-    /// <summary>True if a person can still answer a question, or decline a proposal.</summary>
-    public bool HasChoices => Result.Error is null && (Result.Questions is not [] || _decisions.Declinable is not []);
+    /// <summary>True if a person can still answer a question.</summary>
+    public bool HasChoices => Result.Error is null && Result.Questions is not [];
 
     MergeOptions Options => _decisions.AddTo(RecoverOptions.ReadMergeOptions(call));
 
-    /// <summary>Runs a second time if the first has led to proposals or to other decisions.</summary>
+    /// <summary>Runs a second time only if --auto or the answer "repeated" has led to further decisions.</summary>
     public async Task DryRunAsync()
     {
         var result = await DryRunOnceAsync();
@@ -45,10 +45,11 @@ internal sealed class DatabaseMerge(
                 $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will be skipped by the answer "
                     + "'repeated': the primary has equal rows with the same unique key."
             );
-        if (_decisions.Follow(result, dialog.AcceptsProposals))
-            result = await DryRunOnceAsync();
+        var acceptsSums = call.GetValue(RecoverOptions.Auto);
+        if (_decisions.Follow(result, acceptsSums))
+            _decisions.Follow(result = await DryRunOnceAsync(), acceptsSums: false);
         _decisions.Require(result);
-        Result = dialog.AcceptsProposals ? result with { Proposals = [.. _decisions.Accepted] } : result;
+        Result = acceptsSums ? result with { Proposals = [.. _decisions.Accepted] } : result;
     }
 
     /// <summary>Asks the questions that do not depend on each other, repeats the dry run, and so on.</summary>
@@ -67,11 +68,6 @@ internal sealed class DatabaseMerge(
                 continue;
             // They contradict each other, so each is asked in full.
             Array.ForEach(answers, _decisions.Remove);
-            await DryRunAsync();
-        }
-        if (await questions.AskDeclinedAsync(_decisions.Declinable) is [_, ..] declined)
-        {
-            _decisions.Decline(declined, _evidence);
             await DryRunAsync();
         }
         while (questions.ListNext(Result.Questions) is [_, ..] together)
@@ -105,12 +101,23 @@ internal sealed class DatabaseMerge(
             Array.ForEach([$"To keep these answers, add them to {keeper.File}:", .. lines], call.Screen.WholeLine);
     }
 
+    /// <summary>A dry run or a declined merge keeps no answer.</summary>
+    public void WriteUnkeptAnswers()
+    {
+        if (_decisions.AnswerLines is not [_, ..] lines)
+            return;
+        var heading = DecisionLine.HeadingOf(exported.Database).Text;
+        Array.ForEach(
+            ["Your answers are not kept. To use them, put these lines into a file for --decisions:", heading, .. lines],
+            call.Screen.WholeLine
+        );
+    }
+
     public Task KeepBeforeMergeAsync() => _decisions.KeepBeforeMergeAsync(Result);
 
-    /// <summary>Asks again if new rows of clients lead to a decision that the operator has not seen.</summary>
+    /// <summary>Asks again if changes of clients have freed work that the operator has not seen.</summary>
     public async Task ApplyAsync(string primary)
     {
-        var seen = Result.Inferences.Select(one => one.Line).ToHashSet();
         do
         {
             var shown = Result;
@@ -129,17 +136,13 @@ internal sealed class DatabaseMerge(
             if (real.Error is not null)
                 return;
             var hasNewOverlaps = real.Overlaps.Select(KeyOf).Except(shown.Overlaps.Select(KeyOf)).Any();
-            if (real.Held != shown.Held || hasNewOverlaps || !IsSeen(real, shown))
+            if (real.Held != shown.Held || hasNewOverlaps || real.Applied > shown.Applied)
                 new RecoveryOutput(call).WriteChangedResult(Result);
-            seen.UnionWith(real.Inferences.Select(one => one.Line));
 
-            bool MayCommit(MergeResult result) => call.GetValue(RecoverOptions.Yes) || IsSeen(result, shown);
+            bool MayCommit(MergeResult result) => call.GetValue(RecoverOptions.Yes) || result.Applied <= shown.Applied;
         } while (!Result.Committed && await dialog.ConfirmAsync($"Apply this to {primary}?"));
 
         static (string, string) KeyOf(OverlappingRow row) => (row.Table, row.Key);
-
-        bool IsSeen(MergeResult real, MergeResult shown) =>
-            real.Applied <= shown.Applied && real.Inferences.All(one => seen.Contains(one.Line));
     }
 
     async Task<MergeResult> DryRunOnceAsync()
@@ -147,7 +150,7 @@ internal sealed class DatabaseMerge(
         var onRequest = dialog.MayAsk ? RowsShown : 0;
         var rows = call.GetValue(RecoverOptions.Show) ? int.MaxValue : onRequest;
         var isConfirmed = call.GetValue(RecoverOptions.Yes) && !RecoverOptions.IsDryRun(call);
-        // The search for proposals compares rows with each other, so on a busy server it needs a single snapshot. A
+        // The search for pairs compares rows with each other, so on a busy server it needs a single snapshot. A
         // stated choice is nearly always that after a restore, when the application is stopped.
         var mayBecomeMerge = !RecoverOptions.IsDryRun(call) && (_evidence is not null || skips is not null);
         var result = await dialog.RunAsync(

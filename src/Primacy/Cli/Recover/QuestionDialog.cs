@@ -2,7 +2,6 @@ using System.Globalization;
 using Primacy.Analysis;
 using Primacy.Merge;
 using Primacy.Merge.Decisions;
-using Primacy.Merge.Proposals;
 
 namespace Primacy.Cli.Recover;
 
@@ -66,22 +65,6 @@ internal sealed class QuestionDialog(CommandCall call)
         foreach (var (subject, _) in _asked.Where(one => one.Value == answer).ToArray())
             _asked.Remove(subject);
         _askedItems.Clear();
-    }
-
-    public async Task<Proposal[]> AskDeclinedAsync(Proposal[] proposals)
-    {
-        if (proposals is [])
-            return [];
-        _screen.Line();
-        foreach (var (index, proposal) in proposals.Index())
-            _screen.Paragraph(SummaryOutput.Describe(proposal), $"{index + 1, 3}) ");
-        while (true)
-        {
-            var answer = await ReadAsync("Which proposals do you decline? [NONE/all/1,3]");
-            if (Select(proposals, answer is "" or Later ? "none" : answer) is { } declined)
-                return declined;
-            _screen.Line("Type numbers of the list, or press Enter to keep all proposals.");
-        }
     }
 
     /// <summary>Returns the chosen decisions; null to leave the question open. Enter alone accepts no guess.</summary>
@@ -161,7 +144,7 @@ internal sealed class QuestionDialog(CommandCall call)
         var offersAll = !page.IsAboutPairs || page.Chance < ChanceMax;
         _screen.Paragraph(
             "Primacy skips those that you name as duplicates. The rest is different work. "
-                + $"Without an answer ('later'), {QuestionOutput.DescribeDefault(page)}."
+                + "Without an answer ('later'), they are held back."
         );
         var words = $"{(offersAll ? "all/" : "")}none/1,3-5{(page.IsAboutPairs ? "/show" : "")}/later/done";
         while (true)
@@ -177,7 +160,7 @@ internal sealed class QuestionDialog(CommandCall call)
                 _output.WriteItems(page, hasRows: true);
             else
                 _screen.Paragraph(
-                    "Type none, or numbers of the list. For a file to review, type q, and add --auto --output draft."
+                    "Type none, or numbers of the list. For a file to review, type q, and add --output draft."
                 );
         }
     }

@@ -84,18 +84,12 @@ internal sealed class QuestionOutput(CommandCall call)
                 _screen.Line($"  and {question.Items.Count - most} more, which --show prints");
             if (question.Items is not [])
                 _screen.Paragraph(
-                    $"Without an answer, {DescribeDefault(question)}. --output draft writes the answers as a file."
+                    "Without an answer, they are held back. --output draft writes the answers as a file."
                 );
-            foreach (var choice in question.Items is [] ? question.Choices : [])
-                _screen.Line($"    {choice.Line}  # {choice.Label}");
+            foreach (var line in question.Items is [] ? FormatChoices(question) : [])
+                _screen.Line($"    {line}");
         }
     }
-
-    /// <summary>States what becomes of the items of a question that stays open.</summary>
-    public static string DescribeDefault(MergeQuestion question) =>
-        question.Items.Any(one => !one.Held)
-            ? "they are applied unless something else holds them back, and may then exist twice"
-            : "they are held back";
 
     /// <summary>The draft begins with the present decisions, so that it can replace them.</summary>
     public void WriteDraft(DecisionText present, IEnumerable<MergeResult> databases)
@@ -103,7 +97,9 @@ internal sealed class QuestionOutput(CommandCall call)
         var output = call.Output;
         output.WriteLine(DraftHeading);
         if (call.GetValue(RecoverOptions.Auto))
-            output.WriteLine("# These questions are what the proposals leave open. So with --yes, add --auto again.");
+            output.WriteLine(
+                "# These questions are what the suggested sums leave open. So with --yes, add --auto again."
+            );
         output.WriteLine(present.Text.TrimEnd());
         foreach (var result in databases.Where(one => one.Questions is not []))
         {
@@ -119,10 +115,10 @@ internal sealed class QuestionOutput(CommandCall call)
         if (question.Items is [])
         {
             lines.Add(Comment($"Example: {question.Example}"));
-            lines.AddRange(question.Choices.Select(choice => $"#{choice.Line}  {Comment(choice.Label)}"));
+            lines.AddRange(FormatChoices(question).Select(line => $"#{line}"));
             return lines;
         }
-        lines.Add(Comment($"Without an answer, {DescribeDefault(question)}."));
+        lines.Add(Comment("Without an answer, they are held back."));
         foreach (var item in question.Items)
         {
             lines.AddRange(["", Comment(Headline(item)), .. ListDetails(item).Select(Comment)]);
@@ -132,13 +128,19 @@ internal sealed class QuestionOutput(CommandCall call)
         return lines;
     }
 
+    /// <summary>A sum with several terms has a line for each, and needs them all.</summary>
+    static IEnumerable<string> FormatChoices(MergeQuestion question) =>
+        question.Choices.SelectMany(
+            choice => choice.Line.Split('\n'),
+            (choice, line) => $"{line}  {Comment(choice.Label)}"
+        );
+
     static string Comment(string text) => $"# {ConsoleOutput.Sanitize(text)}";
 
     static string Headline(QuestionItem item) =>
         $"Transaction {string.Join(", ", item.Transactions)}"
         + FormatTime(" at", item.Committed)
-        + FormatTime(", again at", item.Again)
-        + (item.Held ? " (held back)" : "");
+        + FormatTime(", again at", item.Again);
 
     static string FormatTime(string label, DateTimeOffset? time) =>
         time is null

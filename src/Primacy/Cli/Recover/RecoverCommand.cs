@@ -21,7 +21,7 @@ internal sealed class RecoverCommand(
     const string Examples = """
         primacy recover orders
             Show which transactions can be applied and which are held back, and ask before the merge.
-        primacy recover orders --yes --auto
+        primacy recover orders --yes
             Do the same without a terminal.
         primacy recover orders --dry-run --output html > orders.html
             Write a report of all lost rows, in which the application's team answers the open questions.

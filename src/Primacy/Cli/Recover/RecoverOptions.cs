@@ -27,13 +27,12 @@ internal static class RecoverOptions
 
     public static readonly Option<bool> Yes = new("--yes", "-y")
     {
-        Description =
-            "Ask nothing. Open questions hold work back, but without --auto, possible duplicates are applied.",
+        Description = "Ask nothing, and apply what the answer y would: the work that nothing has touched since.",
     };
 
     public static readonly Option<bool> Auto = Flag(
         "--auto",
-        "With --yes or --dry-run, accept what Primacy proposes, as the answer y does in a terminal."
+        "Also accept the sums that Primacy suggests, and check each of their rows."
     );
 
     public static readonly Option<bool> Undo = Flag("--undo", "Undo the last merge.");

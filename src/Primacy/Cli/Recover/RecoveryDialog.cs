@@ -23,12 +23,6 @@ internal sealed class RecoveryDialog(CommandCall call)
 
     bool IsAttended => call.Services.ReadLine is not null && !call.GetValue(RecoverOptions.Yes);
 
-    /// <summary>The confirmation accepts them, and the report shows that. Without --auto, --yes gets none.</summary>
-    public bool AcceptsProposals =>
-        call.GetValue(RecoverOptions.Auto)
-        || MayAsk
-        || (RecoverOptions.IsHtml(call) && !call.GetValue(RecoverOptions.Yes));
-
     /// <summary>Asks for the transactions of a restore that stay out. Enter accepts the proposal, if any.</summary>
     public async Task<TransactionChoice> AskSkippedAsync(string proposal, IReadOnlySet<long> ids)
     {

@@ -64,21 +64,12 @@ internal sealed class RecoveryOutput(CommandCall call)
         }
         var held = ShowsAll ? result.HeldBack : SummaryOutput.GroupByCause(result.HeldBack);
         _screen.Section("Held back:", [.. held.Select(one => Describe(one.Transactions, one.Reason))]);
-        WriteWarnings(result, isBrief: false);
+        WriteWarnings(result);
     }
 
     /// <summary>Prints what a person has to know before the confirmation, however short the screen is.</summary>
-    /// <param name="isBrief">True to leave out the findings that change no value.</param>
-    public void WriteWarnings(MergeResult result, bool isBrief)
+    public void WriteWarnings(MergeResult result)
     {
-        _screen.Section(
-            "Decided by the existing rows:",
-            [
-                .. result
-                    .Inferences.Where(one => !isBrief || one.Line is not ['#', ..])
-                    .Select(one => $"{one.Line}: {one.Reason}"),
-            ]
-        );
         if (result.Tables.Any(one => one.NewKeys > 0))
             WriteSentence(
                 "Some lost rows get a new ID, the highest in their table. If your application takes the highest "
@@ -89,14 +80,14 @@ internal sealed class RecoveryOutput(CommandCall call)
         _screen.Section("Check afterwards:", [.. result.Caveats.Select(one => Describe(one.Transactions, one.Text))]);
     }
 
-    /// <summary>States which repeated work a merge will double.</summary>
+    /// <summary>States what the rule of the merge cannot see.</summary>
     public void WriteBlindSpot(IReadOnlyList<MergeResult> results)
     {
         string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
         var partly = ShowsAll || tables.Length <= 2 ? string.Join(", ", tables) : $"{tables.Length} tables";
         WriteSentence(
-            "If users re-entered lost data, check for duplicates: Primacy may miss some."
-                + (tables is [] ? "" : $" Only a part of the rows was compared in {partly}.")
+            "Primacy cannot see what a transaction has only read, or work that was repeated with other content."
+                + (tables is [] ? "" : $" It has searched only a part of {partly} for similar work.")
         );
     }
 

@@ -16,13 +16,14 @@ internal sealed partial class SchemaScreen(MergeQuestion[] open)
     {
         screen.Line();
         screen.Line("Work waits until it is known what these columns are. Your answers are kept.");
-        screen.Line("n means no reference at all. If it is one to another table, give no answer.");
+        screen.Line("Leave out what you are not sure of, and a reference to another table.");
         foreach (var (index, question) in Shown.Index())
         {
             var (column, guess, evidence, holds) = question.Schema!;
-            screen.Paragraph(SummaryOutput.Shorten($"Is {column} {guess}?"), $"{index + 1, 3}) ");
-            screen.Line($"     {Cut($"Holds back {holds}; {evidence}.")}");
-            screen.Line($"     {Cut($"Example: {question.Example}")}");
+            var suggestion = question.Schema.Suggestion is { } word ? $" Suggested: {word}." : "";
+            screen.Paragraph(SummaryOutput.Shorten($"Is {column} {guess}?{suggestion}"), $"{index + 1, 3}) ");
+            screen.Line($"     {Cut(SummaryOutput.Shorten($"Holds back {holds}; {evidence}."))}");
+            screen.Line($"     {Cut(SummaryOutput.Shorten($"Example: {question.Example}"))}");
         }
         if (open.Length > Shown.Length)
             screen.Line($"     and {HumanReadable.Count(open.Length - Shown.Length, "more question")} afterwards");
@@ -32,32 +33,23 @@ internal sealed partial class SchemaScreen(MergeQuestion[] open)
     }
 
     /// <summary>
-    /// Returns the decisions of an answer such as "1y 2n 3-5y"; null if it is invalid. The answer that a column is
-    /// not a sum gives no decision, because its conflict remains.
+    /// Returns the decisions of an answer such as "1y 2n 3-5y"; null if it is invalid. Some answers give no decision,
+    /// because they only let work keep waiting.
     /// </summary>
     public string[]? Read(string answer)
     {
         if (Part().Replace(answer, "").Trim(' ', ',') is not "")
             return null;
-        Dictionary<MergeQuestion, MergeChoice?> chosen = [];
+        Dictionary<MergeQuestion, string?> chosen = [];
         foreach (var part in Part().Matches(answer).Select(one => one.Groups))
         {
             if (QuestionDialog.Select(Shown, part[1].Value) is not { } questions)
                 return null;
-            if (!questions.All(one => chosen.TryAdd(one, part[2].Value is "y" ? Confirm(one) : Deny(one))))
+            if (!questions.All(one => chosen.TryAdd(one, part[2].Value is "y" ? one.Schema!.Yes : one.Schema!.No)))
                 return null;
         }
-        return [.. chosen.Values.OfType<MergeChoice>().Select(one => one.Line).Distinct()];
+        return [.. chosen.Values.OfType<string>().Distinct()];
     }
-
-    /// <summary>An answer that would change every number in a text needs the full question, with its preview.</summary>
-    static MergeChoice? Confirm(MergeQuestion question) =>
-        question.Choices.FirstOrDefault(one =>
-            one.Number == 1 && !one.Label.StartsWith("Yes, every", StringComparison.Ordinal)
-        );
-
-    static MergeChoice? Deny(MergeQuestion question) =>
-        question.Choices.FirstOrDefault(one => one.Label.StartsWith("No", StringComparison.Ordinal));
 
     [GeneratedRegex(@"(\d+(?:[-,]\d+)*) ?([yn])[ ,]*")]
     private static partial Regex Part();

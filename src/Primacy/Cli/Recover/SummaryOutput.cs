@@ -1,11 +1,10 @@
 using System.Text.RegularExpressions;
 using Primacy.Analysis;
 using Primacy.Merge;
-using Primacy.Merge.Proposals;
 
 namespace Primacy.Cli.Recover;
 
-/// <summary>Prints the first screen: what can be applied now, what Primacy proposes, and what waits.</summary>
+/// <summary>Prints the first screen: what can be applied now, what waits, and what Primacy suggests.</summary>
 internal sealed partial class SummaryOutput(CommandCall call)
 {
     const int CausesShown = 4;
@@ -29,45 +28,18 @@ internal sealed partial class SummaryOutput(CommandCall call)
         WriteCount(result.Held, "will be held back until you decide:");
         WriteWaiting(result);
         _screen.Section(
-            "Primacy proposes:",
-            [
-                .. from proposal in result.Proposals
-                where proposal.Rule is not Proposal.Wait
-                select Describe(
-                    proposal,
-                    result.DecidedColumns.Where(one => one.Name == proposal.Subject).Sum(one => one.Proposed)
-                ),
-            ]
+            call.GetValue(RecoverOptions.Auto)
+                ? "With --auto, Primacy adds both changes:"
+                : "Primacy suggests adding both changes, which 'decide' or --auto can accept:",
+            [.. result.Proposals.Select(one => Shorten($"{one.Subject}, where {one.Evidence}"))]
         );
     }
-
-    /// <summary>Mentions --auto to a run without it, if that would do better.</summary>
-    public void WriteOffer(MergeResult result) =>
-        _screen.Section("With --auto, Primacy would decide this:", [.. result.Proposals.Select(one => Describe(one))]);
 
     public void WriteOverwrites(MergeResult result) =>
         _screen.Section(
             "By your answers, lost values overwrite newer ones:",
-            [
-                .. from column in result.DecidedColumns
-                where column.Overwritten > 0
-                select $"{column.Name} in {HumanReadable.Count(column.Overwritten, "row")}",
-            ]
+            [.. result.Overwritten.Select(one => $"{one.Name} in {HumanReadable.Count(one.Rows, "row")}")]
         );
-
-    public static string Describe(Proposal proposal, long rows = 0)
-    {
-        var subject = rows > 0 ? $"{proposal.Subject}, {HumanReadable.Count(rows, "row")}" : proposal.Subject;
-        var pairs = HumanReadable.Count(proposal.Lines.Count, "transaction");
-        var action = proposal.Rule switch
-        {
-            Proposal.Sum => "add both changes where",
-            Proposal.Clock => "keep the later time where",
-            Proposal.Unique => $"skip {pairs};",
-            _ => $"hold back {pairs};",
-        };
-        return Shorten($"{subject}: {action} {proposal.Evidence}");
-    }
 
     /// <summary>Joins the reasons that differ only by the transaction which they name.</summary>
     public static IEnumerable<HeldTransactions> GroupByCause(IEnumerable<HeldTransactions> held) =>

@@ -8,7 +8,7 @@ namespace Primacy.Merge.Decisions;
 /// docs/reference/recover.md has the table of what each kind survives.
 /// </summary>
 /// <remarks>
-/// A merge also records in the database what it has done: skips in the schema's comment, and accepted proposals in its
+/// A merge also records in the database what it has done: skips in the schema's comment, and accepted sums in its
 /// undo log. An undo or a failover removes those, so whatever must outlast them is stored here.
 /// </remarks>
 /// <param name="file">The name of the file that is used instead of the kept answers; null if there is none.</param>
@@ -137,13 +137,6 @@ internal sealed class DecisionKeeper(
         await TryKeepAsync(kept => kept.WithSkipsOf(result, replaces));
     }
 
-    /// <summary>Keeps refusals, also beside a file. They count at once for the further copies of this run.</summary>
-    public Task KeepRefusalsAsync(string database, IReadOnlyList<string> lines)
-    {
-        _further = _further.AddMissing(database, lines);
-        return KeepLinesAsync(database, lines);
-    }
-
     /// <summary>Keeps what only makes a merge more careful, before the merge changes anything.</summary>
     public Task KeepCautionsAsync(MergeResult result, IEnumerable<string> proposed) =>
         KeepLinesAsync(result.Database, ListCautions(result, proposed));
@@ -183,7 +176,7 @@ internal sealed class DecisionKeeper(
             ]
         );
 
-    /// <summary>An answer about the rows that a proposal has left open must not cover those of tomorrow.</summary>
+    /// <summary>An answer about the rows that a sum has left open must not cover those of tomorrow.</summary>
     public async Task RemoveUsedAsync(MergeResult merge)
     {
         if (file is not null || Current.WithoutFallbacksOf(merge) is not { } rest)

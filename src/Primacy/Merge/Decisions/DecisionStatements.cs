@@ -30,11 +30,21 @@ internal static class DecisionStatements
                 .. Parse(options.KeptLines, KeptOrigin),
                 .. Parse(options.Proposals, "proposal"),
             ]),
-            new(
-                "INSERT INTO merge_stored_lines "
-                    + $"SELECT 'proposal', unnest({SqlText.ArrayOf(options.Proposals, "text")})"
-            ),
+            Store(options.Proposals),
         ];
+
+    /// <summary>Loads the pairs that a dry run has found after it has read its other decisions.</summary>
+    public static MergeStatement[] LoadWaits(IReadOnlyList<TransactionDecision> waits) =>
+        [
+            new(
+                "COPY merge_waits FROM STDIN",
+                waits.Select(one => $"{{{string.Join(',', one.Ids.Order())}}}\t{ToCopyText(one.Twins)}")
+            ),
+            Store(waits.Select(one => one.Format())),
+        ];
+
+    static MergeStatement Store(IEnumerable<string> lines) =>
+        new($"INSERT INTO merge_stored_lines SELECT 'proposal', unnest({SqlText.ArrayOf(lines, "text")})");
 
     /// <param name="source">Precedes the number of a line in messages; null to use the origin.</param>
     static IEnumerable<Line> Parse(IEnumerable<string> lines, string origin, string? source = null)

@@ -10,6 +10,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
     const int FurtherRowsMax = 10;
 
     readonly SkipChoices _skips = new(work);
+    readonly TouchCases _touches = new(work);
     readonly List<CaseDraft> _cases = [];
     readonly HashSet<long> _asked = [];
     readonly HashSet<long> _covered = [];
@@ -28,7 +29,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             .. _cases.Where(one => one.Case.Kind is ReviewCase.Pair).SelectMany(one => one.Case.Transactions),
         ];
         if (!result.NeedsChoice)
-            Add(disputes.GroupBy(row => row.Net).Select(steps => OfConflict([.. steps])));
+            Add([.. disputes.GroupBy(row => row.Net).Select(steps => OfConflict([.. steps])), .. _touches.List()]);
         Add(questions.Where(one => one.IsCause).Select(OfQuestion));
         Add(groups.Where(all => !pairs.Contains(all[0].Id) && !result.NeedsChoice && Clashes(all)).Select(OfClash));
         Add(groups.Where(all => !all.Any(one => one.IsFollower || _asked.Contains(one.Id))).Select(OfReason));
@@ -99,16 +100,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
     {
         var (schema, draft) = (question.Schema!, OfQuestion(question));
         var isSum = question.Subject.StartsWith("conflict ", StringComparison.Ordinal);
-        var choices = draft.Choices.Select(choice =>
-            choice.Verb is "answer"
-            && (string?)choice.Facts!["line"] is { } line
-            && new DecisionLine(line).Names is { IsSchemaAnswer: true }
-                ? choice with
-                {
-                    Result = $"This answer is also kept for later losses: {line}",
-                }
-                : choice
-        );
+        var choices = draft.Choices.Select(AddConsequences);
         return draft with
         {
             Case = draft.Case with
@@ -120,22 +112,27 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
                         + "If it is not, leave this open, and decide the conflict of each row."
                     : question.Question,
             },
-            Choices = isSum
-                ?
-                [
-                    choices.First() with
-                    {
-                        Code = "sum",
-                        Label = "Yes, add both changes",
-                        Settles = [NameColumn(schema.Column)],
-                    },
-                ]
-                : [.. choices],
+            Choices = isSum ? [choices.First() with { Code = "sum", Label = "Yes, add both changes" }] : [.. choices],
+        };
+    }
+
+    ChoiceDraft AddConsequences(ChoiceDraft choice)
+    {
+        if (
+            (string?)choice.Facts?["line"] is not { } lines
+            || new DecisionText(lines).Parse().First().Names is not { } answer
+        )
+            return choice;
+        var sums = answer.Verb is Verb.Add or Verb.Sum ? answer.Names.Select(NameColumn) : [];
+        return choice with
+        {
+            Result = answer.IsSchemaAnswer ? $"This answer is also kept for later losses: {lines}" : choice.Result,
+            Settles = [.. sums, .. _touches.ListSettled(answer)],
         };
     }
 
     /// <summary>A decision and the catalog quote a name differently.</summary>
-    static string NameColumn(string name) => string.Concat(name.Where(letter => letter is not ('"' or '\'')));
+    public static string NameColumn(string name) => string.Concat(name.Where(letter => letter is not ('"' or '\'')));
 
     /// <summary>The work that is held back for its key has the case of its reason.</summary>
     bool Clashes(WaitingTransaction[] group) =>

@@ -26,7 +26,29 @@ internal sealed class CaseLines(ILookup<string, CaseColumn> columns, MaskedValue
                 : !column.IsBusy;
     }
 
-    public string Format(CaseDraft draft, ChoiceDraft choice, string anchor, string fingerprint)
+    /// <summary>A sum has a line for each of its terms. The further ones count as cases of their own.</summary>
+    public IEnumerable<string> Format(CaseDraft draft, ChoiceDraft choice, string anchor, string fingerprint) =>
+        choice.Facts?["line"] is { } answer
+            ? ((string)answer!)
+                .Split('\n')
+                .Select(
+                    (line, index) =>
+                        FormatLine(
+                            draft with
+                            {
+                                Subject = draft.Subject + new string('+', index),
+                            },
+                            choice with
+                            {
+                                Facts = new() { ["line"] = line },
+                            },
+                            anchor,
+                            fingerprint
+                        )
+                )
+            : [FormatLine(draft, choice, anchor, fingerprint)];
+
+    string FormatLine(CaseDraft draft, ChoiceDraft choice, string anchor, string fingerprint)
     {
         var facts = choice.Facts?.DeepClone().AsObject() ?? [];
         facts["case"] = Hash($"{draft.Subject} {draft.Case.Transactions[0]}")[..12];

@@ -51,7 +51,7 @@ internal sealed class CaseReader(MergeSession session)
         {
             var fingerprint = fingerprints[lines.ListSeen(draft, choice).ToJsonString()].Single();
             var anchor = work.Transactions[draft.Case.Transactions[0]].Anchor;
-            return new(choice.Code, choice.Label, choice.Result, [lines.Format(draft, choice, anchor, fingerprint)])
+            return new(choice.Code, choice.Label, choice.Result, [.. lines.Format(draft, choice, anchor, fingerprint)])
             {
                 Settles = choice.Settles,
             };
@@ -118,6 +118,19 @@ internal sealed class CaseReader(MergeSession session)
                 "SELECT DISTINCT * FROM merge_case_questions ORDER BY id",
                 "subject",
                 row => row.Number("id")
+            ),
+            (await session.ListAsync("TABLE merge_case_touches ORDER BY is_same_row DESC, r, name")).ToLookup(
+                row => row.Number("id"),
+                row => new Touch(
+                    row.Text("r"),
+                    row.Flag("is_same_row"),
+                    row.Text("root"),
+                    row.Text("col"),
+                    row.Text("name"),
+                    row.Text("reason"),
+                    row.Text("newer"),
+                    row.Text("hash")
+                )
             )
         );
     }

@@ -56,9 +56,7 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
     CaseDraft OfStep(QuestionItem item)
     {
         WaitingRow[] rows = [.. work.ListRows(item.Transactions).OrderBy(row => !row.IsCause)];
-        var text =
-            $"Both servers took the same step in {string.Join(", ", item.Steps)}, and the lost transaction "
-            + "wrote more. Was the same work done twice?";
+        var text = $"Both servers took the same step in {string.Join(", ", item.Steps)}. Was the same work done twice?";
         return new(
             new(ReviewCase.Pair, rows.FirstOrDefault()?.Table ?? "", text, item.Transactions),
             "step",
@@ -92,7 +90,7 @@ internal sealed class PairCases(WaitingWork work, MergeResult result)
                 );
         if (pair is null)
         {
-            yield return "The newer rows have changed since, or their content has become common.";
+            yield return "The newer rows have changed since.";
             yield break;
         }
         foreach (var table in pair.Findings.Where(one => one.Lost is null).Select(one => one.Table.Name).Distinct())

@@ -13,6 +13,9 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
     /// <summary>Both servers have changed a row.</summary>
     public const string Conflict = "conflict";
 
+    /// <summary>The primary has changed other values of its rows, their parents, or their children.</summary>
+    public const string Touch = "touch";
+
     /// <summary>It is not known what a column is.</summary>
     public const string Schema = "schema";
 
@@ -27,7 +30,7 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
     /// <summary>Set for the kind <see cref="Schema"/>.</summary>
     public SchemaGuess? Column { get; init; }
 
-    /// <summary>The columns of a conflict. It needs no choice if others settle all of them.</summary>
+    /// <summary>The columns of a conflict, or the kinds of touches. It needs no choice if others settle all of them.</summary>
     public IReadOnlyList<string> Disputed { get; init; } = [];
 
     /// <summary>Further evidence, such as the time of the repetition; one sentence each.</summary>

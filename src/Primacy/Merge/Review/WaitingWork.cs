@@ -12,7 +12,8 @@ internal sealed record WaitingWork(
     ILookup<long, WaitingRow> Rows,
     ILookup<string, DisputedValue> Conflicts,
     ILookup<string, (string Group, bool IsCertain)> Links,
-    ILookup<string, long> Asked
+    ILookup<string, long> Asked,
+    ILookup<long, Touch> Touches
 )
 {
     readonly ILookup<string, long> _members = Transactions.Values.ToLookup(one => one.Group, one => one.Id);
@@ -74,6 +75,21 @@ internal sealed record WaitingRow(string Table, long Transaction, string Number,
 
 /// <param name="Total">The result of adding both changes; empty if they cannot be added.</param>
 internal sealed record DisputedValue(string Column, string? Before, string? Lost, bool MayTake, string Total);
+
+/// <summary>A row of the view merge_case_touches: a newer change for which a lost one waits.</summary>
+/// <param name="Number">That of the lost change.</param>
+/// <param name="Name">The table, followed by the column if that is known.</param>
+/// <param name="Newer">The masked values of the primary's row.</param>
+internal sealed record Touch(
+    string Number,
+    bool IsSameRow,
+    string Table,
+    string Column,
+    string Name,
+    string Reason,
+    string Newer,
+    string Hash
+);
 
 /// <summary>A row of the view merge_case_columns.</summary>
 internal sealed record CaseColumn(string Name, bool IsIncidental, bool IsBusy, bool IsReference);

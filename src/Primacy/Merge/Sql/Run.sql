@@ -8,7 +8,6 @@ CREATE PROCEDURE read_input() LANGUAGE plpgsql AS $$
 BEGIN
     CALL read_decisions();
     CALL find_recorders();
-    CALL find_version_counters();
     CALL convert_all_values();
     CALL read_available_catalog();
     CALL classify_columns();
@@ -16,6 +15,7 @@ BEGIN
     CALL select_sequences();
     CALL find_fork_values();
     CALL find_record_tables();
+    CALL find_relations();
 END $$;
 
 -- Sets aside what this server has already, and what a person has left out.
@@ -27,7 +27,6 @@ BEGIN
     CALL hold_transactions();
     CALL hold_skipped();
     CALL leave_out_repeated();
-    CALL hold_unconfirmed();
 END $$;
 
 -- A skipped change of definitions is not waited for, so this follows the choices.
@@ -120,8 +119,12 @@ BEGIN
     PERFORM hold_conflicts(c) FROM merge_contested;
     PERFORM find_repeats(t) FROM merge_modified WHERE EXISTS (SELECT FROM merge_disputed);
     CALL find_repeated_seeds();
+    CALL find_all_equal_inserts();
     CALL hold_repeats();
     CALL hold_children_without_twins();
+    CALL hold_touched_work();
+    CALL hold_unfired_triggers();
+    CALL hold_new_keys();
     CALL hold_mentions_of_changed_keys();
     CALL hold_published_rows();
     CALL hold_refused_reviews();
@@ -138,11 +141,18 @@ BEGIN
     PERFORM count_changes(t) FROM merge_tables AS t;
 END $$;
 
--- The phases that read this server's rows, while its clients go on writing.
-CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
+-- This phase and the next read this server's rows, while its clients go on writing.
+CREATE PROCEDURE compare_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL compare_with_primary();
     CALL link_rows();
+END $$;
+
+CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL hold_late_troubles();
+    CALL hold_unconfirmed();
+    CALL list_all_writes();
     CALL give_new_keys();
     CALL hold_doubtful_work();
     -- Each hold changes the rows that are written, so their constraints are checked last.
@@ -157,6 +167,7 @@ BEGIN
     -- A value of a client must not follow a key, so the keys come first.
     CALL follow_sequences();
     CALL follow_clients();
+    CALL hold_late_touches();
     CALL check_keys();
 END $$;
 
@@ -186,6 +197,8 @@ CALL align_export();
 CALL find_prepared_locks();
 -- After an error in one table, run_steps repeats a phase without that table.
 CALL run_steps('prepare_steps');
+CALL run_steps('compare_steps');
+-- Here a dry run searches for pairs, and adds them to merge_waits (Waits.sql).
 CALL run_steps('decide_without_locks');
 CALL run_steps('lock_all');
 CALL run_steps('write_under_locks');

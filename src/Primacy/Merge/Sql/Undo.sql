@@ -144,11 +144,8 @@ CREATE FUNCTION find_referred_keys(d merge_decisions, keys text[]) RETURNS SETOF
 DECLARE
     by_index text := (
         SELECT format('t.%I = ANY (%L::%s[])', name, keys, wide)
-          FROM indexed_columns(d.root), LATERAL (
-               SELECT 'int8', '^-?[0-9]{1,18}$' WHERE is_number(type) UNION ALL
-               SELECT 'uuid', '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' WHERE type = 'uuid'::regtype
-               ) AS f (wide, pattern)
-         WHERE name = d.col AND NOT EXISTS (SELECT FROM unnest(keys) AS k WHERE k !~ pattern));
+          FROM indexed_columns(d.root), key_form(type)
+         WHERE name = d.col AND wide <> 'text' AND NOT EXISTS (SELECT FROM unnest(keys) AS k WHERE k !~ pattern));
     query text := format($query$
         SELECT ARRAY[t.tableoid::text, t.ctid::text, k.key] FROM %1$s AS t, LATERAL (
                SELECT t.%2$I::text UNION SELECT (regexp_matches(t.%2$I::text, %3$L, 'g'))[1]) AS k (key)

@@ -60,7 +60,7 @@ public sealed class PairFinderTests
     [InlineData("job,1,mail", "job,90,mail | job,91,mail | job,92,mail | job,93,mail")]
     [InlineData("job,5,mail", "job,90,mail | old job,1,mail | old job,2,mail | old job,3,mail")]
     [InlineData("job,1,mail | job,2,mail | job,3,mail | job,4,mail", "job,90,mail")]
-    public void Content_ThatIsCommon_PairsNothing(string lost, string primary) => Assert.Empty(Find(lost, primary));
+    public void Content_ThatIsCommon_IsPaired(string lost, string primary) => Assert.Single(Find(lost, primary));
 
     [Theory]
     [InlineData(Token, true)]

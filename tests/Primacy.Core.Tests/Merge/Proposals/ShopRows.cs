@@ -31,13 +31,6 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
         Table(roleOf, "post", "id*", "title", "body", "a#", "b#", "c#", "d#", "e#", "f#"),
     ];
 
-    /// <summary>Gives the answer "add" for a column.</summary>
-    public ShopRows Add(string name)
-    {
-        _tables.SelectMany(table => table.Columns).Single(column => column.FullName == name).IsSum = true;
-        return this;
-    }
-
     public RowEvidence Search(string lost, string primary, bool isWholeLoss = true)
     {
         ComparedRow[] kept = [.. Split(primary).SelectMany((rows, id) => rows.Select(row => Parse(row, 100 + id)))];

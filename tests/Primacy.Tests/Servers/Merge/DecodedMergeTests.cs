@@ -115,6 +115,10 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             SELECT setval(format('%I.%I', schemaname, sequencename), last_value) FROM pg_sequences
             """;
 
+        /// <summary>The transactions of each database.</summary>
+        internal Dictionary<string, (string Fork, string Lost, string Kept)> Histories { get; init; } =
+            All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept));
+
         internal MergeLab Lab { get; private set; } = null!;
 
         internal TemporaryDirectory Files { get; } = new();
@@ -124,10 +128,8 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         public async ValueTask InitializeAsync()
         {
             Lab = new MergeLab(await WalEvidenceLab.StartAsync());
-            await Lab.SplitDatabasesAsync(
-                All.ToDictionary(one => one.Key, one => (one.Value.Fork, one.Value.Lost, one.Value.Kept))
-            );
-            foreach (var database in All.Keys)
+            await Lab.SplitDatabasesAsync(Histories);
+            foreach (var database in Histories.Keys)
                 await Lab.RunAsync(Lost, database, $"BEGIN; {LogSequences}; ROLLBACK");
             // A commit would be a lost transaction, but a rollback does not flush the WAL.
             await Lab.Servers.RunAsync(Lost, "CHECKPOINT");

@@ -64,7 +64,11 @@ internal sealed partial class MergeRecorder(MergeLab lab)
         );
         if (options.IsDryRun)
         {
-            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Cases);
+            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(
+                1,
+                MergeListing.Cases,
+                new(session, database, null)
+            );
             AssertCasesCoverAll(LastDryRun);
         }
         var codes = await session.ListAsync(

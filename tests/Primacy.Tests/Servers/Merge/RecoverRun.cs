@@ -11,17 +11,7 @@ namespace Primacy.Tests.Merge;
 internal sealed partial record RecoverRun(int Exit, string Error, string Output)
 {
     /// <summary>The lists with the fates of rows. Questions are left out, because they repeat the reasons.</summary>
-    static readonly string[] Lists =
-    [
-        "tables",
-        "heldBack",
-        "keys",
-        "overlaps",
-        "caveats",
-        "inferences",
-        "notApplied",
-        "omitted",
-    ];
+    static readonly string[] Lists = ["tables", "heldBack", "keys", "overlaps", "caveats", "notApplied", "omitted"];
 
     public JsonElement Json => JsonElement.Parse(Output);
 

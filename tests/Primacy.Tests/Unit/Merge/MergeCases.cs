@@ -45,6 +45,7 @@ internal static class MergeCases
                 .All.Concat(MergeInferenceCases.All)
                 .Concat(MergeLimitCases.All)
                 .Concat(MergeRepeatCases.All)
+                .Concat(MergeRuleCases.All)
                 .Concat(MergeServerCases.All)
                 .Concat(MergeStepCases.All)
         )

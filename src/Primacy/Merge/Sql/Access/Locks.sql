@@ -13,10 +13,11 @@ CREATE FUNCTION has_locks() RETURNS bool LANGUAGE sql AS $$
     SELECT EXISTS (SELECT FROM merge_wait WHERE deadline IS NOT NULL)
 $$;
 
--- The work under the locks is estimated: for the journal and the commit, for the check of each key, for each row, and
--- for each of its indexes.
+-- The work under the locks is estimated: for the journal and the commit, for the check of each key and parent, for
+-- each row, and for each of its indexes.
 CREATE FUNCTION estimate_wait() RETURNS interval LANGUAGE sql AS $$
-    SELECT '100ms' + ((SELECT count(*) FROM merge_indexes) + (SELECT count(*) FROM merge_foreign_keys)) * interval '3ms'
+    SELECT '100ms' + ((SELECT count(*) FROM merge_indexes) + (SELECT count(*) FROM merge_foreign_keys)
+                      + (SELECT count(DISTINCT relation) FROM merge_parent_keys)) * interval '3ms'
            + coalesce(sum((inserted + updated + deleted)
                           * (3 + (SELECT count(*) FROM pg_index WHERE indrelid = rel))), 0) * interval '15us'
       FROM merge_tables
@@ -24,11 +25,9 @@ $$;
 
 -- Run.sql and Undo.sql define decide_steps, validate_steps and record_steps.
 CREATE PROCEDURE decide_without_locks() LANGUAGE plpgsql AS $$
-DECLARE
-    began timestamptz := clock_timestamp();
 BEGIN
     CALL decide_steps();
-    INSERT INTO merge_wait VALUES (estimate_wait(), clock_timestamp() - began);
+    INSERT INTO merge_wait VALUES (estimate_wait(), clock_timestamp() - now());
 END $$;
 
 -- Each lock, with the table that is held back without it. ALTER SEQUENCE changes no setting, but blocks other users of

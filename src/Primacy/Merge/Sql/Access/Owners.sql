@@ -68,7 +68,7 @@ BEGIN
     RETURN QUERY SELECT unnest(answers) FROM merge_remembered AS m WHERE m.query = $2;
 END $$;
 
--- Further tables that are searched: for references by an undo, and for records of migrations by a merge.
+-- Further tables that are searched: for references without a foreign key, and for records of migrations.
 CREATE TEMP TABLE merge_searched (root regclass);
 
 -- The relations that the merge uses, with the rights that it needs. A root's owner also acts for its partitions.

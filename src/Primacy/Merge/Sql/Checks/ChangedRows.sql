@@ -72,8 +72,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Of a row with steps, only those wait that set a disputed column. A row that was written for the first time since
--- the fork is disputed as a whole, unless a real change explains that write (Conflicts.sql).
+-- Of a row with steps, only those wait that set a disputed column. Touches.sql then judges the others.
 CREATE PROCEDURE hold_late_rows(t merge_tables, changed int[], present int[]) LANGUAGE sql AS $$
     -- Despite a rule, the same step may be a sign of repeated work, which only the next run can judge (Repeats.sql).
     UPDATE merge_late_cells AS x SET rule = NULL FROM columns_of(t) AS c
@@ -85,10 +84,8 @@ CREATE PROCEDURE hold_late_rows(t merge_tables, changed int[], present int[]) LA
            'row-changed', t.root
       FROM (SELECT g FROM merge_places
              WHERE r = ANY (changed) AND r <> ALL (present)
-                OR r = ANY (present) AND first_after_fork() IS NOT NULL
-                   AND r NOT IN (SELECT r FROM merge_disputed WHERE is_written)
-                   AND r NOT IN (SELECT r FROM merge_late_cells JOIN columns_of(t) AS c ON c.name = col
-                                  WHERE role NOT IN ('version', 'derived') AND (rule = 'other' OR NOT is_touched))
+                OR r = ANY (present) AND r IN (SELECT net FROM merge_writes WHERE change IN ('d', 'm'))
+                   AND r NOT IN (SELECT r FROM merge_late_cells)
             UNION ALL
             SELECT coalesce(s.g, x.g) FROM merge_late_cells AS x
               LEFT JOIN merge_applied_cells AS s ON (s.net, s.col) = (x.r, x.col) AND NOT is_removed
@@ -146,6 +143,7 @@ BEGIN
     CALL hold_late_rows(t, changed, present);
     CALL note_late_conflicts(t);
     fresh := ARRAY(SELECT unnest(present) EXCEPT SELECT r FROM merge_disputed);
+    UPDATE merge_disputed SET is_written = true WHERE r = ANY (present);
     INSERT INTO merge_disputed SELECT unnest(fresh), false, true;
     PERFORM find_overlaps(t, fresh), set_current_table(t.rel);
     PERFORM write_late_cells(c) FROM columns_of(t) AS c

@@ -1,7 +1,7 @@
 -- Holds back the groups that would violate a constraint. The server does not check foreign keys while a merge writes.
 
 -- A later version of PostgreSQL may add a kind of constraint, or a flag that changes the meaning of one, as conperiod
--- did. A constraint trigger (t) is known, and fires no more than any other trigger.
+-- did. Triggers.sql has the constraint triggers (t).
 CREATE PROCEDURE hold_unknown_constraints() LANGUAGE sql AS $$
     SELECT hold(format('SELECT "#group" FROM %I', (t).staged),
                 format('this version of Primacy cannot check the constraint %I of %s', conname, conrelid::regclass),

@@ -6,11 +6,10 @@ CREATE TEMP TABLE merge_lines (LIKE merge_name_lines);
 CREATE TEMP TABLE merge_names (name text, schema name, root regclass, col name, type oid);
 CREATE INDEX ON merge_names (name);
 -- "prefix" also takes the fork of a decision, unless that is one of value_rules. Undo logs store these rows.
+-- The line "sequence COLUMN default" names no sequence, and has the verb "renumber" here.
 CREATE TEMP TABLE merge_decisions (
     place text, verb text, root regclass, col name, type oid, is_pattern bool, kind name, kind_value text, prefix text,
     parent regclass, parent_col name);
--- The columns and tables whose proposals a person has declined, named as in a proposal.
-CREATE TEMP TABLE merge_refusals (root regclass, col name, name text);
 
 -- The decisions about a value that both sides have changed. A column can have only one of them.
 CREATE FUNCTION value_rules() RETURNS text[] IMMUTABLE LANGUAGE sql AS $$
@@ -45,7 +44,8 @@ BEGIN
         IF NOT FOUND AND l.parent <> 'none' THEN
             RAISE '%: % is not a sequence of this database', l.place, l.parent
                   USING ERRCODE = 'config_file_error',
-                        HINT = 'Write: sequence TABLE.COLUMN SCHEMA.SEQUENCE, or none for the sequence.';
+                        HINT = 'Write: sequence TABLE.COLUMN SCHEMA.SEQUENCE. For the sequence, default and none '
+                               'are possible, too.';
         END IF;
     ELSIF l.parent IS NOT NULL THEN
         SELECT * INTO STRICT parent FROM merge_names WHERE name = l.parent AND col IS NOT NULL
@@ -87,7 +87,6 @@ BEGIN
                     HINT = format('Write [SCHEMA.]TABLE%s.', CASE WHEN l.takes_columns THEN '.COLUMN' END);
     END IF;
     PERFORM read_sum(l) WHERE l.verb = 'sum';
-    INSERT INTO merge_renewals SELECT root, col, l.seconds FROM find_names(l.name) WHERE l.verb = 'later';
 EXCEPTION WHEN config_file_error THEN
     -- The schema may have changed since a line was stored.
     IF l.origin IN ('file', 'answer') THEN
@@ -121,17 +120,6 @@ BEGIN
     END IF;
 END $$;
 
--- A refusal also ends a proposal that an earlier merge has accepted, but not a person's own answer.
-CREATE PROCEDURE read_refusals() LANGUAGE plpgsql AS $$
-BEGIN
-    WITH declined AS (DELETE FROM merge_decisions WHERE verb = 'decline' RETURNING root, col)
-    INSERT INTO merge_refusals
-    SELECT root, col, CASE WHEN col IS NULL THEN root::text ELSE name_of(root, col) END FROM declined;
-    DELETE FROM merge_decisions
-     WHERE verb IN ('sum', 'later') AND (root, col) IN (SELECT root, col FROM merge_refusals)
-       AND place IN (SELECT place FROM merge_lines WHERE origin IN ('proposal', 'accepted'));
-END $$;
-
 CREATE PROCEDURE read_decisions() LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO merge_lines TABLE merge_own_name_lines;
@@ -146,14 +134,18 @@ BEGIN
            SELECT attname, CASE typtype WHEN 'd' THEN (base_type(oid, -1)).type ELSE oid END
              FROM pg_attribute JOIN pg_type ON oid = atttypid WHERE attrelid = rel AND attnum > 0
            UNION ALL SELECT NULL, NULL) AS c (name, type);
+    UPDATE merge_lines SET verb = 'renumber', parent = NULL WHERE verb = 'sequence' AND lower(parent) = 'default';
     UPDATE merge_lines SET name = spelling_of(name), parent = spelling_of(parent);
     PERFORM resolve_line(l) FROM merge_lines AS l WHERE takes_tables OR takes_columns;
-    CALL read_refusals();
-    -- An answer about a whole column takes precedence over its proposal.
+    -- A refusal also ends a sum that --auto has accepted in an earlier merge, but not a person's own answer.
+    DELETE FROM merge_decisions
+     WHERE verb = 'sum' AND (root, col) IN (SELECT root, col FROM merge_decisions WHERE verb = 'decline')
+       AND place IN (SELECT place FROM merge_lines WHERE origin IN ('proposal', 'accepted'));
+    -- An answer about a whole column takes precedence over one that checks each row.
     DELETE FROM merge_decisions WHERE verb IN ('sum', 'later') AND (root, col) IN (
         SELECT root, col FROM merge_decisions
          WHERE verb = ANY (value_rules()) AND NOT is_pattern AND kind_value IS NULL);
-    -- An answer about the rows that a proposal has left open must not count for all rows without it.
+    -- An answer about the rows that such a check has left open must not count for all rows without it.
     DELETE FROM merge_decisions WHERE verb = ANY (value_rules()) AND kind_value = 'otherwise'
        AND (root, col) NOT IN (SELECT root, col FROM merge_decisions WHERE verb IN ('sum', 'later'));
     CREATE INDEX ON merge_decisions (root, col);

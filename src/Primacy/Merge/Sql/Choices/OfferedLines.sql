@@ -18,13 +18,3 @@ CREATE FUNCTION for_transactions(verb text, ids int8[]) RETURNS text LANGUAGE sq
     SELECT format('%s %s at %s', verb, array_to_string(ids, ' '), exact_time(committed)) FROM merge_transactions
      WHERE id = ids[1]
 $$;
-
--- Returns the words that limit a decision to a slot.
-CREATE FUNCTION clauses_of(s merge_slots) RETURNS text LANGUAGE sql AS $$
-    SELECT concat(' when ' || quote_word(s.kind) || ' = ' || quote_word(s.kind_value),
-                  ' after ' || quote_word(nullif(s.prefix, '')))
-$$;
-
-CREATE FUNCTION reference_line(s merge_slots, c merge_candidates) RETURNS text LANGUAGE sql AS $$
-    SELECT format('reference %s %s%s', name_of(s.root, s.col), name_of(c.parent, c.parent_col), clauses_of(s))
-$$;

@@ -3,8 +3,8 @@
 --   file      the file of this run
 --   kept      the kept answers
 --   answer    the dialogue of this run
---   proposal  a proposal that this run accepts
---   accepted  a proposal, or a choice from a report, that an earlier merge of this loss has accepted
+--   proposal  a pair that the dry run has found, or a sum that --auto accepts
+--   accepted  such a line, or a choice from a report, of an earlier merge of this loss
 
 -- One row for each name in a decision about tables, columns or slots. These lines fill the further columns:
 --   reference NAME... parent when kind = kind_value after prefix

@@ -2,10 +2,11 @@
 
 -- The first question holds back most. "subject" is the same in each run. "work" describes the transactions that a
 -- choice would leave out. "overview" is the question as a heading and a small table. A question about the schema has
--- a "guess", which its first choice confirms, and "holds" counts its transactions with all that depend on them.
+-- a "guess", which the line "yes" confirms, and "no" denies. Its "suggestion" is one of these two words. "holds" counts
+-- its transactions with all that depend on them.
 CREATE TEMP TABLE merge_questions (
     number int, subject text, question text, example text, transactions int8, is_cause bool, work text[],
-    overview text[], guess text, evidence text, holds int8);
+    overview text[], guess text, evidence text, yes text, no text, suggestion text, holds int8);
 -- The choices have a fixed order, so that habit gives no wrong answer. One that does not apply leaves its number out.
 CREATE TEMP TABLE merge_choices (question int, number int, label text, line text);
 -- The transactions of a question that can be answered one by one, with the lines for the same and for other work.
@@ -14,7 +15,7 @@ CREATE TEMP TABLE merge_items (
 -- Questions before they are ordered. One that is not a cause may go away with the answers to the others.
 CREATE TEMP TABLE merge_doubts (
     subject text, question text, example text, groups int[], is_cause bool, labels text[], lines text[],
-    shown int8[], overview text[], guess text, evidence text);
+    shown int8[], overview text[], guess text, evidence text, yes text, no text, suggestion text);
 
 -- The transactions that an answer could bring back. One that waits as a pair has its own question.
 CREATE TEMP VIEW merge_open AS
@@ -43,138 +44,16 @@ CREATE FUNCTION describe_work(ids int8[]) RETURNS TABLE (id int8, content text) 
       FROM merge_tables AS t, describe_changes(t, ids) WHERE ids <> '{}' GROUP BY id
 $$;
 
--- Returns the place of a key in a value: after its prefix if it has one, and not within a longer word or number.
-CREATE FUNCTION place_of(value text, prefix text, key text) RETURNS int LANGUAGE sql AS $$
-    SELECT 1 + length(regexp_replace(value, format('%s%s(?![0-9A-Za-z]).*', CASE WHEN prefix <> ''
-                          THEN '(?<=' || quote_pattern(prefix) || ')' ELSE '(?<![0-9A-Za-z])' END,
-                          quote_pattern(key)), ''))
-$$;
-
--- Returns a value of a slot before and after it has followed the new keys of a parent; null if none would change.
-CREATE FUNCTION preview(s merge_slots, parent regclass, parent_col name) RETURNS text LANGUAGE plpgsql AS $$
-DECLARE
-    m record;
-    before text;
-    after text;
-    place int;
-BEGIN
-    SELECT staged, r, value, k.root, k.col INTO m
-      FROM merge_mentions, origin_of(parent, parent_col) AS o JOIN merge_keys AS k USING (root, col)
-     WHERE slot = s.slot AND old::text = value ORDER BY r LIMIT 1;
-    IF NOT FOUND OR hint_in(m.staged, s.col) = 'secret' THEN
-        RETURN NULL;
-    END IF;
-    EXECUTE format('SELECT %I::text FROM %I WHERE "#row" = $1 AND "#change" IN (''i'', ''u'')', s.col, m.staged)
-       INTO before USING m.r;
-    after := mask(replace_keys(before, key_pattern(nullif(s.prefix, '')), m.root, m.col), hint_in(m.staged, s.col));
-    before := mask(before, hint_in(m.staged, s.col));
-    place := place_of(before, s.prefix, m.value);
-    RETURN format(': %s becomes %s', excerpt(before, place), excerpt(after, place));
-END $$;
-
--- The matches with a key that is not carried as it is. The key of a held row matters only to a group that has no other
--- reason to be held back.
-CREATE TEMP VIEW merge_suspect_matches AS
-SELECT m.* FROM merge_matches AS m JOIN merge_held AS own ON own.g = m.g
-  LEFT JOIN merge_held AS h ON h.g = m.parent_group
- WHERE m.g IN (SELECT g FROM merge_open)
-   AND m.g NOT IN (SELECT child_group FROM merge_links JOIN merge_held AS p ON p.g = parent_group
-                    WHERE p.g <> child_group AND p.code = 'skipped')
-   AND (m.state <> 'new'
-        OR h.state = 'held' AND h.g <> m.g AND own.code IN ('dependent', 'possible-reference')
-           AND m.g NOT IN (SELECT child_group FROM merge_links JOIN merge_held AS p ON p.g = parent_group
-                            WHERE p.g <> child_group AND p.state = 'held'));
-
-CREATE TEMP VIEW merge_suspects AS
-SELECT slot, array_agg(DISTINCT g) AS groups, bool_or(state <> 'new') AS is_cause,
-       min(ARRAY[staged, r::text, value, parent::text]) AS example FROM merge_suspect_matches GROUP BY slot;
-
-CREATE FUNCTION likely_parents(s merge_slots) RETURNS merge_candidates[] LANGUAGE sql AS $$
-    SELECT ARRAY(SELECT c FROM merge_candidates AS c
-                  WHERE slot = s.slot AND (score > 0 OR (parent, parent_col) IN (
-                            SELECT parent, parent_col FROM merge_matches WHERE slot = s.slot))
-                  ORDER BY impossible <> '{}', score > 1 DESC, fits DESC,
-                           -- Of user and issue_user, poster_id rather means the first.
-                           CASE WHEN score = 1 AND fits THEN length(parent::text) END,
-                           matches = 0, score DESC, close DESC, matches DESC, parent = s.root, parent LIMIT 5)
-$$;
-
--- An answer about a whole column would also overrule the references that the data shows in its other slots.
-CREATE FUNCTION choices_for(s merge_slots, parents merge_candidates[], OUT labels text[], OUT lines text[])
-LANGUAGE sql AS $$
-    WITH facts AS (
-        SELECT s.prefix <> '' OR count(*) > 0 AS is_partial, 'plain ' || name_of(s.root, s.col) AS plain,
-               EXISTS (SELECT FROM merge_decisions
-                        WHERE (root, col, place) = (s.root, s.col, 'the data')) AS is_inferred
-          FROM merge_slots WHERE (root, col) = (s.root, s.col) AND prefix <> '')
-    SELECT array_agg(label ORDER BY place), array_agg(line ORDER BY place)
-      FROM facts CROSS JOIN generate_series(1, 7) AS n (place) LEFT JOIN LATERAL (
-        SELECT i, format(CASE WHEN s.prefix IS NULL OR s.prefix = '' AND NOT is_separable(s)
-                              THEN 'Yes, every key in it refers to %s%s' ELSE 'Yes, to %s%s' END,
-                         name_of(parents[i].parent, parents[i].parent_col),
-                         preview(s, parents[i].parent, parents[i].parent_col)), reference_line(s, parents[i])
-          FROM generate_subscripts(parents, 1) AS i
-         WHERE (s.prefix <> '' OR is_partial IS NOT TRUE)
-           AND NOT EXISTS (SELECT FROM merge_columns WHERE (root, name, form) = (s.root, s.col, 'bytes'))
-        UNION ALL
-        SELECT 6, CASE WHEN is_rest THEN 'No, but ask about numbers after a word, as in "order 41"'
-                       ELSE 'No, leave the value as it is' END,
-               concat(plain, clauses_of(s), CASE WHEN is_rest THEN ' after ''''' END)
-          FROM (SELECT s.prefix IS NULL AND NOT is_secret(s) OR is_partial AND s.prefix = '') AS r (is_rest)
-        UNION ALL
-        SELECT 7, 'No, and nothing else in this column does', plain
-         WHERE is_partial IS NOT FALSE AND NOT is_inferred
-    ) AS choices (place, label, line) USING (place)
-$$;
-
-CREATE FUNCTION evidence_of(s merge_slots, c merge_candidates) RETURNS text LANGUAGE sql AS $$
-    SELECT coalesce(nullif(concat_ws('; ',
-               CASE WHEN c.impossible <> '{}' THEN 'it has had other numbers, too'
-                    WHEN c.fits THEN format('%s existing values are such keys', s.rows) END,
-               CASE WHEN c.score > 0 THEN 'the name fits' END,
-               CASE WHEN c.close > 0 THEN 'written with that row' END), ''), 'only an equal value')
-$$;
-
--- Also names the column and the key that it has matched in the reasons of the groups that it holds back.
-CREATE PROCEDURE doubt_references() LANGUAGE sql AS $$
-    CALL find_candidates();
-    CALL mask_prefixes();
-    WITH suspects AS MATERIALIZED (
-        SELECT s, root, col, groups, is_cause, example, likely_parents(s) AS parents,
-               name_of(root, col) || clauses_of(s) AS subject,
-               row_number() OVER (PARTITION BY root, col
-                                  ORDER BY is_cause DESC, cardinality(groups) DESC, slot) AS place
-          FROM merge_suspects JOIN merge_slots AS s USING (slot)),
-    asked AS (
-        -- Free text has a slot for each word before a number, so a run asks about ten of them.
-        INSERT INTO merge_doubts
-        SELECT 'reference ' || subject,
-               format('%s has the value %s, which is also the key of a lost row of %s. %s', subject,
-                      show_value(example[3], hint_in(example[1], col)), example[4],
-                      CASE WHEN (s).prefix = '' THEN 'Does it refer to a table?'
-                      ELSE 'Should it follow the key of a table? Files and other systems keep the old number.' END),
-               example_of(example[1], example[2]::int, col, (s).prefix, example[3]), groups,
-               -- An answer about the whole column or its sum may settle this, too.
-               is_cause AND place = 1 AND (root, col) NOT IN (
-                   SELECT (c).root, (c).name FROM merge_contested WHERE rule_of(c) IS NULL), labels, lines,
-               NULL, NULL, format('a reference to %s', parents[1].parent), evidence_of(s, parents[1])
-          FROM suspects, choices_for(s, parents) WHERE place <= 10)
-    UPDATE merge_held AS h
-       SET reason = format('%s.%I may refer to %s.%I', s.root, col, parent, parent_col),
-           code = 'possible-reference', root = s.root
-      FROM (SELECT DISTINCT ON (g) g, root, col, parent, parent_col
-              FROM merge_suspect_matches LEFT JOIN merge_candidates USING (slot, parent, parent_col)
-             ORDER BY g, state = 'new', score DESC NULLS LAST, root, col, parent, parent_col) AS s
-     WHERE s.g = h.g AND code = 'dependent'
-       AND NOT EXISTS (SELECT FROM merge_links JOIN merge_held AS p ON p.g = parent_group
-                        WHERE child_group = h.g AND p.g <> h.g AND p.state = 'held');
-$$;
-
 -- The rows have their new keys by now, so may_be_sum no longer sees that a column is set to them.
 CREATE FUNCTION may_be_added(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT may_be_sum(c) AND (c.hint = 'sum' OR NOT EXISTS (
                SELECT FROM merge_slots JOIN merge_candidates USING (slot)
                 WHERE (root, col) = (c.root, c.name) AND 2 * close > matches))
+$$;
+
+-- Returns the guess for a column that may be added up; null if an answer has said whether it is a sum.
+CREATE FUNCTION sum_guess(c merge_columns) RETURNS text LANGUAGE sql AS $$
+    SELECT 'a count or sum' WHERE NOT has_terms(c) AND NOT is_decided(c, 'decline')
 $$;
 
 CREATE FUNCTION quote_value(value text, c merge_columns) RETURNS text LANGUAGE sql AS $$
@@ -212,7 +91,7 @@ CREATE FUNCTION rules_for(c merge_columns, x merge_conflicts, OUT labels text[],
                     WHEN c.type = ANY ('{date,timestamp,timestamptz}'::regtype[])
                     THEN greatest(x.kept COLLATE "C", x.loser) END)) AS rules (place, verb, label),
            concat(verb, ' ', name_of(c.root, c.name)) AS line,
-           concat(CASE WHEN has_terms(c) OR is_decided(c, 'later') THEN ' otherwise' END) AS rest
+           concat(CASE WHEN has_terms(c) THEN ' otherwise' END) AS rest
 $$;
 
 -- A column that has an answer is not asked about again: a second one would contradict it. Only the transactions that
@@ -230,17 +109,16 @@ CREATE PROCEDURE doubt_conflicts() LANGUAGE sql AS $$
            lines || for_transactions('skip', shown), shown,
            ARRAY[concat(heading, ' in ' || nullif(rows, 1) || ' rows', '. Which value is right?'),
                  'before  ' || before, 'lost    ' || lost, 'now     ' || present],
-           CASE WHEN labels[1] IS NOT NULL THEN 'a count or sum' END,
+           CASE WHEN labels[1] IS NOT NULL THEN sum_guess(c) END,
            format('both servers changed %s: %s before, %s lost, %s now',
-                  concat(rows, ' row', CASE WHEN rows > 1 THEN 's' END), before, lost, present)
+                  concat(rows, ' row', CASE WHEN rows > 1 THEN 's' END), before, lost, present),
+           lines[1], 'decline ' || name
       FROM (SELECT DISTINCT ON (root, col) root, col, x, c FROM open
              ORDER BY root, col, num_nulls((x).fork, (x).loser, (x).kept), id, (x).r) AS first
       JOIN (SELECT root, col, array_agg(DISTINCT g) AS groups, (array_agg(DISTINCT id))[:3] AS shown,
                    count(DISTINCT coalesce((x).net, (x).r)) AS rows FROM open GROUP BY 1, 2) AS held USING (root, col),
            name_of(root, col) AS name, rules_for(c, x), LATERAL (
-           SELECT format(CASE WHEN (x).is_known AND (x).fork IS NOT DISTINCT FROM (x).kept
-                              THEN 'The current primary has written a row since the fork, and may have set %s back'
-                              ELSE 'Both servers changed %s' END, name),
+           SELECT format('Both servers changed %s', name),
                   CASE WHEN (x).is_known THEN quote_value((x).fork, c) ELSE 'unknown' END,
                   quote_value((x).loser, c), quote_value((x).kept, c)
            ) AS words (heading, before, lost, present)
@@ -253,6 +131,7 @@ CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
         SELECT id, committed, min(code || ' ' || names) AS subject, array_agg(names) AS steps,
                string_agg(format('%s %s: %s', CASE code WHEN 'equal-change' THEN 'changed'
                                                         WHEN 'shared-deletion' THEN 'deleted from'
+                                                        WHEN 'equal-insert' THEN 'inserted into'
                                                         ELSE 'inserted after a migration into' END, root, example),
                           '; ') AS description
           FROM (SELECT DISTINCT ON (transaction, names) * FROM merge_judged_repeats WHERE verb IS NULL
@@ -264,11 +143,11 @@ CREATE PROCEDURE doubt_repeats() LANGUAGE sql AS $$
            format('unrelated %s at %s', id, exact_time(committed)), steps
       FROM signs JOIN describe_work(ARRAY(SELECT id FROM signs)) USING (id);
     INSERT INTO merge_doubts
-    SELECT subject, 'Both servers took the same step, and applying the rest of a lost transaction may double its '
-                    'effect. Was the same work done twice?',
+    SELECT subject, 'Both servers took the same step, so applying a lost transaction may double its effect. '
+                    'Was the same work done twice?',
            (array_agg(content ORDER BY id))[1], array_agg(DISTINCT g), true,
            ARRAY['Yes, skip these transactions as duplicates',
-                 'No, each side did its own work: apply the rest of them'],
+                 'No, each side did its own work: apply them'],
            ARRAY[for_transactions('redone', array_agg(id ORDER BY id)),
                  for_transactions('unrelated', array_agg(id ORDER BY id))]
       FROM merge_items JOIN merge_open USING (id) GROUP BY subject;
@@ -282,10 +161,25 @@ CREATE PROCEDURE doubt_sequences() LANGUAGE sql AS $$
            array_agg(format('Yes, from %s: give the lost rows new keys', seq) ORDER BY reach, seq) || 'No'::text,
            array_agg(format('sequence %s %s', name, quote_word(seq::text)) ORDER BY reach, seq)
                || format('sequence %s none', name), NULL, NULL,
-           'drawn from ' || (array_agg(seq::text ORDER BY reach, seq))[1], 'both servers gave out the same keys'
+           'drawn from ' || (array_agg(seq::text ORDER BY reach, seq))[1], 'both servers gave out the same keys',
+           format('sequence %s %s', name, quote_word((array_agg(seq::text ORDER BY reach, seq))[1])),
+           format('sequence %s none', name)
       FROM (SELECT DISTINCT ON (root, col, seq) * FROM merge_supposed_serials
              WHERE EXISTS (SELECT FROM unnest(groups) AS u (g) JOIN merge_held USING (g) WHERE state = 'held')) AS s,
            name_of(root, col) AS name GROUP BY name, col
+$$;
+
+CREATE PROCEDURE doubt_new_keys() LANGUAGE sql AS $$
+    INSERT INTO merge_doubts (subject, question, example, groups, is_cause, labels, lines, guess, evidence, yes)
+    SELECT 'renumber ' || name,
+           format('Both servers gave out the same keys for %s. May the lost rows get new ones? They would be the '
+                  'highest, so an application that takes the highest key for the latest row would prefer these old '
+                  'rows. Files and other systems keep the old keys.', name),
+           format('%s would become %s', min(old), min(new)), array_agg(DISTINCT g), true,
+           ARRAY['Yes, give them new keys, and let the references follow'], ARRAY[line], 'a key that may be renumbered',
+           'the rows would get the highest keys, and so look like the latest', line
+      FROM merge_unallowed_keys, name_of(root, col) AS name, format('sequence %s default', name) AS line
+     GROUP BY name, line
 $$;
 
 CREATE PROCEDURE list_questions() LANGUAGE plpgsql AS $$
@@ -300,8 +194,14 @@ BEGIN
     PERFORM doubt_consumer(slot) FROM merge_consumers GROUP BY slot;
     CALL doubt_overwrites();
     CALL doubt_sequences();
-    WITH RECURSIVE reached (subject, g) AS (
-        SELECT subject, unnest(groups) FROM merge_doubts WHERE guess IS NOT NULL
+    CALL doubt_new_keys();
+    CALL doubt_touches();
+    -- Several questions may ask whether one column is a sum. The first of them stands for all.
+    WITH RECURSIVE guessed AS MATERIALIZED (
+        SELECT first_value(subject) OVER (PARTITION BY coalesce(yes, subject) ORDER BY is_cause DESC, subject)
+                   AS subject, groups FROM merge_doubts WHERE guess IS NOT NULL),
+    reached (subject, g) AS (
+        SELECT subject, unnest(groups) FROM guessed
         UNION SELECT subject, d.g FROM reached JOIN merge_dependents USING (g), unnest(dependents) AS d (g)),
     held AS (SELECT subject, count(*) AS holds FROM reached JOIN merge_open USING (g) GROUP BY 1),
     counted AS (
@@ -316,7 +216,8 @@ BEGIN
         INSERT INTO merge_questions
         SELECT number, subject, printable(question), printable(coalesce(example, '')), transactions, is_cause,
                ARRAY(SELECT format('Transaction %s %s', id, content) FROM described WHERE id = ANY (shown) ORDER BY id),
-               ARRAY(SELECT printable(unnest(overview))), printable(guess), printable(evidence), holds
+               ARRAY(SELECT printable(unnest(overview))), CASE WHEN holds > 0 THEN printable(guess) END,
+               printable(evidence), yes, no, suggestion, holds
           FROM ordered)
     INSERT INTO merge_choices
     SELECT number, i, printable(label), line

@@ -105,13 +105,12 @@ CREATE FUNCTION changes_choice() RETURNS bool LANGUAGE sql AS $$
            <> ARRAY(SELECT DISTINCT id FROM merge_comment_lines WHERE id IS NOT NULL ORDER BY 1)
 $$;
 
--- Names the user who has first left each transaction out, and whether that has only confirmed a proposal.
+-- Names the user who has first left each transaction out. Release 0.8 has added ",proposal" if that only confirmed one.
 CREATE FUNCTION list_deciders() RETURNS TABLE (id int8, decider text) LANGUAGE plpgsql AS $$
 BEGIN
     RETURN QUERY
     SELECT DISTINCT ON (s.id) s.id, CASE WHEN l.id IS NOT NULL THEN l.decider ELSE concat(
-               'by=', regexp_replace(coalesce(nullif(o.decider, ''), session_user), '[^\w@.-]', '_', 'g'),
-               CASE WHEN s.id IN (TABLE merge_proposed_pairs) THEN ',proposal' END) END
+               'by=', regexp_replace(coalesce(nullif(o.decider, ''), session_user), '[^\w@.-]', '_', 'g')) END
       FROM merge_options AS o, merge_skipped AS s LEFT JOIN merge_comment_lines AS l ON l.id = s.id;
 END $$;
 

@@ -2,7 +2,7 @@
 
 -- Values that both sides have changed, or whose value at the fork is unknown. Those without a rule are held back.
 -- "is_time" is the result of is_stamp. That of a step has the values of its "net" change (StepConflicts.sql).
--- "verdict" is the rule for this one row, by its evidence (Sums.sql, Renewals.sql) or from a report (Reviews.sql).
+-- "verdict" is the rule for this one row, by its evidence (Sums.sql) or from a report (Reviews.sql).
 CREATE TEMP TABLE merge_conflicts (
     staged text, col name, r int, g int, transaction int8, is_known bool, fork text, loser text, kept text, rule text,
     is_time bool DEFAULT false, net int, verdict text);
@@ -43,8 +43,8 @@ CREATE FUNCTION disputed_pairs(t merge_tables) RETURNS text LANGUAGE sql AS $$
                   'AND o."#row" IN (SELECT r FROM merge_disputed)', t.staged)
 $$;
 
--- Adds the values (as "v") that the loser has updated in these rows, if they meet a condition.
-CREATE FUNCTION add_conflicts(t merge_tables, condition text) RETURNS void LANGUAGE plpgsql AS $$
+-- Adds the values (as "v") that the loser has updated in these rows, if this server has changed them, too.
+CREATE FUNCTION add_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     versions text := (
         SELECT string_agg(format('SELECT %1$L, %2$s, o.%1$I::text, b.%1$I::text, k.%1$I::text WHERE %3$s',
@@ -58,9 +58,10 @@ BEGIN
                    '(v.number = ANY (o."#unknown")) IS NOT TRUE, v.fork, v.loser, v.kept FROM %2$s '
                    'JOIN %1$I AS b ON b."#row" = o."#row" AND b."#change" = ''u'', '
                    'LATERAL (%3$s) AS v (col, number, fork, loser, kept) '
-                   'WHERE o."#change" IN (''o'', ''d'', ''m'') AND (%4$s) '
+                   'WHERE o."#change" IN (''o'', ''d'', ''m'') AND (v.fork IS DISTINCT FROM v.kept '
+                   'OR v.number = ANY (o."#unknown") OR (o."#row", v.col::name) IN (TABLE merge_reopened)) '
                    'AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = b."#group" AND h.state <> ''held'')',
-                   t.staged, disputed_pairs(t), versions, condition);
+                   t.staged, disputed_pairs(t), versions);
     IF t.has_steps THEN
         CALL date_net_conflicts();
     END IF;
@@ -69,44 +70,27 @@ BEGIN
        AND as_seconds(loser, c.type) IS NOT NULL AND rule_of(c) IS DISTINCT FROM 'add';
 END $$;
 
--- Returns a condition: a change of this column explains why this server has written the row. A version counter does
--- not, nor does a time of change that both sides have set. The export has null in place of a long value.
-CREATE FUNCTION explains_write(c merge_columns) RETURNS text LANGUAGE sql AS $$
-    SELECT format('o.%1$I::text IS DISTINCT FROM k.%1$I::text '
-                  'AND (o.%1$I IS NOT NULL OR %2$s = ANY (o."#columns") OR length(k.%1$I::text) <= 200) '
-                  'AND o."#row" NOT IN (SELECT r FROM merge_conflicts WHERE col = %1$L AND is_time AND '
-                  '(fork IS NOT NULL OR %3$L))', c.name, coalesce(c.number, 0), c.is_touched)
-     WHERE NOT c.is_generated AND c.role <> 'version'
-$$;
-
--- A row that was written since the fork is changed, even if it has the old values again: a right was granted once more,
--- and then revoked. So all of its lost values are disputed, unless another change explains the write.
+-- A removal would discard whatever this server has written to its row, even the old values again. Touches.sql judges the
+-- updates of such a row whose own values are not disputed.
 CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    is_rewritten CONSTANT text := 'o."#row" IN (SELECT r FROM merge_disputed WHERE is_written)';
-    is_conflict CONSTANT text := 'v.fork IS DISTINCT FROM v.kept OR (v.number = ANY (o."#unknown")) IS TRUE '
-                                 'OR ((o."#row", v.col::name) IN (TABLE merge_reopened)) IS TRUE';
+    differs CONSTANT text := 'o.%1$I::text IS DISTINCT FROM k.%1$I::text';
     is_changed text;
-    is_explained text;
-    stamps name[] := ARRAY(SELECT name FROM columns_of(t) WHERE is_touched);
 BEGIN
-    SELECT string_agg(format('o.%1$I::text IS DISTINCT FROM k.%1$I::text', name), ' OR ')
-               FILTER (WHERE number > 0 AND NOT is_generated AND rule_of(c) IS DISTINCT FROM 'loser'),
-           coalesce(string_agg(explains_write(c), ' OR '), 'false')
-      INTO is_changed, is_explained FROM columns_of(t) AS c;
-    PERFORM hold(format('SELECT o."#group" FROM %s WHERE o."#change" = %L AND (', disputed_pairs(t), change)
-                     || condition || ')', format('%s a row of %s %s', verb, t.name, why), 'row-changed', t.root)
+    SELECT format('%s OR o."#row" IN (SELECT r FROM merge_disputed WHERE is_written) AND NOT (%s)',
+                  coalesce(string_agg(format(differs, name), ' OR ') FILTER (WHERE NOT yields), 'false'),
+                  coalesce(string_agg(format(differs, name), ' OR ') FILTER (WHERE yields), 'false'))
+      INTO is_changed FROM columns_of(t) AS c,
+           LATERAL (SELECT rule_of(c) IS NOT DISTINCT FROM 'loser' OR is_decided(c, 'ignore')) AS y (yields)
+     WHERE number > 0 AND NOT is_generated AND t.modifications && '{d,m}';
+    PERFORM hold(format('SELECT o."#group" FROM %s WHERE o."#change" = %L AND (%s)', disputed_pairs(t), change,
+                        condition), format('%s a row of %s %s', verb, t.name, why), 'row-changed', t.root)
        FROM (VALUES ('d', 'deleted'), ('m', 'moved')) AS v (change, verb),
             (VALUES ('o."#unknown" IS NOT NULL', 'whose values at the fork are unknown'),
-                    (is_changed || format(' OR %s AND (%s) IS NOT TRUE', is_rewritten, is_explained),
-                     'that this server has updated')) AS w (condition, why)
+                    (is_changed, 'that this server has updated')) AS w (condition, why)
       WHERE change::"char" = ANY (t.modifications);
     PERFORM blame_steps('{}');
-    PERFORM add_conflicts(t, is_conflict);
-    PERFORM add_conflicts(t, format('NOT (%s) AND %s AND (%s) IS NOT TRUE '
-                                    'AND (v.col <> ALL (%L::text[]) OR v.fork IS NULL)',
-                                    is_conflict, is_rewritten, is_explained, stamps))
-      WHERE EXISTS (SELECT FROM merge_disputed WHERE is_written);
+    PERFORM add_conflicts(t);
 END $$;
 
 CREATE TEMP VIEW merge_contested AS
@@ -154,12 +138,13 @@ BEGIN
     PERFORM blame_steps(NULL);
     IF EXISTS (SELECT FROM merge_disputed) THEN
         CALL index_transactions();
-        PERFORM find_conflicts(t) FROM merge_tables AS t WHERE rel::oid IN (SELECT rel FROM merge_places);
+        PERFORM find_conflicts(t) FROM merge_tables AS t
+          WHERE rel::oid IN (SELECT rel FROM merge_places JOIN merge_disputed USING (r));
         ANALYZE merge_conflicts;
         UPDATE merge_conflicts AS x SET verdict = verb FROM merge_row_answers AS a
          WHERE (a.r, a.col) = (x.r, x.col) AND (verb <> 'add' OR num_nulls(fork, loser, kept) = 0);
         PERFORM explain_conflicts(t, c, key) FROM merge_checked_sums;
-        PERFORM judge_renewals(c, seconds) FROM merge_renewed_columns;
+        CALL judge_renewals();
         CALL split_net_conflicts();
         ANALYZE merge_conflicts;
     END IF;
@@ -185,7 +170,7 @@ BEGIN
     SELECT p.g, format('may be a step of the repeated migration; repeat this without the decision ''add %s''',
                        name_of(c.root, c.name)), 'migration', c.root
       FROM merge_options, merge_conflicts AS x JOIN merge_migration_parts AS p ON p.id = x.transaction
-     WHERE definitions_applied AND (staged, col, rule) = (c.staged, c.name, 'add') AND c.role <> 'version'
+     WHERE definitions_applied AND (staged, col, rule) = (c.staged, c.name, 'add')
        -- After clients have changed the row, too, only its form shows such a step: unlike an order, it inserts nothing.
        AND (loser = kept OR EXISTS (TABLE merge_reruns) AND p.id NOT IN (SELECT find_seeding_parts()))
         ON CONFLICT DO NOTHING;
@@ -202,7 +187,7 @@ DECLARE
 BEGIN
     FOR d IN SELECT place, c FROM merge_decisions AS m JOIN merge_columns AS c ON (c.root, c.name) = (m.root, m.col)
               WHERE verb = 'add' LOOP
-        CONTINUE WHEN (rule_of(d.c) = 'add' AND (d.c).role <> 'version' AND NOT may_be_sum(d.c)) IS NOT TRUE;
+        CONTINUE WHEN (rule_of(d.c) = 'add' AND NOT may_be_sum(d.c)) IS NOT TRUE;
         problem := format('%s: %s is a key or a reference, or looks like one', d.place,
                           name_of((d.c).root, (d.c).name));
         IF NOT EXISTS (SELECT FROM merge_lines WHERE (place, origin) = (d.place, 'kept')) THEN

@@ -1,5 +1,4 @@
--- Lists the rows that both sides have changed. Changes of different columns merge, but can still contradict each
--- other: one side marks a contact as deleted, and the other edits it.
+-- Lists the rows that both sides have changed. They are merged only if times or answers settle those changes.
 
 CREATE TEMP TABLE merge_overlaps (staged text, g int, key text, loser text, kept text);
 

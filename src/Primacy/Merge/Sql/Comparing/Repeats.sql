@@ -1,18 +1,18 @@
 -- Holds back work that both sides may have done. After a loss, people and jobs do the lost thing again: an invoice that
 -- is open again is paid once more. The two changes of the invoice agree, but the lost payment would be a second one.
--- These signs need no equal content, unlike the pairs of Twins.sql: another person may have paid.
+-- Unlike a pair (Twins.sql), a sign is about one row: another person may have paid.
 
 -- The signs of it, by their code:
 --   equal-change     both sides have set "columns" of a row to the same values, or have moved its status on
---   shared-deletion  both have deleted a row; "columns" is {NULL}
+--   shared-deletion  both have deleted a row; "columns" is {NULL}, as for the next
+--   equal-insert     both have inserted a row with the same content, however often it has occurred before
 --   migration        both have inserted a row with the same content in "columns", after changing definitions
 CREATE TEMP TABLE merge_repeats (
     code text, staged text, root regclass, columns name[], r int, g int, transaction int8, example text);
--- The groups with a sign that write something else, too. Only these can double anything.
-CREATE TEMP TABLE merge_effective (g int);
 
 -- "verb" is the decision. A line that names its fork decides only the sign with exactly its columns.
--- By other lines, work is independent only if each column is decided so. A name precedes a pattern.
+-- By other lines, work is independent only if each column is decided so. A name precedes a pattern. No answer about
+-- a whole table skips an insert.
 CREATE TEMP VIEW merge_judged_repeats AS
 WITH answers AS MATERIALIZED (
     SELECT root, array_agg(col ORDER BY col) AS columns, verb FROM merge_decisions
@@ -28,10 +28,13 @@ subjects AS MATERIALIZED (
             WHERE d.root = s.root AND d.col IS NOT DISTINCT FROM c.col AND verb IN ('repeated', 'independent')
               AND (prefix IS NULL OR is_pattern) ORDER BY is_pattern LIMIT 1) AS d ON true
      GROUP BY 1, 2)
-SELECT x.*, names, verb FROM merge_repeats AS x JOIN subjects USING (root, columns)
- WHERE g IN (TABLE merge_effective) AND transaction NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'unrelated');
+SELECT x.*, names, CASE WHEN code <> 'equal-insert' OR verb = 'independent' THEN verb END AS verb
+  FROM merge_repeats AS x JOIN subjects USING (root, columns)
+ WHERE transaction NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'unrelated')
+   AND (code <> 'equal-insert' OR transaction NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'distinct'));
 
--- The conflicts whose result is not a write of its own. "is_sign" excludes times of change and unknown values.
+-- The conflicts in which both sides may have taken the same step. "is_sign" excludes times of change and unknown
+-- values.
 -- If one side has paid an order, and the other has paid and shipped it, only its status shows the common step.
 CREATE TEMP VIEW merge_agreements AS
 SELECT x.*, root, hint,
@@ -40,9 +43,8 @@ SELECT x.*, root, hint,
                   AND (transaction IN (TABLE merge_untied_reruns)) IS NOT TRUE
                   AND (NOT is_time OR hint = 'event' OR fork IS NULL AND NOT is_touched) AS is_sign
   FROM merge_conflicts AS x JOIN merge_columns AS c ON (c.staged, c.name) = (x.staged, x.col)
- WHERE (rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept
-        OR rule <> 'add' AND hint = 'status' AND kept IS DISTINCT FROM fork)
-   AND role <> 'version';
+ WHERE rule = 'equal' OR is_time OR rule <> 'add' AND loser IS NOT DISTINCT FROM kept
+    OR rule <> 'add' AND hint = 'status' AND kept IS DISTINCT FROM fork;
 
 CREATE FUNCTION find_repeats(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -122,31 +124,6 @@ BEGIN
               UNION SELECT find_equal_rows(m.t, m.rewritable, rewritten) FROM merge_recent
                      WHERE staged = (m.t).staged AND m.rewritable <> '{}');
     END LOOP;
-    INSERT INTO merge_effective SELECT DISTINCT g FROM merge_repeats WHERE code = 'migration';
-END $$;
-
--- Giving further rows the same values doubles nothing, as when a worker claims a batch of jobs.
-CREATE FUNCTION find_effects(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    EXECUTE format($query$
-        WITH changes AS MATERIALIZED (
-            SELECT "#row" AS r, "#group" AS g, "#change" AS change, "#columns" AS numbers FROM %I
-             WHERE "#group" IN (SELECT g FROM merge_repeats)
-               AND "#row" NOT IN (SELECT r FROM merge_disputed WHERE is_missing)),
-        lost AS MATERIALIZED (
-            SELECT "#row" AS r, to_jsonb(b.*) AS new FROM %I AS b
-             WHERE "#change" = 'u' AND "#row" IN (SELECT r FROM changes))
-        INSERT INTO merge_effective
-        SELECT g FROM changes
-         WHERE change = 'i' AND r NOT IN (SELECT r FROM merge_repeats) OR change IN ('d', 'm')
-        UNION
-        SELECT g FROM changes JOIN lost USING (r), unnest(names_at($2, numbers)) AS col
-         WHERE change = 'u' AND col <> ALL ($3) AND (g, col, new -> col) NOT IN (
-                   SELECT a.g, a.col::text, l.new -> a.col::text FROM merge_agreements AS a JOIN lost AS l USING (r))
-        $query$, t.staged, original_of(t))
-      USING t.staged, t.columns, ARRAY(
-          SELECT name::text FROM columns_of(t) AS c WHERE is_generated OR c.role = 'version'
-          UNION SELECT col FROM merge_conflicts WHERE staged = t.staged AND is_time AND is_net_group(g));
 END $$;
 
 CREATE FUNCTION equal_change(columns name[]) RETURNS text LANGUAGE sql AS $$
@@ -162,15 +139,13 @@ BEGIN
         RETURN;
     END IF;
     ANALYZE merge_repeats;
-    PERFORM find_effects(t) FROM merge_tables AS t;
-    ANALYZE merge_effective;
     INSERT INTO merge_redone SELECT DISTINCT g FROM merge_judged_repeats WHERE verb = 'repeated';
     INSERT INTO merge_held
-    SELECT g, format('may repeat work: both sides %s%s', CASE code
+    SELECT g, format('may repeat work: both sides %s', CASE code
                          WHEN 'migration' THEN format('inserted an equal row into %s after a migration', root)
+                         WHEN 'equal-insert' THEN format('inserted an equal row into %s', root)
                          WHEN 'equal-change' THEN format('%s %s (%s)', equal_change(columns), root, list('%I', columns))
-                         ELSE format('deleted the same row of %s', root) END,
-                     CASE WHEN code <> 'migration' THEN ', and it wrote more' END), code, root
+                         ELSE format('deleted the same row of %s', root) END), code, root
       FROM merge_judged_repeats WHERE verb IS DISTINCT FROM 'independent' ORDER BY r
         ON CONFLICT DO NOTHING;
 END $$;

@@ -52,18 +52,26 @@ CREATE FUNCTION is_written_since_fork(t merge_tables) RETURNS text LANGUAGE sql 
                       UNION SELECT xmin::text FROM pg_attribute WHERE attrelid = t.rel))
 $$;
 
--- Returns a condition by which an index finds the rows of the fork in a table without a key; "true" if none does.
-CREATE FUNCTION narrow_by_index(t merge_tables) RETURNS text LANGUAGE plpgsql AS $$
+-- The same for all writers but the merges of this loss, and undos. A rewrite of the table hides who wrote before it.
+CREATE FUNCTION is_written_by_others() RETURNS text LANGUAGE sql AS $$
+    SELECT format('%s AND "#transaction" <> ALL (%L::int8[])', is_newer_than_fork(), ARRAY(
+                      SELECT xmin::text FROM pg_type
+                       WHERE typnamespace = to_regnamespace('primacy_merge')
+                         AND (typname ~ '^undo_' OR typrelid IN (SELECT journal FROM merge_carried))))
+$$;
+
+-- Returns a condition by which an index finds the rows that equal staged ones in some columns; "true" if none does.
+CREATE FUNCTION narrow_by_index(t merge_tables, columns name[], changes "char"[]) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     c merge_columns := (SELECT m FROM columns_of(t) AS m JOIN indexed_columns(t.rel) USING (name)
-                         WHERE name = ANY (t.matched) AND NOT is_opaque ORDER BY place LIMIT 1);
+                         WHERE name = ANY ($2) AND NOT is_opaque ORDER BY place LIMIT 1);
     wanted text[];
 BEGIN
     IF c.name IS NULL THEN
         RETURN 'true';
     END IF;
-    EXECUTE format('SELECT array_agg(DISTINCT %I::text) FROM %I WHERE "#change" IN (''o'', ''d'', ''m'')',
-                   c.name, t.staged) INTO wanted;
+    EXECUTE format('SELECT array_agg(DISTINCT %I::text) FROM %I WHERE "#change" = ANY ($1)', c.name, t.staged)
+       INTO wanted USING changes;
     RETURN format('(%1$I = ANY (%2$L::%3$s[]) OR %1$I IS NULL AND %4$L)',
                   c.name, wanted, format_type(c.type, -1), array_position(wanted, NULL) IS NOT NULL);
 END $$;
@@ -91,7 +99,8 @@ BEGIN
                   'FROM ONLY %2$s WHERE %4$s AND %1$s IN (SELECT %1$s FROM %3$s)) AS a '
                   'JOIN (SELECT *, %1$s AS "#text", '
                   'row_number() OVER (PARTITION BY %1$s ORDER BY "#group" IN (SELECT g FROM merge_held)) AS "#n" '
-                  'FROM %3$s) AS b USING ("#text", "#n")', whole_row, t.rel, olds, narrow_by_index(t));
+                  'FROM %3$s) AS b USING ("#text", "#n")', whole_row, t.rel, olds,
+                  narrow_by_index(t, t.matched, '{o,d,m}'));
 END $$;
 
 -- A row that both sides have deleted is left to Repeats.sql, unless this side may only have changed or moved it.

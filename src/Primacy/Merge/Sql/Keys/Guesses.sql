@@ -1,4 +1,4 @@
--- Guesses the meaning of a column. A guess alone never changes a value: the data or a person must confirm it.
+-- Guesses the meaning of a column. A guess alone never changes a value: a person must confirm it.
 
 -- The keys that a name can point to.
 CREATE TEMP TABLE merge_parents (root regclass, col name, schema name, singular text, key_stem text);
@@ -28,6 +28,14 @@ CREATE FUNCTION name_score(stem text, singular text) RETURNS int IMMUTABLE LANGU
     SELECT CASE WHEN stem = singular THEN 3
                 WHEN right(stem, length(singular) + 1) = '_' || singular THEN 2
                 WHEN right(singular, length(stem) + 1) = '_' || stem THEN 1 ELSE 0 END
+$$;
+
+-- The same, with the lowest rating for a role of a user, and for an abbreviation.
+CREATE FUNCTION word_score(word text, singular text) RETURNS int IMMUTABLE LANGUAGE sql AS $$
+    SELECT greatest(name_score(word, singular),
+                    CASE WHEN singular = 'user' OR right(singular, 5) = '_user'
+                         THEN (word ~ '(^|_)(u|author|creator|poster|owner|assignee|assigned_to|by)$')::int END,
+                    (length(word) > 2 AND starts_with(singular, word) AND strpos(singular, '_') = 0)::int)
 $$;
 
 -- Like is_named_as_key and stem_of, but also for names without an underscore, such as userid.
@@ -95,20 +103,16 @@ CREATE PROCEDURE list_parents() LANGUAGE sql AS $$
      WHERE indisprimary AND indnkeyatts = 1 AND NOT is_partition AND NOT EXISTS (SELECT FROM merge_parents)
 $$;
 
--- Returns the tables that these words may name, as name_score rates them. Abbreviations and roles of users rate lowest.
--- Of tables with the same name, only the one beside the child counts.
+-- Returns the tables that these words may name, as word_score rates them. Of tables with the same name, only the one
+-- beside the child counts.
 CREATE FUNCTION named_parents(child regclass, col name, words text[])
 RETURNS TABLE (parent regclass, parent_col name, score int) LANGUAGE sql AS $$
     SELECT root, col, score FROM (
         SELECT p.root, p.col, max(score) AS score, rank() OVER (
                    PARTITION BY p.singular ORDER BY p.schema <> (SELECT schema FROM catalog_tables WHERE rel = child))
           FROM merge_parents AS p, unnest(words) AS word, greatest(
-                   name_score(word, p.singular), name_score(word, key_stem) - 1,
-                   CASE WHEN p.root = child AND word ~ '(^|_)(parent|root)$' THEN 2
-                        WHEN p.singular ~ '(^|_)user$'
-                             AND word ~ '(^|_)(u|author|creator|poster|owner|assignee|assigned_to|by)$' THEN 1
-                        WHEN length(word) > 2 AND starts_with(p.singular, word) AND p.singular !~ '_' THEN 1
-                   END) AS score
+                   word_score(word, p.singular), name_score(word, key_stem) - 1,
+                   CASE WHEN p.root = child AND word ~ '(^|_)(parent|root)$' THEN 2 END) AS score
          WHERE score > 0 AND (p.root, p.col) <> (child, $2) GROUP BY p.root, p.col, p.singular, p.schema) AS named
      WHERE rank = 1
 $$;

@@ -1,7 +1,11 @@
 -- Gives inserted rows a new key if theirs is taken or reserved. They are computed, so a dry run uses no sequence.
+-- Such a row waits for an answer. It has its key before that, so that all questions about it are asked at once.
 
 -- Keys of earlier runs have no group.
 CREATE TEMP TABLE merge_keys (root regclass, col name, old int8, new int8, g int);
+-- The keys that this run gives out, unlike those of twins and earlier runs.
+CREATE TEMP VIEW merge_given_keys AS
+SELECT * FROM merge_keys WHERE g IS NOT NULL AND g NOT IN (SELECT g FROM merge_held WHERE state <> 'held');
 CREATE TEMP TABLE merge_renumbered (r int);
 -- The last value of each sequence on this server, before and after the merge.
 CREATE TEMP TABLE merge_counters (seq regclass, step int8, low int8, high int8, before numeric, after numeric);
@@ -154,3 +158,18 @@ BEGIN
     CALL follow_foreign_keys();
     CALL add_renumbered_cells();
 END $$;
+
+-- The new keys that no answer allows. That of a row which the loss has deleted again stays nowhere, unless a lasting
+-- row refers to it.
+CREATE TEMP VIEW merge_unallowed_keys AS
+SELECT * FROM merge_given_keys
+ WHERE (root, col) NOT IN (SELECT root, col FROM merge_decisions WHERE verb IN ('sequence', 'renumber'))
+   AND ((root, g) IN (SELECT root, g FROM merge_writes WHERE change = 'i')
+        OR g IN (SELECT parent_group FROM merge_links
+                  WHERE parent IN (TABLE merge_renumbered) AND child IN (SELECT r FROM merge_writes)));
+
+CREATE PROCEDURE hold_new_keys() LANGUAGE sql AS $$
+    INSERT INTO merge_held
+    SELECT g, format('needs a new key, because its %s.%I is taken', root, col), 'new-key', root
+      FROM merge_unallowed_keys ORDER BY root ON CONFLICT DO NOTHING
+$$;

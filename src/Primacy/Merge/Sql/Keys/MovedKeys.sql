@@ -3,10 +3,6 @@
 -- A sequence was at 100, so a lost row was to get 101. Clients have since drawn up to 103, so it gets 104. They may
 -- also have taken the own key of another lost row, which then needs a new one, too.
 
--- The keys that this run gives out, unlike those of twins and earlier runs.
-CREATE TEMP VIEW merge_given_keys AS
-SELECT * FROM merge_keys WHERE g IS NOT NULL AND g NOT IN (SELECT g FROM merge_held WHERE state <> 'held');
-
 -- Returns the rows that seem to clash with a client's row, but may get another key under the locks. They have a number
 -- of a sequence that clients are using, in a key or a reference among these columns:
 --   one that was drawn since the sequence was read, or
@@ -84,6 +80,7 @@ BEGIN
     INSERT INTO merge_new_keys SELECT root, col, old::text, 'renumbered' FROM unnest(fresh);
     CALL judge_mentions();
     CALL follow_only(fresh);
+    CALL hold_new_keys();
     CALL hold_mentions_of_changed_keys();
     CALL list_passing_mentions();
     RETURN true;

@@ -84,11 +84,12 @@ CREATE TEMP TABLE merge_tables (
 --   is_opaque  the type is not built in, so that its values are staged as text: reading them may run a role's code
 --   typed      the expression for a staged value with its type and collation
 --   form       how it could hold a key: integer, number, whole (the value as it is), text, bytes; null if it cannot
---   role, hint, is_touched  its meaning (Roles.sql)
+--   role, hint, is_touched, renewal, is_settled  its meaning (Roles.sql)
 CREATE TEMP TABLE merge_columns (
     staged text, root regclass, name name, number int, type regtype, staged_type text, declared_type text,
     is_opaque bool, is_domain bool, typed text, form text, is_generated bool, is_identity bool, is_required bool,
-    has_default bool, role text, hint text, is_touched bool, PRIMARY KEY (staged, name));
+    has_default bool, role text, hint text, is_touched bool, renewal float8, is_settled bool,
+    PRIMARY KEY (staged, name));
 
 CREATE FUNCTION exact_time(moment timestamptz) RETURNS text LANGUAGE sql AS $$
     SELECT to_char(moment AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS.US')
@@ -111,7 +112,8 @@ CREATE FUNCTION describe_columns(t merge_tables) RETURNS SETOF merge_columns LAN
                 WHEN y.oid = 'bytea'::regtype THEN 'bytes'
                 WHEN y.typcategory IN ('S', 'A', 'C', 'U') AND y.oid <> 'tsvector'::regtype THEN 'text' END,
            attgenerated <> '', attidentity = 'a', attnotnull OR d.typnotnull,
-           atthasdef OR attidentity <> '' OR d.typdefaultbin IS NOT NULL, 'content', hint_of(attname, y.oid), false
+           atthasdef OR attidentity <> '' OR d.typdefaultbin IS NOT NULL, 'content', hint_of(attname, y.oid), false,
+           NULL::float8, false
       FROM pg_attribute JOIN pg_type AS d ON d.oid = atttypid, base_type(atttypid, atttypmod) AS b
       JOIN pg_type AS y ON y.oid = b.type, LATERAL (SELECT y.oid >= 16384 AS is_opaque) AS o
      WHERE attrelid = t.rel AND attnum > 0 AND NOT attisdropped

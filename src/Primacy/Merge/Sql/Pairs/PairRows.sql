@@ -1,5 +1,5 @@
--- Reads the rows among which "primacy recover" searches for repeated work. Only its dry run loads this, after its
--- steps. Each query is limited, so that neither its time nor the client's memory grows with the size of a table.
+-- Reads the rows among which "primacy recover" searches for repeated work. Only its dry run loads this, before it
+-- decides. Each query is limited, so that neither its time nor the client's memory grows with the size of a table.
 
 -- The lost transactions that are compared: the latest ones, up to 16 MB, without bulk loads. Those that share a group
 -- are not: their common row is staged with its last writer, so a pair would leave out an edit in place of the insert.
@@ -40,8 +40,8 @@ END $$;
 CREATE PROCEDURE drop_unclear_children() LANGUAGE sql AS $$
     WITH RECURSIVE unclear_links AS MATERIALIZED (
         SELECT DISTINCT parent_group, child_group FROM merge_links
-         WHERE parent_group <> child_group AND (parent IN (TABLE merge_renumbered)
-                OR parent_group IN (SELECT g FROM merge_held WHERE state <> 'earlier'))),
+         WHERE parent_group <> child_group AND (parent_group NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')
+                                                OR EXISTS (SELECT FROM merge_keys WHERE g IS NULL))),
     children (g) AS (
         SELECT child_group FROM unclear_links
          WHERE parent_group NOT IN (SELECT g FROM merge_transactions JOIN merge_compared USING (id))
@@ -87,12 +87,12 @@ tables AS MATERIALIZED (
 SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, compared_as(c, is_unique) AS role,
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
        CASE WHEN has_terms(c) THEN 'add'
-            ELSE coalesce(answer_of(c), CASE WHEN is_decided(c, 'later') THEN 'later' END) END AS rule,
+            ELSE coalesce(answer_of(c), CASE WHEN is_decided(c, 'decline') THEN 'decline' END) END AS rule,
        is_number(type) AS is_number, is_timestamp(type) AS is_timestamp,
        c.role = 'key' AND (c.has_default OR c.is_identity) AS is_generated
   FROM tables AS t JOIN merge_columns AS c USING (staged),
        LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)
- WHERE c.role NOT IN ('derived', 'version') AND type <> 'tsvector'::regtype;
+ WHERE c.role <> 'derived' AND type <> 'tsvector'::regtype;
 
 -- The unique keys. With the decision "repeated", an equal row with the same key needs no confirmation, unless the key
 -- has a counted number.
@@ -232,12 +232,13 @@ END $$;
 
 CALL find_other_merges();
 
--- Returns the rows that this server has inserted since the fork, and some older ones. A row can be listed twice.
+-- Returns the rows that this server has inserted since the fork, and some older ones, which show how often equal
+-- rows occur by chance. A row can be listed twice.
 CREATE FUNCTION list_newer_rows(t merge_tables) RETURNS SETOF text LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
 DECLARE
     scanned_bytes_max CONSTANT int := 32 << 20;
     scanned_rows_max CONSTANT int := 200000;
-    old_rows CONSTANT int := 500;
+    old_rows CONSTANT int := 200;
     most int := (SELECT 50000 / count(*) FROM merge_compared_tables WHERE has_inserts);
     growing merge_columns := growing_column(t.root);
     first text := CASE WHEN growing.name IS NOT NULL THEN aggregate_inserts(growing, 'min(v)') END;

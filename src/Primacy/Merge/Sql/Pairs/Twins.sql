@@ -3,8 +3,6 @@
 --
 --   same 740 at TIME '{"timeline":"00000002","twins":[["public.orders",{"id":"17"},{"id":"10001"}]]}'
 
--- The transactions that only a proposal of this run leaves out. An undo opens them again.
-CREATE TEMP TABLE merge_proposed_pairs (id int8);
 -- "lost" has the values that identify an inserted row, and "again" those of its twin.
 CREATE TEMP TABLE merge_named_twins (name text, lost jsonb, again jsonb);
 -- The keys of the rows that repeated transactions have inserted. "new" is null for a row without a twin.
@@ -24,7 +22,7 @@ CREATE FUNCTION list_twins(named jsonb) RETURNS SETOF merge_named_twins LANGUAGE
      WHERE named ->> 'timeline' = current_timeline() AND one::text NOT LIKE '%"#secret"%'
 $$;
 
--- A person's answer takes precedence over a proposal.
+-- A person's answer takes precedence over a line of Primacy. Releases 0.7 and 0.8 have also skipped pairs by such lines.
 CREATE PROCEDURE read_pair_answers() LANGUAGE plpgsql AS $$
 DECLARE
     contradicted int8;
@@ -41,8 +39,6 @@ BEGIN
         SELECT * FROM given WHERE NOT yields OR NOT ids && ARRAY(
             SELECT unnest(ids) FROM given WHERE verb IN ('same', 'distinct') AND NOT yields)),
     waits AS (INSERT INTO merge_waits SELECT DISTINCT ON (ids) ids, twins FROM own WHERE verb = 'wait'),
-    proposed AS (
-        INSERT INTO merge_proposed_pairs SELECT unnest(ids) FROM own WHERE (origin, verb) = ('proposal', 'same')),
     named AS (
         INSERT INTO merge_named_twins SELECT DISTINCT t.* FROM own, list_twins(twins::jsonb) AS t WHERE verb = 'same')
     INSERT INTO merge_pair_answers SELECT DISTINCT unnest(ids), verb FROM own WHERE verb <> 'wait';

@@ -1,6 +1,5 @@
 -- Lists what a person should check if only some steps of a row are applied.
 --
---   unfinished  Held transactions have changed a row after applied ones, so it comes back in an earlier state.
 --   tainted     Applied transactions have written a row after a skipped one, and may have read its mistake.
 --               Or they may have erased a value that a skipped migration had erased already (Replacements.sql).
 --   doubled     A repeated migration may have inserted the rows of an earlier run again (Migrations.sql).
@@ -10,28 +9,14 @@ CREATE TEMP TABLE merge_doubled (root regclass, transaction int8);
 -- With "is_record", the table is that of the migration's record, and not that of the rows.
 CREATE TEMP TABLE merge_unmigrated (LIKE merge_doubled, is_record bool DEFAULT false);
 
-CREATE TEMP VIEW merge_caveats AS
-WITH real_changes AS (
-    SELECT net, r, g, col FROM merge_cells WHERE kind <> 'sum' AND NOT is_touch AND NOT is_dropped
-    UNION ALL SELECT net, r, g, NULL FROM merge_steps WHERE change <> 'u'),
-applied AS (SELECT net, min(r) FROM real_changes WHERE g NOT IN (TABLE merge_withdrawn) GROUP BY net),
-skipped AS (SELECT net, min(r) FROM merge_steps WHERE g IN (SELECT unwanted_groups()) GROUP BY net)
-SELECT 'unfinished' AS code, c.r FROM real_changes AS c JOIN merge_withdrawn USING (g) JOIN applied USING (net)
-  JOIN merge_folds AS f USING (net)
- WHERE removal IS NULL AND c.r > greatest(applied.min, (sources ->> col::text)::int)
-   AND c.g NOT IN (SELECT unwanted_groups())
-UNION
-SELECT 'tainted', r FROM merge_applied_steps JOIN skipped USING (net) WHERE r > skipped.min;
-
 CREATE TEMP VIEW merge_caveat_report AS
-SELECT code, root::text AS table, array_agg(DISTINCT transaction) AS transactions,
-       printable(format(CASE code
-           WHEN 'tainted' THEN 'wrote rows of %s after a skipped transaction, and may have read its values; '
-                               'where they set the same value again, the WAL shows no change, so that is not back'
-           ELSE 'not applied, so rows of %s come back in an earlier state; if they are jobs, they may run again'
-           END, root)) AS caveat
-  FROM merge_caveats JOIN merge_steps USING (r) JOIN merge_tables USING (staged)
- WHERE EXISTS (TABLE merge_withdrawn) GROUP BY code, root
+SELECT 'tainted' AS code, root::text AS table, array_agg(DISTINCT transaction) AS transactions,
+       printable(format('wrote rows of %s after a skipped transaction, and may have read its values; '
+                        'where they set the same value again, the WAL shows no change, so that is not back', root))
+           AS caveat
+  FROM merge_applied_steps JOIN merge_tables USING (staged)
+  JOIN (SELECT net, min(r) FROM merge_steps WHERE g IN (SELECT unwanted_groups()) GROUP BY net) AS skipped USING (net)
+ WHERE r > skipped.min GROUP BY root
 UNION ALL
 SELECT 'tainted', root::text, array_agg(DISTINCT transaction),
        printable(format('updated rows of %s after a skipped migration had replaced the column %I; where they set it to '

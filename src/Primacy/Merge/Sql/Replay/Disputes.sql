@@ -11,14 +11,15 @@ BEGIN
         $query$, list(', b.%I', t.matched, ''), original_of(t)) USING steps, t.root::oid;
 END $$;
 
--- "col" is null for a deletion.
+-- "col" is null for a deletion, and for a step that waits because this server has written its row.
 CREATE TEMP VIEW merge_open_disputes AS
 WITH disputes AS MATERIALIZED (
     SELECT staged, net, col, min(r) AS r FROM merge_conflicts JOIN merge_withdrawn USING (g) WHERE net IS NOT NULL
      GROUP BY 1, 2, 3
     UNION ALL
     SELECT staged, net, NULL, r FROM merge_steps JOIN merge_withdrawn USING (g)
-     WHERE change IN ('d', 'm') AND net IN (SELECT r FROM merge_disputed WHERE is_written)),
+     WHERE (change IN ('d', 'm') OR r IN (SELECT r FROM merge_touches WHERE kind = 'row'))
+       AND net IN (SELECT r FROM merge_disputed WHERE is_written)),
 names AS MATERIALIZED (
     SELECT n.* FROM merge_replayed, name_steps(t, ARRAY(SELECT r FROM disputes WHERE staged = (t).staged)) AS n)
 SELECT net, col, name FROM disputes LEFT JOIN names USING (r);

@@ -9,7 +9,7 @@ CREATE TEMP TABLE merge_nets (staged text, net int, first int);
 CREATE TEMP TABLE merge_steps (staged text, net int, r int, g int, transaction int8, change "char");
 -- The columns that their updates set:
 --   kind        sum: its "difference" is added; free: it does not build on the former value; value: it may do so
---   is_touch    it only shows that the row was written, as updated_at or lock_version do
+--   is_touch    it only shows that the row was written, as updated_at does
 --   ahead       the seconds by which a time follows the commit
 --   is_renewed  a time is not that of an event, and has only moved on, unlike the end of a revoked right
 --   old, new    hashes of the values; 0 for null
@@ -60,9 +60,7 @@ CREATE FUNCTION cell_of(c merge_columns) RETURNS text LANGUAGE sql AS $$
                format(CASE WHEN c.is_touched THEN 'true'
                            WHEN c.hint = 'event' OR NOT (is_time OR is_number(c.type)) THEN 'false'
                            ELSE '(o.%1$I <= b.%1$I) IS TRUE' END, c.name))
-      FROM rule_of(c) AS rule, LATERAL (
-           SELECT c.is_generated OR c.role = 'version', is_timestamp(c.type)
-           ) AS x (is_touch, is_time)
+      FROM rule_of(c) AS rule, LATERAL (SELECT c.is_generated, is_timestamp(c.type)) AS x (is_touch, is_time)
 $$;
 
 CREATE FUNCTION list_steps(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$

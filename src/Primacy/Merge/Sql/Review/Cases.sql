@@ -15,15 +15,14 @@ SELECT parent, g, bool_or(is_certain) AS is_certain FROM (
        UNION SELECT parent_group, child_group, true FROM merge_links UNION SELECT *, true FROM merge_prerequisites
        UNION SELECT parent_group, g, true FROM merge_matches JOIN merge_candidates USING (slot, parent, parent_col)
                JOIN merge_slots USING (slot)
-              WHERE score > 1 AND is_named_as_key AND state = 'new' AND impossible = '{}') AS e (parent, g, is_certain)
+              WHERE score > 1 AND is_named_as_key AND state = 'new') AS e (parent, g, is_certain)
  WHERE g IN (SELECT g FROM merge_case_work) GROUP BY 1, 2;
 
 -- Each server gives an "incidental" column its own value, and any use of a row may change a "busy" one.
 CREATE TEMP VIEW merge_case_columns AS
 SELECT DISTINCT ON (c.root, number) c.root, c.name,
-       role IN ('key', 'clock', 'token', 'version') AS is_incidental,
-       is_touched OR role = 'version' OR role = 'clock' AND hint <> 'event' OR is_decided(c, 'later')
-           OR has_terms(c) OR answer_of(c) = 'add' AS is_busy,
+       role IN ('key', 'clock', 'token') AS is_incidental,
+       is_touched OR role = 'clock' AND hint <> 'event' OR renewal IS NOT NULL OR is_settled AS is_busy,
        role = 'reference' AS is_reference
   FROM merge_columns AS c WHERE role <> 'derived' ORDER BY c.root, number;
 
@@ -35,10 +34,18 @@ SELECT r, col, CASE WHEN is_known THEN to_json(fork) ELSE '"(unknown)"' END AS b
   FROM merge_conflicts JOIN columns USING (staged, col) LEFT JOIN totals ON (name, first) = (col, coalesce(net, r))
  WHERE rule IS NULL AND transaction IN (SELECT id FROM merge_open);
 
--- The questions that are not about repeated work. A conflict has a case for each row, but may be about a sum, too.
+-- "name" is that of the column or table which an answer about the schema can settle.
+CREATE TEMP VIEW merge_case_touches AS
+SELECT (x).transaction AS id, (x).r, (x).kind = 'row' AS is_same_row, (x).col, describe_touch(x) AS reason,
+       concat_ws('.', (x).root, (x).col) AS name, (x).root, show_touch(x) AS newer, hash_of(x) AS hash
+  FROM merge_open_touches;
+
+-- The questions that are not about repeated work. A conflict has a case for each row, and a touch for each transaction.
+-- So their questions count only if they are about the schema.
 CREATE TEMP VIEW merge_case_questions AS
 SELECT subject, id FROM merge_doubts, unnest(groups) AS u (g) JOIN merge_open USING (g)
- WHERE (subject NOT LIKE 'conflict %' OR guess IS NOT NULL) AND subject NOT IN (SELECT subject FROM merge_items);
+ WHERE (subject !~ '^(conflict|ignore) ' OR subject IN (SELECT subject FROM merge_questions WHERE guess IS NOT NULL))
+   AND subject NOT IN (SELECT subject FROM merge_items);
 
 CREATE TEMP VIEW merge_clashing_groups AS SELECT g FROM merge_case_work WHERE code = 'key-taken';
 

@@ -7,6 +7,7 @@
 --   seen, fingerprint      rows of this server, each as [table, key, columns], and the hash of these values
 --   timeline, twins, rows  for "same", "distinct" and "wait", which is a pair that was left open: the pair (Twins.sql)
 --   step, columns          for "loser", "kept" and "add": the disputed values of one row, by a name of name_steps
+--   touches                for "ignore": the hashes of the newer changes despite which the work is applied (Touches.sql)
 --   line                   for "answer": any other decision, which is also among the parsed lines
 
 -- The values that this server has now, by their columns.

@@ -50,8 +50,7 @@ CREATE FUNCTION follows_definitions(t merge_tables) RETURNS bool LANGUAGE sql AS
         $query$, t.staged))
 $$;
 
--- Any other name than a tool's own counts only if the lost rows fit it. Without lost definitions, no record is held,
--- and a name only keeps the version of the schema from being added up like a counter.
+-- Any other name than a tool's own counts only if the lost rows fit it. Without lost definitions, no record is held.
 CREATE PROCEDURE find_recorders() LANGUAGE sql AS $$
     INSERT INTO merge_recorders
     SELECT staged, rating IN ('known', 'likely') OR name ~* '_(migrations?|schema_revisions)"?$'

@@ -131,7 +131,7 @@ BEGIN
                         'AND "#transaction" IN (TABLE merge_reruns)', staged, sets(c)),
                  format('is a migration that both sides have run, and ''add %s'' would count it twice; repeat this '
                         'without that decision', name_of(root, name)), 'migration', root)
-       FROM merge_columns AS c WHERE answer_of(c) = 'add' AND c.role <> 'version';
+       FROM merge_columns AS c WHERE answer_of(c) = 'add';
     DELETE FROM merge_reruns WHERE id IN (SELECT find_seeding_parts());
 END $$;
 

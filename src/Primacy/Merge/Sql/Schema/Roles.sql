@@ -2,13 +2,14 @@
 --
 -- The "role" follows from its type, its constraints and the lost rows:
 --   derived    the server computes it, or the loser lacks it
---   version    it counts the versions of its row (Counters.sql)
 --   reference  it has a foreign key
 --   key        a number from a sequence, or a UUID of the row itself
 --   clock      the time at which the row was written
 --   token      a secret that is drawn at random
 --   content    everything else
--- "is_touched" is true for a time that updates only move on to their commit, as updated_at.
+-- "is_touched" is true for a time that updates only move on to their commit, as updated_at. "renewal" is set for
+-- one that they move on to a fixed time after it (Renewals.sql). "is_settled" means that, by an answer, its changes do
+-- not concern other work (Touches.sql).
 --
 -- The "hint" follows from its name. It is no evidence, so it can only mask a value or lead to a question:
 --   secret     a password or a token
@@ -46,12 +47,15 @@ CREATE FUNCTION follows_commit(ahead float8, type regtype) RETURNS bool IMMUTABL
         OR type = 'timestamp'::regtype AND abs(ahead) <= 14 * 3600 + 10 AND abs(ahead - 900 * round(ahead / 900)) < 10
 $$;
 
+-- Returns an expression for the seconds since 1970 in a column of a staged row.
+CREATE FUNCTION seconds_of(c merge_columns, alias text) RETURNS text LANGUAGE sql AS $$
+    SELECT format(CASE WHEN is_timestamp(c.type) THEN 'date_part(''epoch'', %s.%I)'
+                       ELSE 'as_seconds(%s.%I::text, ''int8'')' END, alias, c.name)
+$$;
+
 -- Compares the lost values of a time with their commits. A column is only touched if it has had a time before: a
 -- first value alone may be that of an event.
 CREATE FUNCTION read_clock(c merge_columns, OUT is_clock bool, OUT is_touched bool) LANGUAGE plpgsql AS $$
-DECLARE
-    seconds text := CASE WHEN is_timestamp(c.type) THEN 'date_part(''epoch'', %s.%I)'
-                         ELSE 'as_seconds(%s.%I::text, ''int8'')' END;
 BEGIN
     EXECUTE format($query$
         SELECT avg(follows::int) FILTER (WHERE is_insert) > 0.5,
@@ -62,7 +66,7 @@ BEGIN
                         UNION ALL SELECT * FROM %1$I WHERE "#change" = 'u' AND $2 = ANY ("#columns")) AS b
                   JOIN merge_transactions AS m ON m.id = b."#transaction"
                   LEFT JOIN %1$I AS o ON o."#row" = b."#row" AND o."#change" = 'o') AS v (is_insert, old, new, follows)
-        $query$, c.staged, format(seconds, 'o', c.name), format(seconds, 'b', c.name))
+        $query$, c.staged, seconds_of(c, 'o'), seconds_of(c, 'b'))
        INTO is_clock, is_touched USING c.type, c.number;
 END $$;
 
@@ -81,7 +85,6 @@ DECLARE
 BEGIN
     c.role := CASE
         WHEN c.number IS NULL OR c.is_generated THEN 'derived'
-        WHEN c.role = 'version' THEN c.role
         WHEN (c.staged, c.name) IN (SELECT staged, col FROM merge_serials) THEN 'key'
         WHEN has_foreign_key(c) THEN 'reference'
         WHEN c.type = 'uuid'::regtype
@@ -93,15 +96,22 @@ BEGIN
            format('SELECT FROM %I WHERE "#change" = ''u'' AND %I > 1000000000', c.staged, c.name))) THEN
         SELECT r.is_clock, r.is_touched IS TRUE AND c.hint <> 'event' INTO is_clock, c.is_touched
           FROM read_clock(c) AS r;
+        IF NOT c.is_touched AND 'u' = ANY (t.modifications) THEN
+            c.renewal := find_renewal(c);
+        END IF;
         IF is_timestamp(c.type) AND (c.has_default OR is_clock OR c.is_touched) THEN
             c.role := 'clock';
         END IF;
     END IF;
-    UPDATE merge_columns SET role = c.role, is_touched = c.is_touched WHERE (staged, name) = (c.staged, c.name);
+    UPDATE merge_columns SET role = c.role, is_touched = c.is_touched, renewal = c.renewal
+     WHERE (staged, name) = (c.staged, c.name);
 END $$;
 
 CREATE PROCEDURE classify_columns() LANGUAGE sql AS $$
-    SELECT classify_column(t, c) FROM merge_tables AS t JOIN merge_columns AS c USING (staged)
+    SELECT classify_column(t, c) FROM merge_tables AS t JOIN merge_columns AS c USING (staged);
+    UPDATE merge_columns AS c SET is_settled = true
+     WHERE (root, name) IN (SELECT root, col FROM merge_decisions)
+       AND (is_decided(c, 'ignore') OR has_terms(c) OR answer_of(c) IN ('add', 'greatest'));
 $$;
 
 -- The content of a row: the columns in which a repetition has the same values. It has its own keys, tokens and times,

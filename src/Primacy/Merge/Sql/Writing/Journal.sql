@@ -178,9 +178,8 @@ CREATE PROCEDURE describe_run() LANGUAGE sql AS $$
     UNION ALL
     SELECT 'proposal', line, NULL FROM merge_new_reviews
     UNION ALL
-    SELECT 'paired', skip_mark(id, committed), NULL FROM merge_transactions WHERE id IN (
-        TABLE merge_proposed_pairs UNION SELECT unnest(ids) FROM merge_new_reviews WHERE leaves_out AND problem IS NULL
-    );
+    SELECT 'paired', skip_mark(id, committed), NULL FROM merge_transactions
+     WHERE id IN (SELECT unnest(ids) FROM merge_new_reviews WHERE leaves_out AND problem IS NULL);
     INSERT INTO merge_journal (entry, r, col, name) SELECT 'dispute', net, col, name FROM merge_open_disputes;
     INSERT INTO merge_journal (entry, r, col) SELECT 'value', r, col FROM merge_summed_rows WHERE NOT is_explained;
     UPDATE merge_journal SET transaction = without_epoch(txid_current()) WHERE entry = 'run';

@@ -28,12 +28,12 @@ SELECT format('%s.%I', root, col) AS "changed on both sides", rule, count(DISTIN
  WHERE rule <> 'equal' AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g)
    AND (g >= carried_group() OR r IN (SELECT net FROM merge_folds)) GROUP BY 1, 2;
 
--- The rows in which a proposal decides a conflict, and those in which an answer replaces this server's newer value.
-CREATE TEMP VIEW merge_column_report AS
-SELECT name_of(root, col) AS name, count(DISTINCT coalesce(net, r)) FILTER (WHERE verdict IS NOT NULL) AS proposed,
-       count(DISTINCT coalesce(net, r)) FILTER (WHERE rule = 'loser' AND loser IS DISTINCT FROM kept) AS overwritten
+-- The rows in which an answer replaces this server's newer value.
+CREATE TEMP VIEW merge_overwritten_report AS
+SELECT name_of(root, col) AS name, count(DISTINCT coalesce(net, r)) AS rows
   FROM merge_conflicts AS x JOIN merge_tables USING (staged)
- WHERE (verdict IS NOT NULL OR rule = 'loser') AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g) GROUP BY root, col;
+ WHERE rule = 'loser' AND loser IS DISTINCT FROM kept AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g)
+ GROUP BY root, col;
 
 CREATE TEMP VIEW merge_overlap_report AS
 SELECT name AS table, key, loser, kept, CASE WHEN h.g IS NULL THEN 'merged'

@@ -7,7 +7,8 @@ SELECT format('ALTER TABLE ONLY %s DISABLE %s %I', rel::regclass, kind, name) AS
               CASE state WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END, kind, name) AS enable
   FROM (SELECT tgrelid, 'TRIGGER', tgname, tgenabled FROM pg_trigger UNION ALL
         SELECT ev_class, 'RULE', rulename, ev_enabled FROM pg_rewrite) AS t (rel, kind, name, state)
- WHERE state IN ('A', 'R') AND coalesce(pg_partition_root(rel), rel) IN (SELECT (t).root FROM merge_writable);
+ WHERE state IN ('A', 'R') AND coalesce(pg_partition_root(rel), rel) IN (
+           SELECT (t).root FROM merge_writable WHERE (t).inserted + (t).updated + (t).deleted > 0);
 
 -- Returns a condition for the updates (as "b") that are a delete and an insert, so that rows can exchange their keys.
 CREATE FUNCTION is_replaced(t merge_tables) RETURNS text LANGUAGE sql AS $$

@@ -11,7 +11,7 @@
  *     isIncidental: boolean }} Cell
  * @typedef {{ table: string, hasBefore: boolean, hasLost: boolean, hasNow: boolean, cells: Cell[] }} ComparedRow
  * @typedef {{ code: string, label: string, result: string, lines: string[], settles: string[] }} Choice
- * @typedef {{ column: string, guess: string, evidence: string, holds: number }} Guess
+ * @typedef {{ column: string, guess: string, evidence: string, holds: number, suggestion?: string }} Guess
  * @typedef {{ kind: string, table: string, question: string, transactions: number[], dependents: number[],
  *     rows: ComparedRow[], notes: string[], choices: Choice[], openLines: string[], column?: Guess,
  *     disputed: string[] }} StoredCase

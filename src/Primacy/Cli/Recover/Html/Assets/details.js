@@ -1,7 +1,13 @@
 // Draws a transaction or a case: its entry in the list, and its details.
 
 const changes = { insert: "New in", update: "Changed in", delete: "Deleted from" };
-const kinds = { pair: "Possible duplicate in", conflict: "Conflict in", schema: "Question about", other: "Waiting in" };
+const kinds = {
+    pair: "Possible duplicate in",
+    conflict: "Conflict in",
+    touch: "Newer change concerns",
+    schema: "Question about",
+    other: "Waiting in",
+};
 
 /** Says what has happened, and in which table. @param {Item} item */
 function kindOf(item) {

@@ -7,7 +7,7 @@ function drawSchema(open, done) {
     const drawLine = one => element("tr",
         element("th", button("link", () => open(one), shortName(one.column.column))),
         element("td", one.column.guess.replace("public.", "")),
-        element("td", one.column.evidence),
+        element("td", one.column.evidence, one.column.suggestion ? ` (suggested: ${one.column.suggestion})` : ""),
         element("td", number(one.column.holds)),
         element("td", drawAnswers(one, questions.indexOf(one), done)));
     return [

@@ -2,8 +2,8 @@ using Xunit;
 
 namespace Primacy.Merge.Proposals;
 
-/// <summary>The proposals for sums and clocks. See <see cref="ShopRows"/> for the notation.</summary>
-public sealed class ColumnRuleTests
+/// <summary>The suggested sums. See <see cref="ShopRows"/> for the notation.</summary>
+public sealed class SumRuleTests
 {
     [Theory]
     [InlineData(
@@ -24,16 +24,11 @@ public sealed class ColumnRuleTests
     [InlineData(3, "0 > {m},25; charge,{n},{k},25", "")]
     [InlineData(3, "100 > {m},101; note,{n},{k},Receipt 101", "")]
     [InlineData(3, "100 > {m},101; note,{n},{k},After 100", "")]
-    [InlineData(3, "0,-,@500 > {m},0,-,@1800", "later member.until by 1800")]
-    [InlineData(2, "0,-,@500 > {m},0,-,@1800", "")]
-    [InlineData(3, "0,-,@-500 > {m},0,-,@1800", "")]
-    [InlineData(3, "0,-,@2500 > {m},0,-,@1800", "")]
-    [InlineData(3, "0,-,@500 > {m},0,-,@86900", "")]
     public void Column_IsProposedOnlyIfEnoughChangesFitItsRule(int count, string change, string line)
     {
         var lost = Repeat(count, $"{{m}},{change}");
 
-        var proposals = new ShopRows().Search(lost, Repeat(count, "{m},7,-,@9")).Columns;
+        var proposals = new ShopRows().Search(lost, Repeat(count, "{m},7,-,@9")).Sums;
 
         Assert.Equal(line, string.Join('\n', proposals.SelectMany(one => one.Lines)));
     }
@@ -41,19 +36,17 @@ public sealed class ColumnRuleTests
     [Theory]
     [InlineData("100 > {m},125; charge,{n},{k},25", "100 > {m},{n}", 3, true)]
     [InlineData("100 > {m},125; charge,{n},{k},25", "100 > {m},{n}", 4, false)]
-    [InlineData("0,-,@500 > {m},0,-,@1800", "0,-,@-5 > {m},0,-,@1800", 3, true)]
-    [InlineData("0,-,@500 > {m},0,-,@1800", "0,-,@-5 > {m},0,-,@1800", 4, false)]
     public void Column_NeedsHalfOfItsChanges(string fitting, string other, int others, bool isProposed)
     {
         var lost = $"{Repeat(3, $"{{m}},{fitting}")} | {Repeat(others, $"{{m}},{other}")}";
 
-        Assert.Equal(isProposed, new ShopRows().Search(lost, Repeat(4, "{m},7,-,@9")).Columns is [_]);
+        Assert.Equal(isProposed, new ShopRows().Search(lost, Repeat(4, "{m},7,-,@9")).Sums is [_]);
     }
 
     [Fact]
     public void Column_OfRowsThatOnlyOneTransactionHasWritten_NeedsNoProposal() =>
         Assert.Empty(
-            new ShopRows().Search(Repeat(3, "{m},100 > {m},125; charge,{n},{k},25"), Repeat(3, "old {m},100")).Columns
+            new ShopRows().Search(Repeat(3, "{m},100 > {m},125; charge,{n},{k},25"), Repeat(3, "old {m},100")).Sums
         );
 
     /// <summary>Repeats a transaction for several members. {m} is a row up to its credit, and {k} its key.</summary>

@@ -4,10 +4,13 @@
 
 CREATE TEMP TABLE merge_waits (ids int8[], twins text);
 
+-- The repetition explains why this server has changed or deleted the same rows.
 CREATE PROCEDURE hold_unconfirmed() LANGUAGE sql AS $$
-    INSERT INTO merge_held
-    SELECT g, 'may have been entered again', 'unconfirmed' FROM merge_transactions
-     WHERE id IN (SELECT unnest(ids) FROM merge_waits) ON CONFLICT DO NOTHING
+    INSERT INTO merge_held AS h
+    SELECT DISTINCT g, 'may have been entered again', 'unconfirmed' FROM merge_transactions
+     WHERE id IN (SELECT unnest(ids) FROM merge_waits)
+        ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code, root = NULL
+     WHERE h.code IN ('row-changed', 'row-missing', 'row-moved')
 $$;
 
 -- The transactions of pairs that no earlier reason holds back.

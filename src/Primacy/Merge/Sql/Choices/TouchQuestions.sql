@@ -1,0 +1,56 @@
+-- Asks whether the changes that make work wait (Touches.sql) matter to it.
+
+-- A transaction with an open conflict or sign in a row is asked about that first.
+CREATE TEMP VIEW merge_open_touches AS
+WITH asked AS MATERIALIZED (
+    SELECT transaction, coalesce(net, r) FROM merge_conflicts
+     WHERE rule IS NULL OR r IN (SELECT r FROM merge_judged_repeats WHERE verb IS NULL))
+SELECT x FROM merge_touches AS x
+ WHERE transaction IN (SELECT id FROM merge_open) AND ((transaction, net) IN (TABLE asked)) IS NOT TRUE;
+
+-- Returns the changed value of this server's row, and the first of its other values.
+CREATE FUNCTION show_touch(x merge_touches) RETURNS text LANGUAGE sql AS $$
+    WITH shown AS (
+        SELECT attnum, attname, key = x.col AND NOT x.is_lost_column AS is_changed, show_value(value, hint) AS present,
+               show_value(x.fork ->> key, hint) AS fork, value IS NULL AS is_null
+          FROM jsonb_each_text(x.present) JOIN pg_attribute ON (attrelid, attname) = (x.other, key::name),
+               masking_hint(x.other::text, attname, hint_of(attname, atttypid)) AS hint)
+    SELECT printable(concat(x.other, ': ', coalesce(string_agg(words, ', '), 'the row is missing'))) FROM (
+        SELECT format(CASE WHEN is_changed THEN '%I=%s (before: %s)' ELSE '%I=%s' END, attname, present, fork) AS words
+          FROM shown WHERE is_changed OR NOT is_null ORDER BY is_changed IS NOT TRUE, attnum LIMIT 5) AS first
+$$;
+
+-- A number that both sides change may be a sum. Otherwise, a changed row is asked about by its column, and a parent as
+-- a whole. That a row may have been set back says nothing about the schema, so that answer is for this loss only.
+CREATE PROCEDURE doubt_touches() LANGUAGE sql AS $$
+    WITH touches AS MATERIALIZED (SELECT x, (x).* FROM merge_open_touches),
+    sums AS MATERIALIZED (
+        SELECT DISTINCT root, name AS col, true AS is_sum FROM merge_columns AS c
+         WHERE CASE WHEN (root, name) IN (SELECT root, col FROM touches)
+                         AND (root, name) IN (SELECT root, unnest(columns) FROM merge_writes) AND is_number(type)
+                    THEN may_be_added(c) AND sum_guess(c) IS NOT NULL AND answer_of(c) IS NULL END),
+    asked AS (
+        SELECT root, CASE WHEN kind = 'row' OR is_sum THEN col END AS col, is_sum IS TRUE AS is_sum,
+               array_agg(DISTINCT g) AS groups, (array_agg(x ORDER BY kind DESC, r))[1] AS first,
+               bool_and(kind = 'row' AND is_lost_column) AS is_set_back,
+               CASE WHEN count(col) = count(*) THEN array_agg(DISTINCT col) END AS columns
+          FROM touches LEFT JOIN sums USING (root, col) GROUP BY 1, 2, 3)
+    INSERT INTO merge_doubts (subject, question, example, groups, is_cause, labels, lines, guess, evidence, yes, no)
+    SELECT line,
+           format('Lost work %s. If that was a cancellation, an erasure or a new password, for example, the lost '
+                  'work may contradict it. Can such work be applied regardless?', reason),
+           show_touch(first), groups, true,
+           ARRAY[CASE WHEN is_sum THEN 'Yes, it is a count or sum: add both changes' END,
+                 CASE WHEN NOT is_set_back THEN format('Yes, changes of %s never matter to other work', name) END,
+                 CASE WHEN col IS NULL THEN 'Yes, but only for changes of ' || list('%I', columns) END,
+                 'Yes, but only in this loss'],
+           ARRAY['add ' || name, line,
+                 'ignore ' || (SELECT string_agg(name_of(root, one), ' ') FROM unnest(columns) AS one),
+                 for_this_loss(line)],
+           CASE WHEN is_sum THEN 'a count or sum' WHEN is_set_back THEN NULL
+                WHEN col IS NULL THEN 'a parent whose changes do not matter'
+                ELSE 'a column whose changes do not matter' END,
+           'lost work ' || reason, CASE WHEN is_sum THEN 'add ' || name ELSE line END,
+           CASE WHEN is_sum THEN 'decline ' || name END
+      FROM asked, name_of(root, col) AS name, concat('ignore ', name) AS line, describe_touch(first) AS reason
+$$;
