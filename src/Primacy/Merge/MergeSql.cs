@@ -11,6 +11,7 @@ internal static class MergeSql
         "Settings",
         "Input",
         "Catalog",
+        "Tenants",
         "Roles",
         "Queries",
         "Masking",

@@ -10,6 +10,7 @@ BEGIN
     CALL find_recorders();
     CALL convert_all_values();
     CALL read_available_catalog();
+    CALL find_scopes();
     CALL classify_columns();
     CALL check_sums();
     CALL select_sequences();

@@ -23,7 +23,8 @@ END $$;
 
 CREATE PROCEDURE hold_unfired_triggers() LANGUAGE sql AS $$
     WITH triggers AS MATERIALIZED (
-        SELECT *, format(CASE WHEN is_constraint THEN 'the constraint trigger %I of %s has not checked it with newer rows'
+        SELECT *, format(CASE WHEN is_constraint
+                              THEN 'the constraint trigger %I of %s has not checked it with newer rows'
                               ELSE 'the new trigger %I of %s has not fired for it' END, name, root) AS reason
           FROM list_unfired_triggers()),
     held AS (INSERT INTO merge_held SELECT g, reason, 'trigger', root FROM triggers ON CONFLICT DO NOTHING)

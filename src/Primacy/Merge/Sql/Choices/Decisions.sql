@@ -156,9 +156,10 @@ BEGIN
     DELETE FROM merge_columns WHERE staged NOT IN (SELECT staged FROM merge_tables);
 END $$;
 
-CREATE FUNCTION is_decided(c merge_columns, verb text) RETURNS bool LANGUAGE sql AS $$
-    SELECT EXISTS (SELECT FROM merge_decisions AS d WHERE (root, col, d.verb) = (c.root, c.name, $2))
-$$;
+CREATE FUNCTION is_decided(c merge_columns, verb text) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM merge_decisions AS d WHERE (root, col, d.verb) = (c.root, c.name, $2));
+END $$;
 
 -- Returns the answer for a column that both sides have changed. A name takes precedence over a pattern.
 CREATE FUNCTION answer_of(c merge_columns) RETURNS text LANGUAGE sql AS $$

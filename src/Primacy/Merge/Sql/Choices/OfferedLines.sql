@@ -6,9 +6,10 @@ CREATE FUNCTION quote_word(word text) RETURNS text STRICT LANGUAGE sql AS $$
                 ELSE '''' || regexp_replace(replace(word, '''', ''''''), '[[:cntrl:]]', '*', 'g') || '''' END
 $$;
 
-CREATE FUNCTION name_of(root regclass, col name) RETURNS text LANGUAGE sql AS $$
-    SELECT quote_word(concat_ws('.', schema, name, col)) FROM catalog_tables WHERE rel = root
-$$;
+CREATE FUNCTION name_of(root regclass, col name) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN quote_word(concat_ws('.', schema, name, col)) FROM catalog_tables WHERE rel = root;
+END $$;
 
 CREATE FUNCTION for_this_loss(line text) RETURNS text LANGUAGE sql AS $$
     SELECT concat(line, ' at ' || (SELECT fork FROM merge_branch))

@@ -70,8 +70,8 @@ BEGIN
        AND as_seconds(loser, c.type) IS NOT NULL AND rule_of(c) IS DISTINCT FROM 'add';
 END $$;
 
--- A removal would discard whatever this server has written to its row, even the old values again. Touches.sql judges the
--- updates of such a row whose own values are not disputed.
+-- A removal would discard whatever this server has written to its row, even the old values again. Touches.sql judges
+-- the updates of such a row whose own values are not disputed.
 CREATE FUNCTION find_conflicts(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     differs CONSTANT text := 'o.%1$I::text IS DISTINCT FROM k.%1$I::text';

@@ -108,12 +108,13 @@ CREATE PROCEDURE find_relations() LANGUAGE sql AS $$
 $$;
 
 -- Returns an expression for the values of a row (as "a"), in the form of as_object if the merge has staged its table.
-CREATE FUNCTION values_of(rel regclass) RETURNS text LANGUAGE sql AS $$
-    SELECT coalesce((SELECT as_object(t, 'a') FROM merge_tables AS t WHERE $1 = ANY (ancestors) LIMIT 1),
+CREATE FUNCTION values_of(rel regclass) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN coalesce((SELECT as_object(t, 'a') FROM merge_tables AS t WHERE $1 = ANY (ancestors) LIMIT 1),
                     (SELECT format('jsonb_object(%L::text[], ARRAY[%s])', array_agg(attname),
                                    string_agg(format('nullif(left(concat(a.%I), 200), '''')', attname), ', '))
-                       FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped))
-$$;
+                       FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped));
+END $$;
 
 -- Returns a parent, or a child, with each of some keys that this server has written since the fork. A key is an array
 -- of texts, and "n" its place. A likely parent that is missing is returned without content.

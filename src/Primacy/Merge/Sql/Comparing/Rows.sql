@@ -8,22 +8,24 @@ CREATE TEMP TABLE merge_disputed (r int, is_missing bool, is_written bool);
 CREATE TEMP VIEW merge_modified AS SELECT t FROM merge_writable WHERE (t).modifications <> '{}';
 
 -- Returns the index that identifies a row on both sides, if there is one.
-CREATE FUNCTION identity_of(t merge_tables) RETURNS merge_indexes LANGUAGE sql AS $$
-    SELECT * FROM merge_indexes
+CREATE FUNCTION identity_of(t merge_tables) RETURNS merge_indexes LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN i FROM merge_indexes AS i
      WHERE rel = t.rel AND is_unique AND condition = 'true' AND cardinality(keys) = cardinality(expressions)
        AND keys <@ t.matched AND keys <@ ARRAY(SELECT name FROM columns_of(t) WHERE is_required)
-     ORDER BY is_primary DESC, name LIMIT 1
-$$;
+     ORDER BY is_primary DESC, name LIMIT 1;
+END $$;
 
 -- Returns the first transaction ID after the fork. It is null for an undo, on another cluster, and for a script of 0.2,
 -- whose old values are not those of the fork.
-CREATE FUNCTION first_after_fork() RETURNS int8 LANGUAGE sql AS $$
-    SELECT coalesce((SELECT last_transaction + 1 FROM merge_fork),
+CREATE FUNCTION first_after_fork() RETURNS int8 LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN coalesce((SELECT last_transaction + 1 FROM merge_fork),
                     (SELECT min(id) FROM merge_transactions WHERE NOT began_before_fork
                         AND EXISTS (SELECT FROM merge_transactions WHERE began_before_fork)),
                     (SELECT first_transaction::text::int8 FROM merge_source))
-     WHERE EXISTS (SELECT FROM merge_transactions WHERE began_before_fork IS NOT NULL) AND is_same_system()
-$$;
+     WHERE EXISTS (SELECT FROM merge_transactions WHERE began_before_fork IS NOT NULL) AND is_same_system();
+END $$;
 
 -- An export names the first lost transaction of its own database. The old primary may have used many IDs elsewhere
 -- before that one, and this server's rows with those IDs would seem to be from before the fork.
@@ -33,16 +35,18 @@ CREATE PROCEDURE begin_at_fork() LANGUAGE sql AS $$
 $$;
 
 -- Returns how many IDs this server has used from one on. A quiet server may not have reached that of the loser yet.
-CREATE FUNCTION count_ids_from(first int8) RETURNS int8 STRICT LANGUAGE sql AS $$
-    SELECT CASE WHEN n < 2 ^ 31 THEN n ELSE 0 END
-      FROM without_epoch(txid_snapshot_xmax(txid_current_snapshot()) - first) AS n
-$$;
+CREATE FUNCTION count_ids_from(first int8) RETURNS int8 STRICT LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN CASE WHEN n < 2 ^ 31 THEN n ELSE 0 END
+      FROM without_epoch(txid_snapshot_xmax(txid_current_snapshot()) - first) AS n;
+END $$;
 
 -- Returns a condition for this server's versions (change k) that anything has written since the fork.
-CREATE FUNCTION is_newer_than_fork() RETURNS text LANGUAGE sql AS $$
-    SELECT format('("#transaction" - %L::int8) & 4294967295 < %L::int8', first, count_ids_from(first))
-      FROM first_after_fork() AS first
-$$;
+CREATE FUNCTION is_newer_than_fork() RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN format('("#transaction" - %L::int8) & 4294967295 < %L::int8', first, count_ids_from(first))
+      FROM first_after_fork() AS first;
+END $$;
 
 -- The same for those that the application has written last. Merges and undos are recognised by the types of their
 -- journals, and a rewrite of the table by the columns that it has changed.
@@ -53,12 +57,13 @@ CREATE FUNCTION is_written_since_fork(t merge_tables) RETURNS text LANGUAGE sql 
 $$;
 
 -- The same for all writers but the merges of this loss, and undos. A rewrite of the table hides who wrote before it.
-CREATE FUNCTION is_written_by_others() RETURNS text LANGUAGE sql AS $$
-    SELECT format('%s AND "#transaction" <> ALL (%L::int8[])', is_newer_than_fork(), ARRAY(
+CREATE FUNCTION is_written_by_others() RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN format('%s AND "#transaction" <> ALL (%L::int8[])', is_newer_than_fork(), ARRAY(
                       SELECT xmin::text FROM pg_type
                        WHERE typnamespace = to_regnamespace('primacy_merge')
-                         AND (typname ~ '^undo_' OR typrelid IN (SELECT journal FROM merge_carried))))
-$$;
+                         AND (typname ~ '^undo_' OR typrelid IN (SELECT journal FROM merge_carried))));
+END $$;
 
 -- Returns a condition by which an index finds the rows that equal staged ones in some columns; "true" if none does.
 CREATE FUNCTION narrow_by_index(t merge_tables, columns name[], changes "char"[]) RETURNS text LANGUAGE plpgsql AS $$

@@ -120,7 +120,9 @@ $$;
 -- Returns whether each update of a column has set it to the key of a row that the same transaction has inserted.
 CREATE FUNCTION is_set_to_new_keys(c merge_columns) RETURNS bool LANGUAGE sql AS $$
     SELECT has_rows(updates) AND EXISTS (
-               SELECT FROM merge_serials AS s WHERE NOT has_rows(format(
+               SELECT FROM (SELECT * FROM merge_serials JOIN merge_scopes USING (root)
+                             WHERE scope IN (SELECT unnest(reach) FROM merge_scopes WHERE root = c.root) OFFSET 0) AS s
+                WHERE NOT has_rows(format(
                    '%s EXCEPT SELECT "#transaction", %I FROM %I WHERE "#change" = ''i''', updates, s.col, s.staged)))
       FROM format('SELECT "#transaction", %I FROM %I AS b WHERE "#change" = ''u'' AND %s',
                   c.name, c.staged, sets(c)) AS updates

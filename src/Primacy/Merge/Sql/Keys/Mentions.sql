@@ -2,7 +2,8 @@
 -- value counts here: names would miss too many references.
 
 -- The keys that the loser has created. A key is "renumbered", "deleted" again by the loser, or just "new" in a group.
-CREATE TEMP TABLE merge_new_keys (root regclass, col name, value text, state text, g int, transaction int8);
+CREATE TEMP TABLE merge_new_keys (
+    root regclass, col name, value text, state text, g int, transaction int8, scope int);
 -- Evidence.sql explains "slot" and its parts.
 CREATE TEMP TABLE merge_mentions (
     staged text, root regclass, col name, r int, g int, transaction int8, value text, kind name, kind_value text,
@@ -14,7 +15,8 @@ CREATE TEMP TABLE merge_unrelated (slot text, r int, value text, parent regclass
 
 CREATE TEMP VIEW merge_matches AS
 SELECT m.*, k.root AS parent, k.col AS parent_col, k.g AS parent_group, k.transaction AS parent_transaction, state
-  FROM merge_mentions AS m JOIN merge_new_keys AS k USING (value)
+  FROM merge_mentions AS m JOIN merge_scopes USING (root),
+       LATERAL (SELECT * FROM merge_new_keys AS k WHERE k.scope = ANY (reach) AND k.value = m.value OFFSET 0) AS k
  WHERE (m.root, m.col) <> (k.root, k.col) AND NOT EXISTS (
            SELECT FROM merge_unrelated AS u
             WHERE (u.slot, u.r, u.value, u.parent, u.parent_col) = (m.slot, m.r, m.value, k.root, k.col))
@@ -142,12 +144,15 @@ BEGIN
                                         ELSE 'octet_length(%1$s) BETWEEN 1 AND 1000' END,
                        key.value, key.staged, key.sets, key.name) USING key.root, key.name;
     END LOOP;
+    UPDATE merge_new_keys AS k SET scope = s.scope FROM merge_scopes AS s WHERE s.root = k.root;
+    CREATE INDEX ON merge_new_keys (scope, value);
     ANALYZE merge_new_keys;
     longest := max(octet_length(value)) FROM merge_new_keys;
     FOR u IN SELECT * FROM merge_undecided WHERE longest > 0 LOOP
         EXECUTE 'INSERT INTO merge_mentions ' || mentions_in(u, format(
             'octet_length(value) <= %s AND value IN (SELECT value FROM merge_new_keys '
-            'WHERE (root::oid, col) <> (%L, %L))', longest, (u.c).root::oid, (u.c).name));
+            'WHERE scope = ANY (%L) AND (root::oid, col) <> (%L, %L))',
+            longest, (SELECT reach FROM merge_scopes WHERE root = (u.c).root), (u.c).root::oid, (u.c).name));
     END LOOP;
     ANALYZE merge_mentions;
 END $$;

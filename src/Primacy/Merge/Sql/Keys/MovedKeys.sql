@@ -77,7 +77,8 @@ BEGIN
     IF fresh = '{}' THEN
         RETURN false;
     END IF;
-    INSERT INTO merge_new_keys SELECT root, col, old::text, 'renumbered' FROM unnest(fresh);
+    INSERT INTO merge_new_keys (root, col, value, state, scope)
+    SELECT root, col, old::text, 'renumbered', scope FROM unnest(fresh) JOIN merge_scopes USING (root);
     CALL judge_mentions();
     CALL follow_only(fresh);
     CALL hold_new_keys();

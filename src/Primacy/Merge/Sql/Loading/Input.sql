@@ -78,6 +78,8 @@ CREATE TEMP TABLE merge_tables (
     staged text, name text, rel regclass, root regclass, ancestors regclass[], columns name[], matched name[],
     inserted int8, updated int8, deleted int8, merged int8, renumbered int8, modifications "char"[], has_steps bool,
     new_keys int8);
+CREATE INDEX ON merge_tables (staged);
+CREATE INDEX ON merge_tables (root);
 -- The columns that these tables have on this server:
 --   number     the place in the loser's columns; null if it lacks the column
 --   type       the type without domains

@@ -1,8 +1,9 @@
 -- Checks that the merge runs in the right cluster and database, and not on the loser's branch.
 
-CREATE FUNCTION is_same_system() RETURNS bool LANGUAGE sql AS $$
-    SELECT system = (pg_control_system()).system_identifier::text FROM merge_source
-$$;
+CREATE FUNCTION is_same_system() RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN system = (pg_control_system()).system_identifier::text FROM merge_source;
+END $$;
 
 CREATE FUNCTION without_epoch(id int8) RETURNS int8 IMMUTABLE LANGUAGE sql AS $$ SELECT id & 4294967295 $$;
 

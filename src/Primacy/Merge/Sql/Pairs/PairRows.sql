@@ -74,9 +74,11 @@ $$;
 CREATE FUNCTION compared_as(c merge_columns, is_unique bool) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN c.hint = 'status' THEN 'Status'
                 WHEN c.role IN ('reference', 'key') THEN initcap(c.role)
-                WHEN c.hint = 'key' AND (c.staged, c.name) IN (SELECT staged, col FROM merge_supposed_serials) THEN 'Key'
+                WHEN c.hint = 'key' AND (c.staged, c.name) IN (SELECT staged, col FROM merge_supposed_serials)
+                THEN 'Key'
                 WHEN c.hint = 'secret' AND NOT is_named_as_key(c.name) THEN 'Secret'
-                WHEN c.hint IN ('key', 'reference') AND c.form IN ('integer', 'whole') AND NOT is_unique THEN 'Reference'
+                WHEN c.hint IN ('key', 'reference') AND c.form IN ('integer', 'whole') AND NOT is_unique
+                THEN 'Reference'
                 ELSE 'Content' END
 $$;
 

@@ -22,7 +22,7 @@ CREATE FUNCTION list_twins(named jsonb) RETURNS SETOF merge_named_twins LANGUAGE
      WHERE named ->> 'timeline' = current_timeline() AND one::text NOT LIKE '%"#secret"%'
 $$;
 
--- A person's answer takes precedence over a line of Primacy. Releases 0.7 and 0.8 have also skipped pairs by such lines.
+-- A person's answer takes precedence over a line of Primacy. Kept lines of Primacy may also skip pairs.
 CREATE PROCEDURE read_pair_answers() LANGUAGE plpgsql AS $$
 DECLARE
     contradicted int8;

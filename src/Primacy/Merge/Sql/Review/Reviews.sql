@@ -7,7 +7,7 @@
 --   seen, fingerprint      rows of this server, each as [table, key, columns], and the hash of these values
 --   timeline, twins, rows  for "same", "distinct" and "wait", which is a pair that was left open: the pair (Twins.sql)
 --   step, columns          for "loser", "kept" and "add": the disputed values of one row, by a name of name_steps
---   touches                for "ignore": the hashes of the newer changes despite which the work is applied (Touches.sql)
+--   touches                for "ignore": the hashes of the newer changes that the reader accepts (Touches.sql)
 --   line                   for "answer": any other decision, which is also among the parsed lines
 
 -- The values that this server has now, by their columns.
@@ -24,11 +24,12 @@ CREATE TEMP VIEW merge_refused_reviews AS
 SELECT * FROM merge_reviews WHERE is_given AND problem IS NOT NULL AND choice <> 'wait';
 
 -- Returns an expression for some columns of a row, or for all, as an object of texts.
-CREATE FUNCTION as_object(t merge_tables, alias text, wanted name[] = NULL) RETURNS text LANGUAGE sql AS $$
-    SELECT format('jsonb_object(%L::text[], ARRAY[%s]::text[])', coalesce(array_agg(name), '{}'),
+CREATE FUNCTION as_object(t merge_tables, alias text, wanted name[] = NULL) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN format('jsonb_object(%L::text[], ARRAY[%s]::text[])', coalesce(array_agg(name), '{}'),
                   string_agg(comparable(c, format('%s.%I', alias, name)), ', '))
-      FROM columns_of(t) AS c WHERE coalesce(name = ANY (wanted), role <> 'derived')
-$$;
+      FROM columns_of(t) AS c WHERE coalesce(name = ANY (wanted), role <> 'derived');
+END $$;
 
 -- Takes rows as [table, key].
 CREATE FUNCTION read_present(wanted jsonb) RETURNS void LANGUAGE sql AS $$

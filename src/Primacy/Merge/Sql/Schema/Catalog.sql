@@ -1,28 +1,30 @@
 -- Reads the definitions of this server. Nothing here opens a table.
 
-CREATE FUNCTION names(rel oid, numbers int2[]) RETURNS name[] LANGUAGE sql AS $$
-    SELECT ARRAY(SELECT attname FROM unnest(numbers) WITH ORDINALITY AS n (number, i)
-                   JOIN pg_attribute ON attrelid = rel AND attnum = number ORDER BY i)
-$$;
+CREATE FUNCTION names(rel oid, numbers int2[]) RETURNS name[] LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(SELECT attname FROM unnest(numbers) WITH ORDINALITY AS n (number, i)
+                   JOIN pg_attribute ON attrelid = rel AND attnum = number ORDER BY i);
+END $$;
 
 CREATE FUNCTION root_of(rel oid) RETURNS regclass STABLE LANGUAGE sql AS $$
     SELECT coalesce(pg_partition_root(rel), rel::regclass)
 $$;
 
-CREATE FUNCTION base_type(INOUT type oid, INOUT typmod int) LANGUAGE sql AS $$
-    WITH RECURSIVE types (type, typmod, depth) AS (
-        SELECT $1, $2, 0
-        UNION ALL SELECT typbasetype, typtypmod, depth + 1 FROM types JOIN pg_type ON oid = type AND typtype = 'd')
-    SELECT type, typmod FROM types ORDER BY depth DESC LIMIT 1
-$$;
+CREATE FUNCTION base_type(INOUT type oid, INOUT typmod int) LANGUAGE plpgsql AS $$
+BEGIN
+    WHILE EXISTS (SELECT FROM pg_type WHERE oid = type AND typtype = 'd') LOOP
+        SELECT typbasetype, typtypmod INTO type, typmod FROM pg_type WHERE oid = type;
+    END LOOP;
+END $$;
 
 CREATE FUNCTION is_number(type oid) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
     SELECT type = ANY ('{int2,int4,int8,numeric,float4,float8}'::regtype[])
 $$;
 
-CREATE FUNCTION columns_of(t merge_tables) RETURNS SETOF merge_columns LANGUAGE sql AS $$
-    SELECT * FROM merge_columns WHERE staged = t.staged ORDER BY number, name
-$$;
+CREATE FUNCTION columns_of(t merge_tables) RETURNS SETOF merge_columns ROWS 10 LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN QUERY SELECT * FROM merge_columns WHERE staged = t.staged ORDER BY number, name;
+END $$;
 
 CREATE FUNCTION partition_keys(ancestors regclass[]) RETURNS name[] LANGUAGE sql AS $$
     SELECT ARRAY(SELECT unnest(names(partrelid, partattrs::int2[])) FROM pg_partitioned_table
@@ -88,15 +90,17 @@ SELECT oid, conname AS name, conrelid::regclass AS child, names(conrelid, conkey
 
 CREATE TEMP TABLE merge_indexes (LIKE catalog_indexes);
 CREATE TEMP TABLE merge_foreign_keys (LIKE catalog_foreign_keys);
+CREATE INDEX ON merge_foreign_keys (child);
 
 -- Keys with a sequence, and the rest of their columns. They are not "drawn" if the loser's clients have chosen them.
 CREATE TEMP TABLE merge_serials (
     staged text, root regclass, col name, seq regclass, rest name[], is_drawn bool DEFAULT true);
 
-CREATE FUNCTION has_foreign_key(c merge_columns) RETURNS bool LANGUAGE sql AS $$
-    SELECT EXISTS (SELECT FROM merge_tables JOIN merge_foreign_keys ON child = ANY (ancestors)
-                    WHERE staged = c.staged AND c.name = ANY (child_columns))
-$$;
+CREATE FUNCTION has_foreign_key(c merge_columns) RETURNS bool LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM merge_tables JOIN merge_foreign_keys ON child = ANY (ancestors)
+                    WHERE staged = c.staged AND c.name = ANY (child_columns));
+END $$;
 
 CREATE PROCEDURE read_catalog() LANGUAGE sql AS $$
     ANALYZE merge_tables, merge_columns;

@@ -16,10 +16,11 @@ SELECT seq FROM merge_sequences WHERE seq NOT IN (SELECT seq FROM merge_serials)
 UNION SELECT seq FROM merge_serials WHERE root NOT IN (SELECT root FROM merge_troubles);
 
 -- Names the table that an error of the following statements belongs to; null for none.
-CREATE FUNCTION set_current_table(rel regclass) RETURNS void LANGUAGE sql AS $$
-    SELECT setval('merge_current_table', coalesce((SELECT root_of(rel)::oid::int8 FROM pg_class
-                                                    WHERE oid = rel AND relkind IN ('r', 'p')), 0))
-$$;
+CREATE FUNCTION set_current_table(rel regclass) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM setval('merge_current_table', coalesce((SELECT root_of(rel)::oid::int8 FROM pg_class
+                                                     WHERE oid = rel AND relkind IN ('r', 'p')), 0));
+END $$;
 
 -- A transaction that has been prepared since before the last lost commit will not release its locks by itself.
 CREATE PROCEDURE find_prepared_locks() LANGUAGE sql AS $$

@@ -17,10 +17,13 @@ CREATE FUNCTION masking_hint(table_name text, col name, hint text) RETURNS text 
 $$;
 
 -- Returns that hint for an exported column, which this server may lack.
-CREATE FUNCTION hint_in(staged text, col name) RETURNS text LANGUAGE sql AS $$
-    SELECT masking_hint(coalesce(t.root::text, t.name), col, coalesce(hint, hint_of(col, 'text'::regtype)))
-      FROM merge_tables AS t LEFT JOIN merge_columns AS c ON (c.staged, c.name) = ($1, $2) WHERE t.staged = $1
-$$;
+CREATE FUNCTION hint_in(staged text, col name) RETURNS text LANGUAGE plpgsql AS $$
+BEGIN
+    -- The parameters have the collation of a name, which no index of "staged" has.
+    RETURN masking_hint(coalesce(t.root::text, t.name), col, coalesce(hint, hint_of(col, 'text'::regtype)))
+      FROM merge_tables AS t LEFT JOIN merge_columns AS c ON (c.staged, c.name) = (t.staged, $2)
+     WHERE t.staged = $1 COLLATE "default";
+END $$;
 
 -- The identifier of the cluster keeps a reader from trying out the values of a short secret.
 CREATE FUNCTION hash_secret(secret text) RETURNS text LANGUAGE sql AS $$
