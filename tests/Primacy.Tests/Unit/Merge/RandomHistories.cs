@@ -119,6 +119,7 @@ internal sealed class RandomHistories
         )
         {
             Before = habit > 0 ? order : "SELECT",
+            IsTouched = repetition is Repetition.Equal,
         };
 
         static string Order(string item, int cents) =>
@@ -134,7 +135,7 @@ internal sealed class RandomHistories
             period switch
             {
                 null => Repetition.None,
-                "1 year" => Repetition.Proven,
+                "1 year" => Repetition.Equal,
                 _ => Repetition.Different,
             },
             "logins WHERE who = '{who}'",
@@ -224,6 +225,12 @@ internal sealed record History(string Lost, string[] Kept, Repetition Repetition
     public string Who { get; init; } = "";
 
     public string Before { get; init; } = "SELECT";
+
+    /// <summary>
+    /// Whether the new primary has touched what the lost transaction touches. All work of a customer has one row or
+    /// unique key in common, except orders, which have no parent.
+    /// </summary>
+    public bool IsTouched { get; init; } = Kept.Length > 0;
 }
 
 /// <summary>What a customer has done on the new primary.</summary>
@@ -236,7 +243,4 @@ internal enum Repetition
 
     /// <summary>Equal content. Only a person knows whether it is meant once or twice, so it must wait.</summary>
     Equal,
-
-    /// <summary>Equal content with a natural unique key and no amount. It may be skipped.</summary>
-    Proven,
 }
