@@ -37,7 +37,7 @@ BEGIN
     END IF;
     equal := ARRAY(SELECT ask_owner(t.root, format($query$
         SELECT "#row" FROM %1$I WHERE "#change" = 'i' AND "#row" IN (SELECT unnest(%2$L::int[]))
-           AND num_nonnulls(%4$s) > 0 %5$s AND ROW(%3$s)::text COLLATE "C" IN (
+           AND NOT ROW(%4$s) IS NULL %5$s AND ROW(%3$s)::text COLLATE "C" IN (
                    SELECT ROW(%4$s)::text FROM (SELECT xmin::text::int8 AS "#transaction", * FROM %6$s) AS a
                     WHERE %7$s AND %8$s)
         $query$, t.staged, rows, lost, list('%I', content),

@@ -167,8 +167,15 @@ HAVING bool_and(rule IS NOT NULL AND (r, col) NOT IN (TABLE open)
                 AND (verdict IS NOT NULL OR (staged, col) IN (TABLE answered) OR (r, col) IN (TABLE signs)
                      OR NOT is_time AND fork IS DISTINCT FROM loser));
 
--- An export has null in place of a long value that an update has left alone. In a row that repeated work has written,
--- each server has its own keys, times and secrets.
+-- An export has null in place of a value that an update has left alone, if that is long or of a type that the decoder
+-- lacks.
+CREATE FUNCTION is_always_exported(value text, type regtype) RETURNS bool STABLE LANGUAGE sql AS $$
+    SELECT length(value) <= 200
+       AND (typcategory IN ('B', 'D', 'E', 'N', 'S', 'T') OR typname IN ('uuid', 'json', 'jsonb'))
+      FROM pg_type WHERE oid = type
+$$;
+
+-- In a row that repeated work has written, each server has its own keys, times and secrets.
 CREATE TEMP VIEW merge_changed_values AS
 SELECT v.ctid AS version, c.name AS col,
        CASE WHEN c.is_settled THEN 'settled'
@@ -178,7 +185,8 @@ SELECT v.ctid AS version, c.name AS col,
             WHEN (v.net, c.name) IN (TABLE merge_settled_values) THEN 'settled' ELSE 'ordinary' END AS weight
   FROM merge_versions AS v, jsonb_each_text(present), merge_columns AS c
  WHERE (c.staged, c.name) = (v.staged, key::name) AND fork IS NOT NULL
-   AND fork ->> key IS DISTINCT FROM value AND (fork ->> key IS NOT NULL OR is_written OR length(value) <= 200);
+   AND fork ->> key IS DISTINCT FROM value
+   AND (fork ->> key IS NOT NULL OR is_written OR is_always_exported(value, c.type));
 
 -- The second run of a migration is compared with the first by its own rules (Reruns.sql). A person who has decided a
 -- conflict in a report has seen the whole row.

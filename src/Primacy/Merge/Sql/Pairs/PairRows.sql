@@ -3,6 +3,7 @@
 
 -- The lost transactions that are compared: the latest ones, up to 16 MB, without bulk loads. Those that share a group
 -- are not: their common row is staged with its last writer, so a pair would leave out an edit in place of the insert.
+-- A migration that both sides have run is compared by its own rules (Reruns.sql).
 CREATE TEMP TABLE merge_compared (id int8 PRIMARY KEY);
 -- The tables of which not all lost or newer rows are compared.
 CREATE TEMP TABLE merge_uncompared (root regclass);
@@ -22,7 +23,7 @@ BEGIN
         SELECT id, committed, g, sum(rows) AS rows, sum(bytes) AS bytes
           FROM merge_sizes JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
          WHERE state IS DISTINCT FROM 'earlier' AND NOT changes_definitions AND committed IS NOT NULL
-           AND code IS DISTINCT FROM 'export'
+           AND code IS DISTINCT FROM 'export' AND id NOT IN (TABLE merge_reruns)
          GROUP BY 1, 2, 3),
     single AS (SELECT g FROM merge_transactions GROUP BY g HAVING count(*) = 1),
     chosen AS (

@@ -22,12 +22,6 @@ CREATE TEMP VIEW merge_key_report AS
 SELECT root::text AS table, quote_ident(col) AS column, old, new FROM merge_keys AS k
  WHERE NOT EXISTS (SELECT FROM merge_held WHERE g = k.g);
 
-CREATE TEMP VIEW merge_rule_report AS
-SELECT format('%s.%I', root, col) AS "changed on both sides", rule, count(DISTINCT coalesce(net, r)) AS rows
-  FROM merge_conflicts AS x JOIN merge_tables USING (staged)
- WHERE rule <> 'equal' AND NOT EXISTS (SELECT FROM merge_held WHERE g = x.g)
-   AND (g >= carried_group() OR r IN (SELECT net FROM merge_folds)) GROUP BY 1, 2;
-
 -- The rows in which an answer replaces this server's newer value.
 CREATE TEMP VIEW merge_overwritten_report AS
 SELECT name_of(root, col) AS name, count(DISTINCT coalesce(net, r)) AS rows
