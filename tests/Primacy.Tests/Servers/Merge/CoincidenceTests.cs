@@ -6,7 +6,7 @@ namespace Primacy.Tests.Merge;
 
 /// <summary>
 /// Both servers have created the customer 36, so the lost one gets a new key. A lost row of "log" has that number, and
-/// comes back only if the data shows that it means something else.
+/// comes back without an answer only if it was written before that key was drawn.
 /// </summary>
 public sealed class CoincidenceTests(CoincidenceTests.Split split) : IClassFixture<CoincidenceTests.Split>
 {
@@ -16,9 +16,9 @@ public sealed class CoincidenceTests(CoincidenceTests.Split split) : IClassFixtu
     /// <summary>The columns of the log, its old row, and the lost work.</summary>
     static readonly Dictionary<string, (string Columns, string Old, string Lost, bool IsBack)> Cases = new()
     {
-        ["constant"] = ("line text", "'Kit/537.36'", $"{Customer} | {Log("'Kit/537.36'")}", true),
-        ["after_a_word"] = ("line text", "'utf-36'", $"{Customer} | {Log("'also utf-36'")}", true),
-        ["whole"] = ("size int", "36", $"{Customer} | {Log("36")}", true),
+        ["constant"] = ("line text", "'Kit/537.36'", $"{Customer} | {Log("'Kit/537.36'")}", false),
+        ["after_a_word"] = ("line text", "'utf-36'", $"{Customer} | {Log("'also utf-36'")}", false),
+        ["whole"] = ("size int", "36", $"{Customer} | {Log("36")}", false),
         ["earlier"] = ("line text", "'none'", $"{Log("'see 36'")} | {Customer}", true),
         ["later"] = ("line text", "'none'", $"{Customer} | {Log("'see 36'")}", false),
         ["other_place"] = ("line text", "'Kit/537.36'", $"{Customer} | {Log("'Kit/537.36 (35, 36)'")}", false),
@@ -42,13 +42,20 @@ public sealed class CoincidenceTests(CoincidenceTests.Split split) : IClassFixtu
     [MemberData(nameof(Names))]
     public async Task Number_ThatEqualsAChangedKey_WaitsUnlessItCannotBeThatKey(string database)
     {
-        var output = await split.Lab.MergeAsync(database);
+        var output = await split.Lab.MergeAsync(database, MergeCase.NewKeys);
 
         var count = await split.Lab.RunAsync(Kept, database, "SELECT count(*) FROM log");
         Assert.Equal(Cases[database].IsBack ? "2" : "1", count);
         Assert.Equal(
             !Cases[database].IsBack,
             output.Contains("may refer to public.customers.id", StringComparison.Ordinal)
+        );
+
+        await split.Lab.MergeAsync(database, $"{MergeCase.NewKeys}\nplain log.*");
+
+        Assert.Equal(
+            await split.Lab.ListAsync(Lost, database, "TABLE log"),
+            await split.Lab.ListAsync(Kept, database, "TABLE log")
         );
     }
 

@@ -38,11 +38,20 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         var (given, lab) = (All[database], split.Lab);
         var before = await lab.DumpAsync(database);
         var decisions = split.Files[$"{database}.txt"];
-        await File.WriteAllTextAsync(decisions, given.Decisions, TestContext.Current.CancellationToken);
+        var waiting = int.MaxValue;
+        if (given.Answer is not "")
+        {
+            await File.WriteAllTextAsync(decisions, given.Unanswered, TestContext.Current.CancellationToken);
+            var first = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions, "--dry-run");
+            waiting = first.Json.GetProperty("held").GetInt32();
+        }
+        await File.WriteAllTextAsync(decisions, given.Answered, TestContext.Current.CancellationToken);
 
         var run = await RecoverAsync(database, "--from", split.Export, "--decisions", decisions);
         var merge = run.Json;
 
+        TestContext.Current.TestOutputHelper?.WriteLine(run.Text);
+        Assert.True(merge.GetProperty("held").GetInt32() < waiting, "The answer frees nothing.");
         Assert.Equal(
             given.Expected ?? await lab.ListAsync(Lost, database, given.Query),
             await lab.ListAsync(Kept, database, given.Query)

@@ -54,7 +54,9 @@ public sealed class LostMigrationTests
                 AssertSame(expected, await DumpAsync(lab, Kept, database), $"{database}, at once\n{first}");
                 await RunAllAsync(lab, Kept, database, one => one.Repeated);
             }
-            var output = await lab.MergeAsync(database, Plain, Applied, export);
+            // These migrations leave no record, so their rows look like other work that both sides have done.
+            var answers = $"{Plain}\nindependent own_rows.t backfilled.t.verified";
+            var output = await lab.MergeAsync(database, answers, Applied, export);
             AssertSame(
                 await DumpAsync(lab, Lost, database),
                 await DumpAsync(lab, Kept, database),
@@ -137,7 +139,11 @@ public sealed class LostMigrationTests
         List<string> faults = [];
         foreach (var (database, one) in UncertainMigrationCases.All)
         {
-            var result = await lab.TryMergeAsync(database, $"{Plain}\n{one.Decisions}", options[database]);
+            var result = await lab.TryMergeAsync(
+                database,
+                $"{Plain}\n{MergeCase.NewKeys}\n{one.Decisions}",
+                options[database]
+            );
             var output = result.Exit is 1 ? "" : result.Text;
             var rows = await lab.ListAsync(Kept, database, one.Query);
             var hasUnwanted = one.Unwanted is { } text && output.Contains(text, StringComparison.Ordinal);
@@ -207,12 +213,12 @@ public sealed class LostMigrationTests
         );
         await lab.ExportRecordingAsync();
 
-        await lab.MergeAsync("other_tool", Plain);
-        await lab.RunAsync(Kept, "other_tool", migrations["other_tool"].Split('|'));
-        Assert.Equal("(1,500) (2,700)", await lab.ListAsync(Kept, "other_tool", "TABLE t"));
-        foreach (var (database, decision) in new[] { ("in_steps", "kept t.n"), ("at_once", "") })
+        foreach (
+            var (database, decision) in new[] { ("other_tool", "kept t.n"), ("in_steps", "kept t.n"), ("at_once", "") }
+        )
         {
             await lab.MergeAsync(database, Plain);
+            Assert.Equal("(1,5)", await lab.ListAsync(Kept, database, "TABLE t"));
             await lab.RunAsync(Kept, database, migrations[database].Split('|'));
             var output = await lab.MergeAsync(database, $"{Plain}\n{decision}", Applied);
             Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);

@@ -37,7 +37,10 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
             "SELECT during FROM rental",
             "(\"[2,5)\")",
             "refers to a row of public.contract that does not exist"
-        ),
+        )
+        {
+            Decisions = "ignore contract",
+        },
         ["child_spans_old_and_lost_parents"] = new(
             Contracts,
             $"INSERT INTO contract VALUES (70, '[24,36)') | {Rent("[3,30)")}",
@@ -53,8 +56,14 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
             Periods,
             "(\"[1,12)\") (\"[12,24)\")",
             "removes a row of public.contract that public.rental refers to"
-        ),
-        ["parent_is_cut_beside_a_child"] = new(Contracts, Cut, Rent("[3,6)"), Periods, null, "1 carried, 0 held back"),
+        )
+        {
+            Decisions = "ignore contract",
+        },
+        ["parent_is_cut_beside_a_child"] = new(Contracts, Cut, Rent("[3,6)"), Periods, null, "1 carried, 0 held back")
+        {
+            Decisions = "ignore contract",
+        },
         ["parent_is_split_below_a_child"] = new(
             Contracts,
             $"{Cut}; INSERT INTO contract VALUES (70, '[6,12)')",
@@ -62,7 +71,10 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
             Periods,
             null,
             "1 carried, 0 held back"
-        ),
+        )
+        {
+            Decisions = "ignore contract",
+        },
         ["one_of_two_parents_is_deleted"] = new(
             Contracts,
             "DELETE FROM contract WHERE valid = '[12,24)'",
@@ -86,10 +98,13 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
             Buyers,
             "() (lost)",
             "3 carried, 0 held back"
-        ),
+        )
+        {
+            Decisions = "ignore person",
+        },
         ["unenforced_key_of_a_deleted_row"] = new(
             People,
-            $"{Buy.Replace(" |", ";", StringComparison.Ordinal)}; DELETE FROM person | {Register}",
+            $"{Buy.Replace(" |", ";", StringComparison.Ordinal)}; DELETE FROM person | INSERT INTO person (name) VALUES ('later')",
             Register,
             Buyers,
             "()",
@@ -126,7 +141,7 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
     {
         var given = All[database];
 
-        var output = await Lab.MergeAsync(database);
+        var output = await Lab.MergeAsync(database, given.Answered);
 
         await Lab.AssertDumpRestoresAsync(database);
         Assert.Equal(
@@ -140,7 +155,7 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
     public async Task Undo_NewRowRefersByAnUnenforcedKey_KeepsItsParent()
     {
         const string Database = "undone";
-        await Lab.MergeAsync(Database);
+        await Lab.MergeAsync(Database, MergeCase.NewKeys);
         await Lab.RunAsync(Kept, Database, "INSERT INTO sale (buyer) SELECT id FROM person WHERE name = 'lost'");
 
         await Lab.UndoAsync(Database);

@@ -46,7 +46,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         var given = MergeCases.All[database];
         var before = await Lab.DumpAsync(database);
 
-        var output = await Lab.MergeAsync(database, given.Decisions);
+        var output = await Lab.MergeAsync(database, given.Answered);
 
         Assert.Equal(
             given.Expected ?? await Lab.ListAsync(Lost, database, given.Query),
@@ -94,7 +94,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     public async Task Merge_SecondExport_CarriesTheRestWithTheKeysOfTheFirst()
     {
         const string Database = "exported_again";
-        var first = await Lab.MergeAsync(Database);
+        var first = await Lab.MergeAsync(Database, MergeCase.NewKeys);
         Assert.Contains("1 carried, 1 held back", first, StringComparison.Ordinal);
         Assert.Equal(
             ["keys: public.customer,id,11,12"],
@@ -102,7 +102,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         );
 
         await Lab.ExportAsync("again");
-        var output = await Lab.MergeAsync(Database, "add account.balance", export: "again");
+        var output = await Lab.MergeAsync(Database, $"add account.balance\n{MergeCase.NewKeys}", export: "again");
 
         Assert.Contains("1 carried, 0 held back, 1 carried by an earlier run", output, StringComparison.Ordinal);
         Assert.Equal(
@@ -166,12 +166,13 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         var draft = await Lab.DraftAsync(Database);
 
         var unedited = await Lab.MergeAsync(Database, draft);
+        draft = Choose(draft, "sequence public.tickets.id default");
         draft = Choose(Choose(draft, "reference public.notes.ticket_id"), "reference public.notes.owner_id");
         var partly = await Lab.MergeAsync(Database, draft);
         await Lab.MergeAsync(Database, Choose(draft, "plain public.notes.stars"));
 
         Assert.Contains("who=ann", draft, StringComparison.Ordinal);
-        Assert.StartsWith("1 carried, 1 held back", unedited, StringComparison.Ordinal);
+        Assert.StartsWith("0 carried, 2 held back", unedited, StringComparison.Ordinal);
         Assert.Contains("public.notes.stars may refer to public.tickets.id", partly, StringComparison.Ordinal);
         Assert.Equal("(2,2,1)", await Lab.ListAsync(Kept, Database, "SELECT ticket_id, owner_id, stars FROM notes"));
 
@@ -183,7 +184,10 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     {
         const string Database = "mistyped_prefix";
 
-        var result = await Lab.TryMergeAsync(Database, "reference note.link ticket.id after \"ticket,\"");
+        var result = await Lab.TryMergeAsync(
+            Database,
+            $"reference note.link ticket.id after \"ticket,\"\n{MergeCase.NewKeys}"
+        );
 
         Assert.Contains("line 1: no lost value has the prefix", result.Error, StringComparison.Ordinal);
         Assert.Contains("1 carried, 1 held back", result.Text, StringComparison.Ordinal);

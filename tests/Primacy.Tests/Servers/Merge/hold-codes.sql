@@ -5,16 +5,16 @@
 -- fork
 CREATE TABLE log (line text);
 CREATE INDEX ON log (line);
-CREATE TABLE person (name text PRIMARY KEY, role text, visits int, seen_at timestamptz, lock_version int);
+CREATE TABLE person (name text PRIMARY KEY, role text, visits int, seen_at timestamptz);
 CREATE TABLE session_cache (name text PRIMARY KEY, content text);
-INSERT INTO person SELECT unnest('{ann,bob,cy,di,ed,flo}'::text[]), 'member', 0, now(), 0;
+INSERT INTO person SELECT unnest('{ann,bob,cy,di,ed,flo}'::text[]), 'member', 0, now();
 INSERT INTO log VALUES ('obsolete');
 INSERT INTO session_cache VALUES ('home', 'old');
 -- kept
 UPDATE person SET role = 'guest', visits = 5 WHERE name IN ('ann', 'bob');
 DELETE FROM person WHERE name IN ('cy', 'ed');
 UPDATE person SET role = 'admin' WHERE name = 'di';
-UPDATE person SET seen_at = now(), lock_version = 1 WHERE name = 'flo';
+UPDATE person SET seen_at = now() WHERE name = 'flo';
 UPDATE session_cache SET content = 'kept';
 -- lost conflict
 UPDATE person SET role = 'admin', visits = 3 WHERE name = 'ann'
@@ -31,9 +31,9 @@ UPDATE person SET role = 'admin' WHERE name = 'di'; INSERT INTO log VALUES ('pro
 -- lost shared-deletion
 DELETE FROM person WHERE name = 'ed'; INSERT INTO log VALUES ('removed')
 -- lost applied
-UPDATE person SET seen_at = now(), lock_version = 1 WHERE name = 'flo'; DELETE FROM log WHERE line = 'obsolete'
+UPDATE person SET seen_at = now() WHERE name = 'flo'; DELETE FROM log WHERE line = 'obsolete'
 -- lost applied
-UPDATE person SET seen_at = now(), lock_version = 2 WHERE name = 'flo'
+UPDATE person SET seen_at = now() WHERE name = 'flo'
 -- lost skipped
 INSERT INTO log VALUES ('a mistake')
 
@@ -258,6 +258,31 @@ CREATE TABLE invitation (link text);
 -- lost applied
 INSERT INTO invitation VALUES ('xKpQmZrTbWdYhLnVcFgJs')
 
+-- Rows that the kept side has touched in another way, and a trigger that a merge does not fire.
+-- fork
+CREATE TABLE author (name text PRIMARY KEY, role text, city text); INSERT INTO author VALUES ('pat'), ('quin'), ('ray');
+CREATE TABLE essay (id serial PRIMARY KEY, author text REFERENCES author, title text, details jsonb);
+CREATE TABLE letter (id serial PRIMARY KEY, line text); SELECT setval('letter_id_seq', 3000);
+CREATE TABLE greeting (line text);
+CREATE TABLE shift (doctor text);
+CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
+CREATE CONSTRAINT TRIGGER staffed AFTER INSERT ON shift FOR EACH ROW EXECUTE FUNCTION pass();
+-- kept
+UPDATE author SET role = 'locked' WHERE name IN ('pat', 'quin'); INSERT INTO essay VALUES (-1, 'ray', 'kept');
+INSERT INTO letter (line) VALUES ('kept'); INSERT INTO greeting VALUES ('hello'), ('hello');
+-- lost touched
+UPDATE author SET city = 'Rome' WHERE name = 'pat'
+-- lost touched
+INSERT INTO essay VALUES (-2, 'quin', 'lost')
+-- lost touched
+UPDATE author SET role = 'erased' WHERE name = 'ray'
+-- lost equal-insert
+INSERT INTO greeting VALUES ('hello')
+-- lost new-key
+INSERT INTO letter (line) VALUES ('lost')
+-- lost trigger
+INSERT INTO shift VALUES ('sam')
+
 -- Neighbours.
 -- fork
 CREATE TABLE published (line text); CREATE PUBLICATION news FOR TABLE published;
@@ -279,6 +304,9 @@ EXCEPTION WHEN raise_exception THEN INSERT INTO log VALUES ('refused'); END $$
 
 -- decisions
 add account.balance
+sequence ticket.id draft.id note.id event.id default
+reference note.ticket_id ticket.id
+reference tag.object_id ticket.id when content_type_id = 1
 omit outside
 verbatim crate.content
 reference link.url ticket.id after /tickets/

@@ -6,7 +6,19 @@ namespace Primacy.Tests.Merge;
 /// <param name="Printed">A part of <see cref="RecoverRun.Text"/>.</param>
 internal sealed record MergeCase(string Fork, string Lost, string Kept, string Query, string? Expected, string Printed)
 {
+    public const string NewKeys = "sequence *.* default";
+
     public string Decisions { get; init; } = "";
+
+    /// <summary>Further decisions, without which more work must wait.</summary>
+    public string Answer { get; init; } = "";
+
+    public bool AllowsNewKeys { get; init; } = true;
+
+    /// <summary>The lines of all decisions but the answer.</summary>
+    public string Unanswered => AllowsNewKeys ? $"{Decisions}\n{NewKeys}" : Decisions;
+
+    public string Answered => $"{Unanswered}\n{Answer}";
 
     /// <summary>A part of a masked value, which no output may have.</summary>
     public string? Secret { get; init; }
@@ -42,7 +54,7 @@ internal static class MergeCases
     public static Dictionary<string, MergeCase> All { get; } =
         new(
             MergeDecisionCases
-                .All.Concat(MergeInferenceCases.All)
+                .All.Concat(MergeReferenceCases.All)
                 .Concat(MergeLimitCases.All)
                 .Concat(MergeRepeatCases.All)
                 .Concat(MergeRuleCases.All)
@@ -97,7 +109,7 @@ internal static class MergeCases
             {
                 Decisions = "add public.account.balance",
             },
-            ["columns_are_merged"] = new(
+            ["columns_combine_after_an_answer"] = new(
                 """
                 CREATE TABLE t (id int PRIMARY KEY, gone int2, a point, big text, b inet, c text);
                 INSERT INTO t SELECT n, 1, '(0,0)', (SELECT string_agg(md5(m::text), '') FROM generate_series(1, 300) m),
@@ -111,7 +123,10 @@ internal static class MergeCases
                 "SELECT concat_ws('/', id, a[0], length(big), b, c, late) FROM t UNION ALL SELECT x || '/' || y FROM no_key",
                 "(1/1/9600/10.0.0.3/same/8) (1/3) (1/3) (2/0/9600/10.0.0.3/same/7) (3/0/9600/10.0.0.3/same/7)",
                 "3 carried, 2 held back"
-            ),
+            )
+            {
+                Answer = "ignore t.b t.c\nindependent t.c t",
+            },
             ["later_time_of_change_wins"] = new(
                 """
                 CREATE TABLE t (id int PRIMARY KEY, a text, b text, updated timestamptz, due timestamp);
@@ -122,7 +137,10 @@ internal static class MergeCases
                 "SELECT a, b, updated = (SELECT min(updated) FROM t), date_part('year', due) FROM t",
                 "(\"\",kept,t,2022) (lost,kept,f,2022)",
                 "both sides changed public.t.due"
-            ),
+            )
+            {
+                Answer = "ignore t.b t.due",
+            },
             ["chosen_keys_are_not_renumbered"] = new(
                 Shop,
                 "INSERT INTO customer VALUES (77, 'ann') | DELETE FROM customer WHERE id = 2; INSERT INTO customer VALUES (2, 'amy')",

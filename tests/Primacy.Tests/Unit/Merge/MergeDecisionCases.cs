@@ -119,7 +119,10 @@ internal static class MergeDecisionCases
                 "SELECT x, unix < date_part('epoch', now()) + 2 FROM t",
                 "(lost,t)",
                 "0 held back"
-            ),
+            )
+            {
+                Answer = "ignore t.y",
+            },
             ["unfit_rows_spare_the_others"] = new(
                 """
                 CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN size AS int; CREATE TABLE t (m mood, s size);

@@ -7,7 +7,8 @@ internal static class MergeRepeatCases
         CREATE TABLE invoice (name text PRIMARY KEY, status text DEFAULT 'open', paid_at timestamptz,
                               credited_at timestamptz, last_billed_at timestamptz DEFAULT now() - interval '30 days',
                               updated_at timestamptz DEFAULT now(), lock_version int DEFAULT 0);
-        CREATE TABLE payment (invoice text REFERENCES invoice); CREATE TABLE job (name text PRIMARY KEY);
+        CREATE TABLE payment (invoice text REFERENCES invoice, payer text DEFAULT 'ann');
+        CREATE TABLE job (name text PRIMARY KEY);
         INSERT INTO invoice VALUES ('a'), ('b'), ('c'); INSERT INTO job VALUES ('a'), ('b'), ('c')
         """;
 
@@ -21,6 +22,10 @@ internal static class MergeRepeatCases
         CREATE TABLE payment (token text UNIQUE); INSERT INTO account VALUES (1, 0, 1, now())
         """;
 
+    const string PaidInvoices = "SELECT invoice FROM payment";
+
+    /// <summary>It differs from the lost payment, so only the invoice shows that it may be a second one.</summary>
+    const string OtherPayment = "INSERT INTO payment VALUES ('a', 'bob')";
     const string Paid = "status = 'paid'";
     const string Balance =
         "SELECT balance, version, (SELECT string_agg(token, '' ORDER BY token) FROM payment) FROM account";
@@ -29,46 +34,50 @@ internal static class MergeRepeatCases
         new()
         {
             ["repeated_payment_is_held"] = Payments(Paid, "(a) (b)", "same change to public.invoice (status)"),
-            ["repeated_event_is_held"] = Payments("paid_at = now()", "(a) (b)", "2 carried, 1 held back"),
-            ["repeated_credit_is_held"] = Payments("credited_at = now()", "(a) (b)", "2 carried, 1 held back"),
-            ["repeated_billing_is_held"] = Payments("last_billed_at = now()", "(a) (b)", "2 carried, 1 held back"),
+            ["repeated_event_is_held"] = Payments("paid_at = now()", "(a) (b)", "1 carried, 2 held back"),
+            ["repeated_credit_is_held"] = Payments("credited_at = now()", "(a) (b)", "1 carried, 2 held back"),
+            ["repeated_billing_is_held"] = Payments("last_billed_at = now()", "(a) (b)", "1 carried, 2 held back"),
             ["time_of_change_is_no_sign"] = Payments("updated_at = now()", "(a) (a) (b)", "3 carried, 0 held back"),
             ["later_update_hides_no_payment"] = new(
                 Invoices,
                 $"{Touch("paid_at")}; INSERT INTO payment VALUES ('a') | {Touch("updated_at")}",
-                $"{Touch("paid_at")}; INSERT INTO payment VALUES ('a')",
-                "TABLE payment",
+                $"{Touch("paid_at")}; {OtherPayment}",
+                PaidInvoices,
                 "(a)",
-                "1 carried, 1 held back"
-            ),
+                "0 carried, 2 held back"
+            )
+            {
+                Decisions = "add invoice.lock_version",
+            },
             ["status_that_moved_on_is_asked_about"] = new(
                 Invoices,
                 $"UPDATE invoice SET {Paid}; INSERT INTO payment VALUES ('a') | UPDATE invoice SET status = 'sent'",
-                $"UPDATE invoice SET {Paid}; INSERT INTO payment VALUES ('a')",
-                "TABLE payment",
+                $"UPDATE invoice SET {Paid}; {OtherPayment}",
+                PaidInvoices,
                 "(a)",
                 "both sides changed public.invoice (status)"
             )
             {
                 Decisions = "loser invoice.status",
             },
-            ["answer_on_deletions_doubles_nothing"] = Payments(Paid, "(a) (b)", "2 carried, 1 held back") with
+            ["answer_on_deletions_doubles_nothing"] = Payments(Paid, "(a) (b)", "1 carried, 2 held back") with
             {
                 Decisions = "independent invoice",
             },
-            ["answer_of_another_loss_is_ignored"] = Payments(Paid, "(a) (b)", "2 carried, 1 held back") with
+            ["answer_of_another_loss_is_ignored"] = Payments(Paid, "(a) (b)", "1 carried, 2 held back") with
             {
                 Decisions = "independent invoice.status dropped.status at 0/1",
             },
-            ["rule_does_not_double_a_payment"] = Payments(Paid, "(a) (b)", "2 carried, 1 held back") with
+            ["rule_does_not_double_a_payment"] = Payments(Paid, "(a) (b)", "1 carried, 2 held back") with
             {
                 Decisions = "kept *.*",
             },
             ["independent_work_is_applied"] = Payments(Paid, "(a) (a) (b)", "3 carried, 0 held back") with
             {
                 Decisions = "independent invoice.status",
+                Answer = "ignore invoice",
             },
-            ["repeated_work_stays_out"] = Payments(Paid, "(a) (b)", "2 carried, 0 held back") with
+            ["repeated_work_stays_out"] = Payments(Paid, "(a) (b)", "1 carried, 0 held back") with
             {
                 Decisions = "repeated invoice.status",
             },
@@ -102,9 +111,9 @@ internal static class MergeRepeatCases
                 Invoices,
                 $"{Consume("a")} | {Consume("b")} | DELETE FROM job WHERE name = 'c'",
                 $"{Consume("a")} | DELETE FROM job WHERE name = 'c'",
-                "TABLE payment",
+                PaidInvoices,
                 "(a) (b)",
-                "2 carried, 1 held back"
+                "1 carried, 2 held back"
             ),
             ["revoked_right_stays_revoked"] = new(
                 Users,
@@ -112,8 +121,8 @@ internal static class MergeRepeatCases
                 "UPDATE person SET role = 'member' WHERE name = 'ann' | "
                     + $"{Save("bob", "role = 'admin'")} | {Save("bob", "role = 'member'")} | {Save("cy", "city = 'Rome'")}",
                 "SELECT name, role, city, lock_version FROM person",
-                "(ann,member,Oslo,0) (bob,member,Oslo,2) (cy,admin,Rome,2) (di,admin,Oslo,1)",
-                "both sides changed public.person.role"
+                "(ann,member,Oslo,0) (bob,member,Oslo,2) (cy,member,Rome,1) (di,admin,Oslo,1)",
+                "the primary may have set public.person."
             ),
             ["row_that_was_added_again_stays"] = new(
                 Invoices,
@@ -123,27 +132,14 @@ internal static class MergeRepeatCases
                 "(a) (c)",
                 "1 carried, 1 held back"
             ),
-            ["retry_holds_only_itself"] = Retries("", "(40,5,abcd)", "2 carried, 1 held back"),
+            ["retry_holds_only_itself"] = Retries("", "(40,5,abcd)", "2 carried, 1 held back") with
+            {
+                Answer = "add account.version",
+            },
             ["kept_version_joins_nothing"] = Retries(
                 "kept account.version\nrepeated payment.token",
                 "(40,3,abcd)",
                 "2 carried, 0 held back"
-            ),
-            ["version_that_jumps_is_not_a_counter"] = new(
-                "CREATE TABLE app (name text PRIMARY KEY, version int, notes text); INSERT INTO app VALUES ('a', 3, '')",
-                "UPDATE app SET version = 7, notes = 'updated'",
-                "UPDATE app SET version = 6",
-                "SELECT version FROM app",
-                "(6)",
-                "both sides changed public.app.version"
-            ),
-            ["version_of_a_product_is_not_a_counter"] = new(
-                "CREATE TABLE app (name text PRIMARY KEY, version int, notes text); INSERT INTO app VALUES ('a', 5, '')",
-                "UPDATE app SET version = 4, notes = 'rolled back'",
-                "UPDATE app SET version = 6",
-                "SELECT version FROM app",
-                "(6)",
-                "both sides changed public.app.version"
             ),
         };
 
@@ -153,8 +149,8 @@ internal static class MergeRepeatCases
         return new(
             Invoices,
             $"{Pay("a")} | {Pay("b")} | {Mark("c")}",
-            $"{Pay("a")} | {Mark("c")}",
-            "TABLE payment",
+            $"{Mark("a")}; {OtherPayment} | {Mark("c")}",
+            PaidInvoices,
             expected,
             printed
         );

@@ -158,6 +158,7 @@ internal static class MergeRuleCases
         )
         {
             Decisions = split.Given,
+            AllowsNewKeys = false,
         };
 
     static MergeCase Freed(Split split) =>

@@ -26,23 +26,30 @@ internal static class MergeStepCases
                 "SELECT slug FROM post",
                 "(a) (b) (taken)",
                 "2 carried, 1 held back"
-            ),
-            ["conflict_spares_other_columns"] = Case(
+            ) with
+            {
+                Answer = "later person.expires by 2592000",
+            },
+            ["settled_conflict_frees_other_columns"] = Case(
                 $"{Set("role = 'admin'")} | {Set("credit = 70")} | DELETE FROM person WHERE name = 'ann'",
                 Ann,
                 "(guest,70)",
-                "1 carried, 2 held back"
+                "2 carried, 1 held back"
             ) with
             {
                 Kept = Set("role = 'guest'"),
                 Decisions = "interim person",
+                Answer = "kept person.role",
             },
             ["computed_value_waits"] = Case(
                 $"{Spend(1)} | {Spend(10)}{Clash} | {Spend(20)}",
                 Ann,
                 "(member,99)",
                 "its value of public.person.credit may build on transaction"
-            ),
+            ) with
+            {
+                Answer = "interim person",
+            },
             ["overdraft_holds_the_last"] = Case(
                 $"{Spend(10)} | {Spend(20)} | {Spend(30)} | {Spend(-1)}",
                 Ann,
@@ -57,7 +64,7 @@ internal static class MergeStepCases
                 $"{Set("role = 'editor'")} | {Set("role = 'admin'")} | {Set("role = 'member'")}{Clash}",
                 Ann,
                 "(member,100)",
-                "its change of public.person.role was taken back by transaction"
+                "its row of public.person was changed later by transaction"
             ) with
             {
                 Decisions = "overwrite person.role",
@@ -75,7 +82,7 @@ internal static class MergeStepCases
                 Promote,
                 "SELECT count(*) FROM history",
                 "(1)",
-                "1 carried, 2 held back"
+                "0 carried, 3 held back"
             ) with
             {
                 Kept = Promote,
@@ -107,12 +114,15 @@ internal static class MergeStepCases
                 "",
                 "its row of public.job was deleted by transaction"
             ),
-            ["unfinished_job_is_named"] = Case(
+            ["unfinished_job_needs_an_answer"] = Case(
                 $"{Enqueue} | UPDATE job SET state = 'done'{Clash}",
                 Jobs,
                 "(waiting)",
-                "rows of public.job come back in an earlier state"
-            ),
+                "1 carried, 1 held back"
+            ) with
+            {
+                Answer = "interim job",
+            },
             ["cleanup_ties_nothing"] = Case(
                 $"{Enqueue}{Clash} | {Enqueue} | DELETE FROM job",
                 Jobs,
@@ -143,6 +153,7 @@ internal static class MergeStepCases
             ) with
             {
                 Kept = Enqueue,
+                Answer = "independent job",
             },
         };
 

@@ -10,11 +10,11 @@ internal static partial class MisleadingNames
     const string Columns = @"role|city|seat|credit|balance|expires|status|\w+_at";
 
     /// <summary>
-    /// The cases in which these names make more work wait: a reference is no longer named after its parent, or the only
-    /// write to a table directly follows lost definitions, as the record of a migration does.
+    /// The cases in which these names make more work wait: the only write to a table directly follows lost
+    /// definitions, as the record of a migration does.
     /// </summary>
     public static IReadOnlyList<string> NameDependentCases { get; } =
-    ["name_and_rows_agree", "definitions_are_held", "table_named_like_a_record_holds_nothing"];
+    ["definitions_are_held", "table_named_like_a_record_holds_nothing"];
 
     public static MergeCase Apply(MergeCase given)
     {
@@ -32,6 +32,7 @@ internal static partial class MisleadingNames
             Expected = given.Expected is null ? null : Rename(given.Expected),
             Printed = Counts().Match(given.Printed).Value,
             Decisions = RenameArguments(given.Decisions),
+            Answer = RenameArguments(given.Answer),
         };
 
         string Rename(string text) => names.Replace(text, $"{Prefix}$0");

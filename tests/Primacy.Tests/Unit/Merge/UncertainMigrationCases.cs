@@ -28,7 +28,9 @@ internal static class UncertainMigrationCases
     const string Raise = "UPDATE t SET n = n + 10 | INSERT INTO schema_migrations VALUES ('a')";
     const string Sale = "UPDATE t SET stock = stock - 1";
     const string Index = "CREATE INDEX ON t (n)";
-    const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1)";
+
+    /// <summary>It is too large for the search for pairs, which would ask first.</summary>
+    const string Seed = $"{Empty} | INSERT INTO t (n) VALUES (1); INSERT INTO t SELECT FROM generate_series(1, 1000)";
     const string ReplacedColumn =
         "INSERT INTO t VALUES (2, 2) | -ALTER TABLE t DROP n; ALTER TABLE t ADD n int8 | "
         + "UPDATE t SET m = 5 | INSERT INTO t (id, n) VALUES (3, 30) | UPDATE t SET n = 10 WHERE id = 1";
@@ -69,7 +71,10 @@ internal static class UncertainMigrationCases
                 "(1,1,5) (2,2,) (3,7,3) (4,4,5)",
                 "5 carried, 0 held back, 0 carried by an earlier run, 1 skipped"
             ),
-            ["replaced_column"] = new(Wide, ReplacedColumn, Nothing, "(1,1,5) (2,2,5)", "written to a new column"),
+            ["replaced_column"] = new(Wide, ReplacedColumn, Nothing, "(1,1,5) (2,2,5)", "written to a new column")
+            {
+                Decisions = "interim t",
+            },
             ["replaced_column_is_decided"] = new(
                 Wide,
                 ReplacedColumn,
@@ -146,7 +151,10 @@ internal static class UncertainMigrationCases
             {
                 Query = "SELECT *, nextval('t_b_seq') > 3 FROM t",
             },
-            ["converted_here"] = new(Wide, Work, Scale, "(1,100,5)", "altered that column and rewritten its table"),
+            ["converted_here"] = new(Wide, Work, Scale, "(1,100,5)", "altered that column and rewritten its table")
+            {
+                Decisions = "ignore t.n",
+            },
             ["widened_here"] = new(Wide, Work, Widen, "(1,1,5) (2,2,)", "may have missed")
             {
                 Decisions = "verbatim t.n",
@@ -169,7 +177,7 @@ internal static class UncertainMigrationCases
                 $"{Filled}; ALTER TABLE t ADD m text DEFAULT 'x'; INSERT INTO t VALUES (3, 0), (4, 4)",
                 $"{Work} | DELETE FROM t WHERE id = 3 | DELETE FROM t WHERE id = 4",
                 "ALTER TABLE t ALTER n TYPE int USING n * 100 | ALTER TABLE t ALTER n SET NOT NULL | VACUUM FULL t",
-                "(1,100,5) (4,400,x)",
+                "(1,100,x) (4,400,x)",
                 "altered that column and rewritten its table"
             ),
             ["migrated_here"] = new(Recorded, Insert, Multiply, "(1,100) (2,2)", "a new migration in public.schema_"),
@@ -180,8 +188,14 @@ internal static class UncertainMigrationCases
                     + "ALTER TABLE t RENAME c TO n",
                 "(1,1,5,100)",
                 "has given that name to another column"
-            ),
-            ["skipped_conversion"] = new(Wide, $"-{Scale} | {Work}", Nothing, "(1,1,5)", "follow its conversion"),
+            )
+            {
+                Decisions = "ignore t.n",
+            },
+            ["skipped_conversion"] = new(Wide, $"-{Scale} | {Work}", Nothing, "(1,1,5)", "follow its conversion")
+            {
+                Decisions = "ignore t.n",
+            },
             ["skipped_conversion_is_decided"] = new(
                 Wide,
                 $"INSERT INTO t VALUES (3, 3) | -{Scale} | {Work}",
@@ -190,7 +204,7 @@ internal static class UncertainMigrationCases
                 "has converted them"
             )
             {
-                Decisions = "verbatim t.n",
+                Decisions = "verbatim t.n\nignore t.n",
             },
             ["data_is_migrated"] = new(Recorded, $"{Insert} | {Multiply}", Multiply, "(1,100) (2,200)", " 0 held")
             {
@@ -294,7 +308,7 @@ internal static class UncertainMigrationCases
     static UncertainMigration Seeded(string decisions, string rows, string output) =>
         new(Nothing, $"{Seed} | INSERT INTO t (n) VALUES (2)", Seed, rows, output)
         {
-            Query = "SELECT n FROM t",
+            Query = "SELECT n FROM t WHERE n < 7",
             Decisions = decisions,
         };
 }

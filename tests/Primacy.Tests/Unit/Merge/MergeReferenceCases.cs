@@ -1,7 +1,7 @@
 namespace Primacy.Tests.Merge;
 
-/// <summary>Splits in which the existing rows answer a question, or must not, and keys that clients draw.</summary>
-internal static class MergeInferenceCases
+/// <summary>Splits with references that names and existing rows only suggest, and keys that clients draw.</summary>
+internal static class MergeReferenceCases
 {
     /// <summary>Both sides go on with ticket 41 and person 501.</summary>
     const string Tables = """
@@ -21,26 +21,31 @@ internal static class MergeInferenceCases
         "INSERT INTO a DEFAULT VALUES; INSERT INTO b VALUES (nextval('owned')); INSERT INTO c VALUES (nextval('c_seq'))";
 
     const string Held = "1 carried, 1 held back";
+    const string Back = "2 carried, 0 held back";
 
     public static Dictionary<string, MergeCase> All { get; } =
         new()
         {
-            ["name_and_rows_agree"] = Notes(
-                "n AS ticket_id",
-                "(41)",
-                "(44)",
-                "reference public.note.ticket_id public.ticket.id"
-            ),
+            ["name_and_rows_only_suggest"] = Notes("n AS ticket_id", "(41)", "(44)", Back) with
+            {
+                Answer = "reference note.ticket_id ticket.id",
+            },
             ["name_alone_decides_nothing"] = Notes("1000 + n AS ticket_id", "(41)", "", Held),
             ["rows_alone_decide_nothing"] = Notes("n AS size", "(41), (42), (43)", "", Held),
             ["few_rows_decide_nothing"] = Notes("CASE WHEN n < 5 THEN n END AS ticket_id", "(41)", "", Held),
-            ["chance_match_is_ruled_out"] = Notes("7 * n AS price", "(41)", "(41)", "does not refer to public.ticket"),
-            ["digits_of_an_address_are_ruled_out"] = Notes(
+            ["chance_match_needs_an_answer"] = Notes("7 * n AS price", "(41)", "(41)", Back) with
+            {
+                Answer = "plain note.price",
+            },
+            ["digits_of_an_address_need_an_answer"] = Notes(
                 "translate(md5(n::text), '0123456789', '') || '.' || 7 * n || '@example.org' AS mail",
                 "('ann.41@example.org')",
                 "(ann.41@example.org)",
                 "0 held back"
-            ),
+            ) with
+            {
+                Answer = "plain note.mail",
+            },
             ["one_special_value_rules_out_nothing"] = Notes(
                 "CASE WHEN n < 9 THEN 999 ELSE n END AS about",
                 "(41)",
@@ -57,13 +62,7 @@ internal static class MergeInferenceCases
                 "",
                 Held
             ),
-            ["occasional_remark_selects_no_parent"] = Notes(
-                "CASE WHEN n < 9 THEN md5(n::text) END AS remark, 7 * n AS price",
-                "('gift', 41)",
-                "(gift,41)",
-                "0 held back"
-            ),
-            ["own_transaction_shows_the_parent"] = Notes(
+            ["own_transaction_decides_nothing"] = Notes(
                 "n AS about",
                 "",
                 "(41) (42) (43) (47) (48) (49)",
@@ -72,20 +71,31 @@ internal static class MergeInferenceCases
             {
                 Lost = "SELECT setval('ticket_id_seq', 43) | " + NotedTickets,
                 Kept = $"{NotedTickets}; {NewKeys}",
+                Answer = "reference note.about ticket.id",
             },
             ["kind_selects_the_parent"] = Notes(
                 "(ARRAY['Ticket', 'Person'])[1 + n % 2] AS owner_type, n * (1 + n % 2) AS owner_id",
                 "('Ticket', 41), ('Person', 41), ('Person', 501)",
                 "(Person,41) (Person,504) (Ticket,44)",
-                "when owner_type = Ticket"
-            ),
+                Back
+            ) with
+            {
+                Answer =
+                    "reference note.owner_id ticket.id when owner_type = Ticket\n"
+                    + "reference note.owner_id person.id when owner_type = Person",
+            },
             ["table_name_selects_the_parent"] = Notes(
                 "(ARRAY['ticket', 'person'])[1 + n % 2] AS collection, (n * (1 + n % 2))::text AS item",
                 "('ticket', '41'), ('ticket', '42'), ('ticket', '43'), "
                     + "('person', '41'), ('person', '501'), ('person', '502'), ('person', '503')",
                 "(person,41) (person,504) (person,505) (person,506) (ticket,44) (ticket,45) (ticket,46)",
-                "when collection = ticket"
-            ),
+                Back
+            ) with
+            {
+                Answer =
+                    "reference note.item ticket.id when collection = ticket\n"
+                    + "reference note.item person.id when collection = person",
+            },
             ["path_is_not_rewritten"] = Notes(
                 "'files/tickets/' || n || '/a.pdf' AS path",
                 "('files/tickets/41/a.pdf'), ('files/tickets/42/a.pdf'), ('files/tickets/43/a.pdf')",
@@ -100,6 +110,7 @@ internal static class MergeInferenceCases
             ) with
             {
                 Decisions = "reference note.link ticket.id after ticket_id=",
+                Answer = "plain note.link after grams=",
             },
             ["longer_prefix_is_not_changed"] = Notes(
                 "'ticket_id=' || n AS link",
