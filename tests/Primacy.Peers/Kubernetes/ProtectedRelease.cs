@@ -322,8 +322,12 @@ internal sealed class ProtectedRelease(KubernetesNode node, string program)
     public async Task RecoverAsync()
     {
         const int NothingToMerge = 2;
+        // Clients may draw the keys of lost orders before the gap.
         var result = await node.TryRunAsync(
-            $"kubectl --namespace primacy exec primacy-0 -- primacy recover {Cluster} --yes".Split(' ')
+            "sh",
+            "-c",
+            @"printf '[postgres]\nsequence orders.id default\n' | "
+                + $"kubectl --namespace primacy exec -i primacy-0 -- primacy recover {Cluster} --decisions - --yes"
         );
         if (result.ExitCode is not (0 or NothingToMerge))
             throw Database.Failure($"'recover' has failed: {result.StandardOutput}{result.StandardError}");

@@ -58,7 +58,9 @@ public sealed class TwoSitesTests
         await Eventually.Holds(() => Check(service, "west").Branches.Undisputed is not null, "the conflict is over");
         // Patroni may have started the returned primary on a new timeline, which is a second loss.
         await service.PageShowsAsync("/api/v1/losses", "8 transactions of east/db are missing");
-        var recovery = await terminal.RecoverAsync(Recover(service, "east"));
+        var answers = $"{Path.GetDirectoryName(service.ConfigFile)}/answers.txt";
+        await File.WriteAllTextAsync(answers, "sequence t.id default", Cancellation);
+        var recovery = await terminal.RecoverAsync([.. Recover(service, "east"), "--decisions", answers]);
         Assert.Equal("11", await RunAsync(1, "SELECT count(*)::text FROM t"));
         Assert.Equal("11", await RunAsync(1, "SELECT count(DISTINCT mark)::text FROM t"));
         Assert.Contains("at its site west", recovery.Error, StringComparison.Ordinal);

@@ -185,7 +185,7 @@ public sealed class RealNodeTests
         Assert.Matches(@"(?is)^<!doctype html>.*orders.*</html>\s*$", page);
         await File.WriteAllTextAsync(decisions, "[postgres]\nplain orders.misspelt\n");
         Assert.Contains("standard input, line 2", await RunAsync(preview, 1), StringComparison.Ordinal);
-        await File.WriteAllTextAsync(decisions, "[postgres]\nplain orders.mark\n");
+        await File.WriteAllTextAsync(decisions, "[postgres]\nplain orders.mark\nsequence orders.id default\n");
         Assert.Contains("input is empty", await RunAsync(apply.Replace(" -i ", " "), 1), StringComparison.Ordinal);
         await RunAsync(apply, 0);
 

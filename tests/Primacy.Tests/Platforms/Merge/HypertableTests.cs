@@ -36,6 +36,8 @@ public sealed class HypertableTests : IDisposable
 
     readonly TemporaryDirectory _home = new();
 
+    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     public void Dispose() => _home.Dispose();
 
     [Theory]
@@ -66,8 +68,9 @@ public sealed class HypertableTests : IDisposable
         );
         await (isDecoded ? (Task)lab.ExportRecordingAsync() : lab.ExportAsync());
         var before = await lab.ListAsync(Kept, Database, Rows);
+        await File.WriteAllTextAsync(_home["answers"], "sequence devices.id default", Cancellation);
 
-        var run = await RecoverAsync(lab);
+        var run = await RecoverAsync(lab, "--decisions", _home["answers"]);
 
         Terminal.Expect(run, 3, "created view public.notes", "chunks of TimescaleDB", "belongs to another row");
         Assert.DoesNotMatch(@"(created|dropped|truncated) \w+ _timescaledb", run.Out);
@@ -179,7 +182,7 @@ public sealed class HypertableTests : IDisposable
         var directory = Environment.GetEnvironmentVariable("PRIMACY_TIMESCALEDB");
         Assert.SkipWhen(directory is null, "needs PRIMACY_TIMESCALEDB, which eng/install/timescaledb prints");
         var search = new PostgresSearch(ServerAccount.Choose());
-        var binaries = await search.InspectAsync(directory, TestContext.Current.CancellationToken);
+        var binaries = await search.InspectAsync(directory, Cancellation);
         Assert.NotNull(binaries);
         return new(await WalEvidenceLab.StartAsync(binaries: binaries));
     }

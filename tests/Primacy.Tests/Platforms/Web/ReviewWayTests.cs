@@ -42,9 +42,9 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
         await servers.RunAsync(1, Schema, "CHECKPOINT");
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
         var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });
-        await FailOverAsync(servers, service);
+        await FailOverAsync(servers, service, terminal);
 
-        await RecoverAsync(3, "--yes", "--auto");
+        await RecoverAsync(3, "--yes");
         Assert.Equal("ann lamp, bob chair, cem desk, dora vase", await servers.QueryAsync(2, Purchases));
         await servers.RunAsync(2, Buy("ann", "bulb"), Buy("gus", "rug"));
 
@@ -96,7 +96,7 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
         await servers.RunAsync(1, Schema, "CHECKPOINT");
         await using var service = await ConfiguredRepairService.StartAsync(servers.Lab, "mode: protect");
         var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Lab.Password });
-        var vase = await FailOverAsync(servers, service);
+        var vase = await FailOverAsync(servers, service, terminal);
 
         await RunRecoverAsync(terminal, service, 3, "--skip", vase, "--dry-run", "--output", "html");
         await ShowAsync(page, terminal.Output);
@@ -138,8 +138,10 @@ public sealed class ReviewWayTests(Browser browser) : IClassFixture<Browser>, ID
     }
 
     /// <summary>Returns the ID of the transaction in which Dora has bought a vase.</summary>
-    static async Task<string> FailOverAsync(WalEvidenceLab servers, ConfiguredRepairService service)
+    async Task<string> FailOverAsync(WalEvidenceLab servers, ConfiguredRepairService service, Terminal terminal)
     {
+        await File.WriteAllTextAsync(_directory["answers.txt"], "[postgres]\nsequence *.* default", Cancellation);
+        await RunRecoverAsync(terminal, service, 0, "--answers", "--decisions", _directory["answers.txt"]);
         string[] onBoth = [Buy("ann", "lamp"), Buy("bob", "chair"), Buy("cem", "desk")];
         await FailoverRecordingTests.DetachAsync(servers);
         await servers.RunAsync(

@@ -279,6 +279,6 @@ public sealed partial class RehearsalTests : IAsyncDisposable
     [GeneratedRegex(@"^(?<prompt>\w+[$#]) (?<command>.*<<'END'\n(?s:.*?)\nEND|.*)$", RegexOptions.Multiline)]
     private static partial Regex Command();
 
-    [GeneratedRegex(@"\]:? (\w+)$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"\]:? (\w[\w ]*)$", RegexOptions.Multiline)]
     private static partial Regex Answer();
 }

@@ -24,8 +24,9 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         var directory = Path.GetDirectoryName(service.ConfigFile);
         var terminal = new Terminal(new() { ["PGPASSWORD"] = Lab.Password, ["SUDO_USER"] = "carla" });
         string[] orders = ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token"];
-        string[] merge = [.. orders, "--yes", "--auto", "--decisions", $"{directory}/answers"];
-        await File.WriteAllTextAsync(merge[^1], "add stock.amount # for ann@example.com", Cancellation);
+        string[] merge = [.. orders, "--yes", "--decisions", $"{directory}/answers"];
+        const string Answers = "add stock.amount # for ann@example.com\nsequence users.id default\nrepeated users";
+        await File.WriteAllTextAsync(merge[^1], Answers, Cancellation);
         Expect(await terminal.RecoverAsync(merge), 0);
         Expect(await terminal.RecoverAsync([.. orders, "--yes", "--undo"]), 0);
         await Lab.RejoinAsync(1, 2, Cancellation);
@@ -79,7 +80,7 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
             "Primacy has fenced node-1",
             "anna merged 2 transactions",
             "system user carla",
-            "same (proposed) for 1 transaction",
+            "same for 1 transaction",
             "Decision: add stock.amount",
             "anna undid the merge of 2 transactions",
         ];

@@ -15,8 +15,14 @@ public sealed class RandomMergeTests
     const int Steps = 300;
     const string Database = "postgres";
 
-    /// <summary>All references to new rows have foreign keys.</summary>
-    const string Decisions = "plain *.*\nadd accounts.balance tellers.balance branches.balance";
+    /// <summary>All references to new rows have foreign keys. Each side edits its own column of customers.</summary>
+    const string Decisions = """
+        plain *.*
+        sequence *.* default
+        add accounts.balance tellers.balance branches.balance
+        ignore customers 'customers.by 1' 'customers.by 2'
+        independent history notes
+        """;
 
     /// <summary>TPC-B, and a shop in which each row has a label, and the label of the row that it refers to.</summary>
     const string Schema = """

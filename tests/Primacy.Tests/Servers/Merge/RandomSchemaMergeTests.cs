@@ -12,7 +12,7 @@ namespace Primacy.Tests.Merge;
 public sealed class RandomSchemaMergeTests
 {
     const string Database = "postgres";
-    const string Decisions = "plain *.*\nadd totals.total";
+    const string Decisions = "plain *.*\nsequence *.* default\nadd totals.total";
     const int TableCount = 6;
     const int Exports = 3;
     const int Steps = 50;

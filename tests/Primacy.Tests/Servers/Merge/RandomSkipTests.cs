@@ -16,7 +16,14 @@ public sealed class RandomSkipTests
     const int Count = 150;
 
     /// <summary>The column "chain" has no decision, since each of its values builds on the former one.</summary>
-    const string Decisions = "plain *.*\nadd *.total\noverwrite *.note *.body item.owner\ninterim *";
+    const string Decisions = """
+        plain *.*
+        sequence owner.id default
+        add *.total
+        ignore owner
+        overwrite *.note *.body item.owner
+        interim *
+        """;
 
     const string Schema = """
         CREATE TABLE owner (id serial PRIMARY KEY, label text, note text, body text, chain text DEFAULT '',

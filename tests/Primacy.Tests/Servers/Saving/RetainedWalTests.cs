@@ -110,7 +110,10 @@ public sealed class RetainedWalTests
         await servers.RunAsync(2, Switch, "CHECKPOINT");
 
         var primary = $"host=127.0.0.1 port={lab.Instances[1].RealPort} user=postgres password={lab.Password}";
-        var run = await service.CommandAsync("recover", "--yes", "--from", wal, "--primary", primary);
+        var answers = Path.Combine(lab.Directory, "answers.txt");
+        await File.WriteAllTextAsync(answers, "ignore products.details", Cancellation);
+        string[] options = ["--yes", "--from", wal, "--primary", primary, "--decisions", answers];
+        var run = await service.CommandAsync("recover", options);
 
         Assert.True(await servers.QueryAsync(2, "SELECT stock::text FROM products") == "39", run.Out + run.Error);
         await servers.RunAsync(2, "ALTER SYSTEM SET max_wal_size = '2MB'", "SELECT pg_reload_conf()", Switch);

@@ -94,7 +94,7 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
             var decisions = state["decisions.txt"];
             await File.WriteAllTextAsync(
                 decisions,
-                "reference notes.t_id t.id\nplain notes.body t.mark\n",
+                "reference notes.t_id t.id\nplain notes.body t.mark\nsequence t.id default\n",
                 Cancellation
             );
             var script = Directory.GetFiles(state.Path, "merge.db0.sql", SearchOption.AllDirectories).Single();
