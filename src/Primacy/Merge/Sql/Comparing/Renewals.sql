@@ -39,11 +39,13 @@ CREATE FUNCTION lacks_renewal(c merge_columns) RETURNS text LANGUAGE sql AS $$
                   'IS TRUE FROM merge_transactions WHERE id = b."#transaction")', seconds_of(c, 'b'), c.renewal)
 $$;
 
--- Checks that a write since the fork explains this server's value of a time that follows its commits.
-CREATE FUNCTION has_moved_on(c merge_columns, fork text, present text) RETURNS bool LANGUAGE sql AS $$
+-- Checks that a write since the fork explains this server's value of a time that follows its commits. A renewal
+-- before the loss "began" does not: that may be a logout after the session had ended.
+CREATE FUNCTION has_moved_on(c merge_columns, fork text, present text, began float8) RETURNS bool LANGUAGE sql AS $$
     SELECT (new >= coalesce(old, new) AND new - coalesce(c.renewal, 0) <= date_part('epoch', clock_timestamp())
                 + CASE WHEN c.type = 'timestamp'::regtype AND c.renewal IS NULL THEN 14 * 3600 ELSE 0 END + 60
-            AND (c.renewal IS NULL OR round((new - old)::numeric, 3) % 3600 <> 0)) IS TRUE
+            AND (c.renewal IS NULL OR new - c.renewal >= began - 60 AND round((new - old)::numeric, 3) % 3600 <> 0)
+           ) IS TRUE
       FROM as_seconds(fork, c.type) AS old, as_seconds(nullif(present, 'infinity'), c.type) AS new
 $$;
 
@@ -58,5 +60,5 @@ CREATE PROCEDURE judge_renewals() LANGUAGE sql AS $$
            (SELECT date_part('epoch', min(committed)) FROM merge_transactions) AS loss (began)
      WHERE (x.staged, col, transaction) = (c.staged, name, m.id) AND renewal IS NOT NULL
        AND abs(as_seconds(loser, type) - date_part('epoch', committed) - renewal) < 10
-       AND as_seconds(fork, type) BETWEEN began AND as_seconds(loser, type) AND has_moved_on(c, fork, kept)
+       AND as_seconds(fork, type) BETWEEN began AND as_seconds(loser, type) AND has_moved_on(c, fork, kept, began)
 $$;

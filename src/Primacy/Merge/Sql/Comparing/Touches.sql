@@ -181,7 +181,9 @@ SELECT v.ctid AS version, c.name AS col,
        CASE WHEN c.is_settled THEN 'settled'
             WHEN v.net IN (TABLE merge_rebased) AND (role IN ('key', 'clock') OR hint = 'secret' OR is_touched)
             THEN 'settled'
-            WHEN (is_touched OR renewal IS NOT NULL) AND has_moved_on(c, fork ->> key, value) THEN 'time'
+            WHEN (is_touched OR renewal IS NOT NULL) AND has_moved_on(
+                     c, fork ->> key, value, (SELECT date_part('epoch', min(committed)) FROM merge_transactions))
+            THEN 'time'
             WHEN (v.net, c.name) IN (TABLE merge_settled_values) THEN 'settled' ELSE 'ordinary' END AS weight
   FROM merge_versions AS v, jsonb_each_text(present), merge_columns AS c
  WHERE (c.staged, c.name) = (v.staged, key::name) AND fork IS NOT NULL
