@@ -117,16 +117,23 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
     /// <summary>Where a question offers to add up the column, it then offers the sum that checks each row.</summary>
     static MergeQuestion Suggest(MergeQuestion question, Proposal sum)
     {
-        if (question.Schema is not { } schema || schema.Yes != $"add {sum.Subject}")
-            return question;
+        var adding = $"add {sum.Subject}";
         var lines = string.Join('\n', sum.Lines);
         return question with
         {
-            Schema = schema with { Yes = lines, Suggestion = "yes", Evidence = sum.Evidence },
+            Schema =
+                question.Schema?.Yes == adding
+                    ? question.Schema with
+                    {
+                        Yes = lines,
+                        Suggestion = "yes",
+                        Evidence = sum.Evidence,
+                    }
+                    : question.Schema,
             Choices =
             [
                 .. question.Choices.Select(one =>
-                    one.Line == schema.Yes ? new(one.Number, $"{one.Label}, where {sum.Evidence}", lines) : one
+                    one.Line == adding ? new(one.Number, $"{one.Label}, where {sum.Evidence}", lines) : one
                 ),
             ],
         };

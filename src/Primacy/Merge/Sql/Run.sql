@@ -136,6 +136,7 @@ CREATE PROCEDURE describe_result() LANGUAGE plpgsql AS $$
 BEGIN
     CALL skip_repeats();
     CALL list_questions();
+    CALL warn_of_unseen_touches();
     CALL warn_of_unused_prefixes();
     CALL warn_of_unused_sequences();
     CALL settle_repeated_merges();

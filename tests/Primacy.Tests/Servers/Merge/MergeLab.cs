@@ -25,6 +25,9 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
     public const int Lost = 1;
     public const int Kept = 2;
 
+    /// <summary>The answer that lets lost rows get new keys.</summary>
+    public const string NewKeys = "sequence *.* default";
+
     readonly TemporaryDirectory _directory = new();
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -66,6 +66,18 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
             $"{Sale} | UPDATE stock SET n = n - 4 WHERE id = 71",
             $"{Sale} | {Take(10)}"
         ),
+        ["touched"] = (
+            """
+            CREATE TABLE project (id int PRIMARY KEY, state text, owner text);
+            CREATE TABLE task (project int REFERENCES project, title text);
+            INSERT INTO project SELECT generate_series(71, 74), 'open', 'ann'
+            """,
+            """
+            INSERT INTO task VALUES (71, 'paint') | INSERT INTO task VALUES (72, 'sweep')
+             | UPDATE project SET owner = 'bob' WHERE id = 73 | UPDATE project SET owner = 'cy' WHERE id = 74
+            """,
+            "UPDATE project SET state = 'paused' WHERE id < 74 | INSERT INTO task VALUES (74, 'newer')"
+        ),
         ["sums"] = Combine("stocktaking", "sales"),
         ["halves"] = (
             Stock,
@@ -100,6 +112,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
 
     readonly TemporaryDirectory _home = new();
     string _database = "";
+    string _answers = "";
     IReadOnlyList<ReviewCase> _cases = [];
     IReadOnlyList<ReviewCase> _columns = [];
 
@@ -123,7 +136,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     [Trait("Category", "Long")]
     public async Task Pairs_OfAnEarlierRun_ShowTheirChangedTwins_AndAreOpenAgainAfterAnUndo()
     {
-        _database = "pairs";
+        await KeepAsync("pairs", NewKeys);
         Expect(await RecoverAsync("--auto"), 3);
         await RunAsync("UPDATE orders SET title = 'sofa' WHERE title = 'blue chair'");
         await ReportAsync(_database);
@@ -150,7 +163,8 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     [Trait("Category", "Long")]
     public async Task Pairs_ThatAreStaleOrUndecided_KeepWaitingWithoutAuto()
     {
-        await ReportAsync("unmerged");
+        await KeepAsync("unmerged", NewKeys);
+        await ReportAsync(_database);
         Assert.Contains(Find("red lamp").Notes, note => note.Contains("Expected by", StringComparison.Ordinal));
         Expect(await DecideAsync("# Decisions for shop, from the report of today: 0 of 3."), 3);
         Expect(await RecoverAsync("--answers", "--decisions", _home["choices"]), 1, "without --answers");
@@ -250,7 +264,8 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     [Fact]
     public async Task Counter_ThatWasAddedUp_GetsTheShareOfAPairFromALaterFile()
     {
-        await ReportAsync("mixed");
+        await KeepAsync("mixed", NewKeys);
+        await ReportAsync(_database);
 
         Expect(await DecideAsync(Choose("71", "add")), 3);
         Assert.Equal("(71,83) (72,90) (73,90) (74,90)", await ListAsync(Stocks));
@@ -262,7 +277,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     [Fact]
     public async Task Rows_ThatASumLeavesOpen_TakeEachChoice()
     {
-        _database = "sums";
+        await KeepAsync("sums", NewKeys);
         Expect(await RecoverAsync("--auto"), 3);
         await ReportAsync(_database);
 
@@ -274,17 +289,8 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     [Fact]
     public async Task Transaction_WithTwoCases_IsAppliedAfterTwoFiles_WithTheKeptAnswers()
     {
-        await ReportAsync("halves", "add stock.n");
-        await File.WriteAllTextAsync(_home["kept"], "[halves]\nadd stock.n", Cancellation);
-        Expect(
-            await Operator.RecoverAsync([
-                .. Lab.ListRecoverOptions(_database),
-                "--answers",
-                "--decisions",
-                _home["kept"],
-            ]),
-            0
-        );
+        await KeepAsync("halves", "add stock.n");
+        await ReportAsync(_database);
 
         Expect(await DecideAsync(Choose("71", "loser")), 3);
         Expect(await DecideAsync(Choose("72", "kept")), 0);
@@ -333,12 +339,13 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     {
         await ReportAsync("others");
         Assert.Contains(new("who", null, "ann", "bob", true, false), Find("ann").Rows[0].Cells);
-        var reference = Assert.Single(_columns).Choices[0].Lines[0];
+        Assert.Equal(["public.mail.order_id", "public.orders.id"], _columns.Select(one => one.Column!.Column).Order());
+        string[] answers = [.. _columns.Select(one => one.Choices[0].Lines[0])];
         await RunAsync("UPDATE seat SET place = 71");
         Expect(await DecideAsync(Choose("ann", "skip")), 3, Changed, "No rows were changed");
         await RunAsync("UPDATE seat SET place = 70");
 
-        Expect(await DecideAsync(Choose("ann", "skip"), Choose("a", "same"), Choose("b", "loser"), reference), 0);
+        Expect(await DecideAsync([Choose("ann", "skip"), Choose("a", "same"), Choose("b", "loser"), .. answers]), 0);
 
         Assert.Equal(
             "(bob) (lost) (paid) (refund) (void)",
@@ -347,6 +354,33 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
                     + "UNION ALL SELECT title FROM mail JOIN orders ON id = order_id"
             )
         );
+    }
+
+    [Fact]
+    public async Task TouchedWork_ComesBackByAChoice_UnlessThePrimaryHasChangedItAgain()
+    {
+        const string Rows = "SELECT id, state, owner, title FROM project LEFT JOIN task ON project = id";
+        await ReportAsync("touched");
+        Assert.Equal(Enumerable.Repeat(ReviewCase.Touch, 4), _cases.Select(one => one.Kind));
+        Expect(await RecoverAsync(), 3, "4 transactions are held back");
+        await RunAsync("UPDATE project SET state = 'erased' WHERE id = 72");
+        var before = await ListAsync(Rows);
+
+        var run = await DecideAsync(
+            Choose("paint", "ignore"),
+            Choose("sweep", "ignore"),
+            Choose("bob", "ignore"),
+            Choose("cy", "ignore")
+        );
+
+        Expect(run, 3, "3 transactions are back", "1 transaction is held back", "the report did not show");
+        Assert.Equal(
+            "(71,paused,ann,paint) (72,erased,ann,) (73,paused,bob,) (74,open,cy,newer)",
+            await ListAsync(Rows)
+        );
+        Expect(await RecoverAsync("--undo"), 0);
+        Expect(await RecoverAsync(), 3, "4 transactions are held back");
+        Assert.Equal(before, await ListAsync(Rows));
     }
 
     [Fact]
@@ -369,9 +403,15 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     {
         _database = "asked";
 
-        var run = await Operator.RecoverAsync(Lab.ListRecoverOptions(_database), "decide", "4y", "1-2y 3n", "y");
+        var run = await Operator.RecoverAsync(Lab.ListRecoverOptions(_database), "5y", "1-2y 3n 4y", "y");
 
-        Expect(run, 0, "1) Is stock.n a count or sum? Holds back 4", "2) Is mail.about a reference to orders?");
+        Expect(
+            run,
+            0,
+            "1) Is stock.n a count or sum? Holds back 4",
+            "2) Is mail.about a reference to orders?",
+            "4) Is orders.id a key that may be renumbered?"
+        );
         Assert.Equal("(lost,1)", await ListAsync("SELECT title, pages FROM mail JOIN orders ON id = about"));
         Assert.Equal("(71,87) (72,87) (73,87) (74,87)", await ListAsync(Stocks));
     }
@@ -390,26 +430,37 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
             Enumerable.Range(71, 4).Select(id => $"UPDATE stock SET n = n - {n}, updated_at = now() WHERE id = {id}")
         );
 
-    async Task ReportAsync(string database, string decisions = "")
+    /// <summary>Keeps answers about the schema for all further reports and runs.</summary>
+    async Task KeepAsync(string database, string answers)
+    {
+        (_database, _answers) = (database, answers);
+        await File.WriteAllLinesAsync(_home["kept"], [$"[{database}]", answers], Cancellation);
+        Expect(
+            await Operator.RecoverAsync([
+                .. Lab.ListRecoverOptions(database),
+                "--answers",
+                "--decisions",
+                _home["kept"],
+            ]),
+            0
+        );
+    }
+
+    async Task ReportAsync(string database)
     {
         _database = database;
         var runner = new MergeRunner(Login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
-        var result = await DryRunAsync([]);
-        if (result.Proposals is not [])
-            result = await DryRunAsync([.. result.Proposals.SelectMany(one => one.Lines)]);
+        var result = await runner.DryRunAsync(
+            new(Lab.FindExport(database), database),
+            new() { Decisions = _answers },
+            listing: MergeListing.Cases
+        );
         Assert.True(result.Error is null, result.Error);
         MergeRecorder.AssertCasesCoverAll(result);
         (_cases, _columns) = (
             [.. result.Cases.Where(one => one.Column is null)],
             [.. result.Cases.Where(one => one.Column is not null)]
         );
-
-        Task<MergeResult> DryRunAsync(string[] proposals) =>
-            runner.DryRunAsync(
-                new(Lab.FindExport(database), database),
-                new() { Decisions = decisions, Proposals = proposals },
-                listing: MergeListing.Cases
-            );
     }
 
     ReviewCase Find(string lost) => Assert.Single(_cases, one => one.Rows[0].Cells.Any(cell => cell.Lost == lost));

@@ -22,6 +22,7 @@ $$;
 
 -- A number that both sides change may be a sum. Otherwise, a changed row is asked about by its column, and a parent as
 -- a whole. That a row may have been set back says nothing about the schema, so that answer is for this loss only.
+-- The answer about a conflict in the same column may settle the question.
 CREATE PROCEDURE doubt_touches() LANGUAGE sql AS $$
     WITH touches AS MATERIALIZED (SELECT x, (x).* FROM merge_open_touches),
     sums AS MATERIALIZED (
@@ -39,7 +40,7 @@ CREATE PROCEDURE doubt_touches() LANGUAGE sql AS $$
     SELECT line,
            format('Lost work %s. If that was a cancellation, an erasure or a new password, for example, the lost '
                   'work may contradict it. Can such work be applied regardless?', reason),
-           show_touch(first), groups, true,
+           show_touch(first), groups, 'conflict ' || name NOT IN (SELECT subject FROM merge_doubts),
            ARRAY[CASE WHEN is_sum THEN 'Yes, it is a count or sum: add both changes' END,
                  CASE WHEN NOT is_set_back THEN format('Yes, changes of %s never matter to other work', name) END,
                  CASE WHEN col IS NULL THEN 'Yes, but only for changes of ' || list('%I', columns) END,
@@ -54,3 +55,20 @@ CREATE PROCEDURE doubt_touches() LANGUAGE sql AS $$
            CASE WHEN is_sum THEN 'decline ' || name END
       FROM asked, name_of(root, col) AS name, concat('ignore ', name) AS line, describe_touch(first) AS reason
 $$;
+
+-- A choice from a report covers only the newer changes that its reader has seen.
+CREATE PROCEDURE warn_of_unseen_touches() LANGUAGE plpgsql AS $$
+DECLARE
+    unseen int8[] := ARRAY(
+        SELECT unnest(ids) FROM merge_reviews WHERE choice = 'ignore' AND is_given AND problem IS NULL);
+BEGIN
+    IF unseen <> '{}' THEN
+        unseen := ARRAY(SELECT unnest(unseen) INTERSECT SELECT (x).transaction FROM merge_open_touches ORDER BY 1);
+    END IF;
+    IF unseen <> '{}' THEN
+        RAISE WARNING '%: % not applied, because the primary has changes that the report did not show (transaction %)',
+              (SELECT file FROM merge_options),
+              CASE cardinality(unseen) WHEN 1 THEN '1 decision is' ELSE cardinality(unseen) || ' decisions are' END,
+              excerpt(array_to_string(unseen, ', '), 1) USING HINT = 'A new report shows what still waits.';
+    END IF;
+END $$;
