@@ -37,12 +37,16 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
 
     const string Vote = "INSERT INTO votes VALUES (1, 'cy')";
     const string Take = "UPDATE stock SET n = n - 3";
-    const string Linked = "reference notes.link orders.id after /orders/";
+    const string Linked = $"reference notes.link orders.id after /orders/\n{NewKeys}";
     const string Summed = "sum users.credit + topups.cents where topups.owner = users.id";
 
     static readonly Dictionary<string, Case> Cases = new()
     {
-        ["other_column"] = new(Stock, Take, "UPDATE stock SET note = 'new'", "stock(1,7,new,a)"),
+        ["other_column"] = new(Stock, Take, "UPDATE stock SET note = 'new'", "stock(1,10,new,a)") { Held = 1 },
+        ["ignored_column"] = new(Stock, Take, "UPDATE stock SET note = 'new'", "stock(1,7,new,a)")
+        {
+            Decisions = "ignore stock.note",
+        },
         ["same_column"] = new(Stock, Take, "UPDATE stock SET n = 9", "stock(1,9,old,a)") { Held = 1 },
         ["rewritten"] = new(Stock, Take, "UPDATE stock SET n = n", "stock(1,10,old,a)") { Held = 1 },
         ["deleted"] = new(Stock, Take, "DELETE FROM stock", "") { Held = 1 },
@@ -72,6 +76,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
             "stock(1,7,new,a)"
         )
         {
+            Decisions = "ignore stock.note",
             Held = 1,
         },
         ["kept_steps"] = new(
@@ -100,7 +105,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
             "stock(1,17,new,a)"
         )
         {
-            Decisions = "greatest stock.n",
+            Decisions = "greatest stock.n\nignore stock.note",
             Held = 1,
         },
         ["busy_child"] = new(
@@ -108,7 +113,10 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
             "UPDATE topups SET owner = 2; DELETE FROM users WHERE id = 1",
             "UPDATE topups SET cents = 6",
             "users(2,0) topups(2,6,7)"
-        ),
+        )
+        {
+            Decisions = "ignore topups.cents",
+        },
         ["lost_wins"] = new(Stock, Take, "UPDATE stock SET n = 9", "stock(1,7,old,a)") { Decisions = "loser stock.n" },
         ["taken_value"] = new(
             Stock,
@@ -126,6 +134,7 @@ public sealed class BusyMergeTests(BusyMergeTests.Split split) : IClassFixture<B
         },
         ["taken_unknown"] = new(Orders, Ann, Order("bob"), "orders(101,bob)")
         {
+            Decisions = NewKeys,
             Kept = "SELECT setval('orders_id_seq', 100)",
             Held = 1,
         },

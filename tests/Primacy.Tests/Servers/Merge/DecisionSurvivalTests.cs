@@ -28,15 +28,13 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         | an answer about a pair | yes | yes | yes | yes | no |
         | a skip | yes | yes | yes | yes | no |
         | a waiting pair | yes | yes | yes | yes | no |
-        | a declined proposal | yes | yes | yes | yes | yes |
-        | an accepted proposal | yes | no | no | yes | no |
+        | a sum that `--auto` has accepted | yes | no | no | yes | no |
         | a choice from a report | yes | no | no | yes | no |
         """;
 
     /// <summary>The server of the other loss.</summary>
     const int Other = 3;
 
-    const int Declined = 5;
     const string Free = "INSERT INTO free VALUES ('other work')";
     const string LoseMerge = "DROP SCHEMA primacy_merge CASCADE; DELETE FROM free";
     const string Correct = "UPDATE orders SET item = 'sofa', address = 'care of the neighbour'";
@@ -67,7 +65,6 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         "SELECT count(*) = 0 FROM orders WHERE item = 'blue chair'",
         "SELECT count(*) = 0 FROM mistakes",
         $"SELECT ({Lamps}) = 0",
-        "SELECT max(sold) = 97 FROM shows",
         "SELECT min(sold) = 105 FROM halls",
         "SELECT name = 'lost' FROM people",
     ];
@@ -80,7 +77,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         "UPDATE stock SET n = n - 3",
         "UPDATE bills SET status = 'paid'",
         "UPDATE people SET name = 'lost'",
-        .. Sell(8),
+        .. Sell(8, "halls"),
         Free,
     ];
 
@@ -92,7 +89,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         "UPDATE stock SET n = n - 10",
         "UPDATE bills SET status = 'void'",
         "UPDATE people SET name = 'newer'",
-        .. Sell(7),
+        .. Sell(7, "halls"),
     ];
 
     readonly TemporaryDirectory _home = new();
@@ -141,8 +138,6 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         List<string> effects = [];
         foreach (var query in Effects)
             effects.Add(await RunAsync([query]));
-        Expect(await RecoverAsync(["--yes", "--auto"], export), 3);
-        effects[Declined] = await RunAsync([Effects[Declined]]);
 
         var rows = Table.Split('\n')[2..].Select(row => row.Split('|', StringSplitOptions.TrimEntries)).ToArray();
         Assert.Equal(
@@ -172,7 +167,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
     public async Task Pair_ThatAReportHasDecided_WaitsAfterTheUndo()
     {
         _database = "reviewed";
-        var report = await ReportAsync([.. (await ReportAsync()).Proposals.SelectMany(one => one.Lines)]);
+        var report = await ReportAsync();
         var line = Assert.Single(report.Cases).Choices.Single(one => one.Code is "distinct").Lines[0];
         Expect(await RecoverAsync(["--yes", .. Write(line)]), 0);
         Assert.Equal("2", await RunAsync([Lamps]));
@@ -184,19 +179,15 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         Assert.Equal("0", await RunAsync([Lamps]));
     }
 
-    [Theory]
-    [InlineData("married", true)]
-    [InlineData("forgotten", false)]
-    public async Task Pair_ThatAProposalHasSkipped_WaitsOnceItsMergeIsUndoneOrLost(string database, bool isUndone)
+    [Fact]
+    public async Task Pair_ThatAFileHasSkipped_WaitsOnceItsMergeIsLost()
     {
-        _database = database;
-        Expect(await RecoverAsync(["--yes", "--auto"]), 0, "1 transaction is skipped");
+        _database = "forgotten";
+        var (id, time) = ListCommits(_database)[0];
+        Expect(await RecoverAsync(["--yes", .. Write($"same {id} at {time}")]), 0, "1 transaction is skipped");
         await RunAsync(["UPDATE votes SET who = 'ann jones'"]);
 
-        if (isUndone)
-            Expect(await RecoverAsync(["--yes", "--undo"]), 0);
-        else
-            await RunAsync([LoseMerge]);
+        await RunAsync([LoseMerge]);
         Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
 
         Assert.Equal("ann jones", await RunAsync(["SELECT string_agg(who, ', ') FROM votes"]));
@@ -206,14 +197,14 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
     public async Task Pair_WhoseSkipIsCancelled_WaitsInLaterRuns()
     {
         _database = "cancelled";
-        Expect(await RecoverAsync(["--yes", "--auto"]), 0, "1 transaction is skipped");
+        var (id, time) = ListCommits(_database)[0];
+        Expect(await RecoverAsync(["--yes", .. Write($"same {id} at {time}")]), 0, "1 transaction is skipped");
         await RunAsync(["UPDATE votes SET who = 'ann jones'"]);
 
         Expect(await RecoverAsync(["--yes", "--auto", "--skip", "none"]), 3, "1 transaction is held back");
         Expect(await RecoverAsync(["--yes", "--auto"]), 3, "1 transaction is held back");
         Assert.Equal("1", await RunAsync(["SELECT count(*) FROM votes"]));
 
-        var (id, time) = ListCommits(_database)[0];
         Expect(await RecoverAsync(["--yes", .. Write($"distinct {id} at {time}")]), 0);
         Assert.Equal("2", await RunAsync(["SELECT count(*) FROM votes"]));
     }
@@ -247,17 +238,17 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Refusal_ToSkipPairs_CoversTheNextLoss_AndCanBeForgotten()
+    public async Task Refusal_OfASum_CoversTheNextLoss_AndCanBeForgotten()
     {
-        _database = "voters";
-        Expect(await RecoverAsync([], "rows", "decide", "all", "done", "y"), 3);
+        _database = "declined";
+        Expect(await RecoverAsync([], "rows", "1-2n", "done", "y"), 3);
 
-        Expect(await RecoverAsync(["--yes", "--auto"], "next"), 3, "1 transaction is held back");
-        Assert.Equal("1", await RunAsync(["SELECT count(*) FROM votes"]));
-        Expect(await RecoverAsync(["--answers"]), 0, "decline public.votes");
+        Expect(await RecoverAsync(["--yes", "--auto"], "next"), 3, "3 transactions are held back");
+        Assert.Equal("97", await RunAsync(["SELECT max(sold) FROM halls"]));
+        Expect(await RecoverAsync(["--answers"]), 0, "decline public.halls.sold");
         Assert.DoesNotContain(
-            "decline",
-            (await Operator.RecoverAsync([.. Primary, "--forget", "votes"])).Out,
+            "halls",
+            (await Operator.RecoverAsync([.. Primary, "--forget", "halls.sold"])).Out,
             StringComparison.Ordinal
         );
     }
@@ -282,37 +273,35 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
 
     static string Order(string item) => $"INSERT INTO orders (item, address) VALUES ('{item}', '{item} street')";
 
-    static IEnumerable<string> Sell(int seats) =>
-        from table in (string[])["halls", "shows"]
+    static IEnumerable<string> Sell(int seats, params string[] tables) =>
+        from table in tables
         from id in Enumerable.Range(501, 3)
         select $"INSERT INTO {table}_sales (parent, seats) VALUES ({id}, {seats}); "
             + $"UPDATE {table} SET sold = sold + {seats} WHERE id = {id}";
 
-    /// <summary>The merge applies only the unrelated work. Of the two sums, the second is declined.</summary>
+    /// <summary>The merge applies only the unrelated work.</summary>
     async Task DecideEachKindAsync()
     {
         var (report, commits) = (await ReportAsync(), ListCommits(_database));
-        var answers = $"add stock.n\nloser bills.status at {report.Fork}\nsame {commits[1].Id} at {commits[1].Time}";
+        var answers =
+            $"add stock.n\nindependent bills.status\nloser bills.status at {report.Fork}\nsame {commits[1].Id} at {commits[1].Time}";
         Expect(await RecoverAsync(["--answers", .. Write(answers)]), 0);
         var conflict = Assert.Single(report.Cases, one => one.Rows[0].Cells.Any(cell => cell.Lost is "lost"));
         string[] options =
         [
+            "--auto",
             "--skip",
             commits[0].Id,
             .. Write(conflict.Choices.Single(one => one.Code is "loser").Lines[0]),
         ];
-        Expect(await RecoverAsync(options, "rows", "decide", "2", "done", "y"), 3, "1 transaction is back");
+        Expect(await RecoverAsync(options, "rows", "y"), 3, "1 transaction is back");
     }
 
-    Task<MergeResult> ReportAsync(params string[] proposals)
+    Task<MergeResult> ReportAsync()
     {
         var login = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
         var runner = new MergeRunner(login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
-        return runner.DryRunAsync(
-            new(Lab.FindExport(_database), _database),
-            new() { Proposals = proposals },
-            listing: MergeListing.Cases
-        );
+        return runner.DryRunAsync(new(Lab.FindExport(_database), _database), new(), listing: MergeListing.Cases);
     }
 
     (string Id, string Time)[] ListCommits(string database) =>
@@ -364,8 +353,9 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
             // The lost order has a higher ID than the one of the other loss, as after a gap in the sequence.
             foreach (var name in (string[])["twice", "updated"])
                 work[name] = (["SELECT setval('orders_id_seq', 5000)", Order("red lamp")], [NewerWork[0]]);
-            foreach (var name in (string[])["voters", "married", "forgotten", "cancelled"])
+            foreach (var name in (string[])["forgotten", "cancelled"])
                 work[name] = ([Vote, Free], [NewerWork[0], Vote]);
+            work["declined"] = ([.. Sell(8, "halls", "shows")], [NewerWork[0], .. Sell(7, "halls", "shows")]);
             work["mistyped"] = ([LostWork[0], Free], []);
             // No service saves the lost WAL, so it is read from pg_wal.
             await Lab.Servers.Lab.KeepWalAsync();
@@ -390,7 +380,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
                 await Lab.RunAsync(Kept, database, newer);
             }
             await Lab.RunAsync(Other, "next", LostWork);
-            await Lab.RunAsync(Other, "voters", Vote);
+            await Lab.RunAsync(Other, "declined", Sell(8, "halls"));
             await Lab.RunAsync(Other, "twice", Order("red lamp"));
             await Lab.RunAsync(Other, "updated", Order("red lamp"));
             await Lab.ExportAsync();

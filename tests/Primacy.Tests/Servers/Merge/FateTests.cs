@@ -43,6 +43,9 @@ public sealed partial class FateTests
         await servers.Lab.PromoteAsync(2, Cancellation);
         await servers.RunAsync(2, "INSERT INTO orders (customer, item) VALUES (1, 'chair')");
         await service.NotifiedAsync("primacy recover orders");
+        var answers = $"{token}.answers";
+        await File.WriteAllLinesAsync(answers, [MergeLab.NewKeys, "ignore customers.city"], Cancellation);
+        Expect(await RunAsync("ann", "--answers", "--decisions", answers), 0);
 
         Expect(
             await RunAsync("ann", "--yes", "--skip", $"{mistake}"),

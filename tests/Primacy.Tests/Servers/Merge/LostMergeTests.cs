@@ -116,6 +116,7 @@ public sealed class LostMergeTests
         Expect(await RecoverAsync(lab, 2, "--undo"), 0);
         // Another order with the same content takes the key.
         await lab.Servers.RunAsync(2, "INSERT INTO orders VALUES (1, 'first')");
+        await File.AppendAllTextAsync(DecisionsOf(lab), "independent orders", TestContext.Current.CancellationToken);
         Expect(await RecoverAsync(lab, 2, From(lab, 3)), 0);
         var held = await RecoverAsync(lab, 2, undecided);
         Expect(held, 3, "belongs to a lost merge");
@@ -227,7 +228,7 @@ public sealed class LostMergeTests
         await lab.Servers.SplitAsync(3);
         await lab.Servers.RunAsync(3, Order("first"));
         await lab.ExportAsync([3, 1], "first");
-        await File.WriteAllTextAsync(DecisionsOf(lab), "add stock.n");
+        await File.WriteAllTextAsync(DecisionsOf(lab), $"add stock.n\n{MergeLab.NewKeys}\n");
         // This gives node-2 a later fork than node-3, as on a server with clients.
         await lab.Servers.RunAsync(1, "CHECKPOINT");
         await lab.Servers.CatchUpAsync(1, 2);

@@ -11,7 +11,7 @@ namespace Primacy.Tests.Merge;
 /// <summary>A merge does no harm after a mistake or a fault, and can be taken back. Each test has a database.</summary>
 public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<MergeHarmTests.Split>
 {
-    const string AddStock = "add products.stock";
+    const string AddStock = $"add products.stock\n{NewKeys}";
     const string Stock = "SELECT stock, (SELECT string_agg(who, '/' ORDER BY who) FROM orders) FROM products";
 
     const string Shop = """
@@ -79,7 +79,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
         var path = Lab.FindFile("mistakes", "decided");
         await File.WriteAllTextAsync(
             path,
-            "# café\radd products.stock\r",
+            $"# café\radd products.stock\r{NewKeys}\r",
             Encoding.GetEncoding(encoding),
             Cancellation
         );
@@ -96,7 +96,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
         var (database, servers) = (TransactionFile.ReadSource(path).Database, Lab.Servers.Lab);
 
         (await RecoverRun.TryAsync(servers, Kept, path)).AssertFailed("belongs to another cluster");
-        var output = await RecoverRun.MergeAsync(servers, Kept, path, "", "--other-cluster");
+        var output = await RecoverRun.MergeAsync(servers, Kept, path, NewKeys, "--other-cluster");
         Assert.StartsWith("2 carried, 0 held back", output, StringComparison.Ordinal);
         Assert.Equal("customer(1,bob) customer(2,ann) orders(1,2,ann)", await Lab.DumpAsync(database));
         Assert.Equal("2 done, 0 held", await Lab.UndoAsync(database));
@@ -186,9 +186,11 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
     }
 
     [Fact]
-    public async Task Merge_BothSidesChangedOtherColumnsOfARow_ListsIt()
+    public async Task Merge_BothSidesChangedOtherColumnsOfARow_WaitsForAnAnswer_AndListsIt()
     {
-        var output = await Lab.MergeAsync("contacts");
+        Assert.StartsWith("0 carried, 1 held back", await Lab.MergeAsync("contacts"), StringComparison.Ordinal);
+
+        var output = await Lab.MergeAsync("contacts", "ignore contacts.name");
 
         Assert.Equal(
             ["overlaps: public.contacts,id=1,is_deleted=true,name=anna,merged"],

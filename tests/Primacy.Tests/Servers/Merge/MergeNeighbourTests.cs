@@ -58,7 +58,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             CREATE ROLE clerk LOGIN; GRANT SELECT ON orders, orders_id_seq TO clerk
             """,
             $"{Ann}; INSERT INTO salaries DEFAULT VALUES | INSERT INTO later VALUES (1)",
-            $"{Ann}; INSERT INTO salaries DEFAULT VALUES"
+            "INSERT INTO orders (who) VALUES ('bob'); INSERT INTO salaries DEFAULT VALUES"
         ),
         ["referred"] = (
             $"{Orders}; {Ann}; {Ann}; CREATE TABLE items (order_id int REFERENCES orders); CREATE TABLE notes (line text)",
@@ -186,7 +186,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
             """
         );
 
-        await Lab.MergeAsync(Database);
+        await Lab.MergeAsync(Database, NewKeys);
         await Lab.RunAsync(Kept, Database, "ALTER TABLE later DROP CONSTRAINT holds_back");
 
         Assert.Equal("public.orders 1 2", await Lab.RunAsync(Kept, Database, "SET ROLE clerk", Keys));
@@ -203,12 +203,16 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         // A dump lacks the new key of the order, so the row that refers to it must not follow the old one.
         await Lab.RunAsync(Kept, Database, "DROP SCHEMA primacy_merge CASCADE");
         await LabPsql.RunAsync(Lab.Servers.Lab, Kept, Database, dump, [], TestContext.Current.CancellationToken);
-        Assert.Contains("a dump has not kept its new keys", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Contains(
+            "a dump has not kept its new keys",
+            await Lab.MergeAsync(Database, NewKeys),
+            StringComparison.Ordinal
+        );
 
         dump = await DumpAsync("--schema=primacy_merge", "--schema-only");
         await Lab.RunAsync(Kept, Database, "DROP SCHEMA primacy_merge CASCADE");
         await LabPsql.RunAsync(Lab.Servers.Lab, Kept, Database, dump, [], TestContext.Current.CancellationToken);
-        Assert.Contains(" carried", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Contains(" carried", await Lab.MergeAsync(Database, NewKeys), StringComparison.Ordinal);
 
         async Task<string> DumpAsync(params string[] options)
         {
@@ -282,10 +286,10 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     {
         const string Database = "pruned";
         await Lab.RunAsync(Kept, Database, "ALTER TABLE orders ADD CONSTRAINT holds_amy CHECK (who <> 'amy')");
-        await Lab.MergeAsync(Database);
+        await Lab.MergeAsync(Database, NewKeys);
         Expect(await RecoverAsync(Database, ["--prune", "0s"]), 0, "No merge of a closed loss");
         await Lab.RunAsync(Kept, Database, "ALTER TABLE orders DROP CONSTRAINT holds_amy");
-        await Lab.MergeAsync(Database);
+        await Lab.MergeAsync(Database, NewKeys);
         var merged = await Lab.DumpAsync(Database);
 
         Expect(await RecoverAsync(Database, ["--prune", "30d"]), 0, "No merge of a closed loss");
@@ -301,7 +305,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
         );
         Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 2, "no merge");
         await Lab.RunAsync(Kept, Database, "TRUNCATE primacy_merge.transactions");
-        Assert.Contains("2 carried by an earlier", await Lab.MergeAsync(Database), StringComparison.Ordinal);
+        Assert.Contains("2 carried by an earlier", await Lab.MergeAsync(Database, NewKeys), StringComparison.Ordinal);
         Assert.Equal(merged, await Lab.DumpAsync(Database));
     }
 
@@ -320,7 +324,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
     [Fact]
     public async Task Questions_NumberInAPath_ShowItBeforeAndAfter_AndHowManyFollow()
     {
-        var run = await RecoverAsync("paths", ["--dry-run"], "y", "", "s", "s");
+        var run = await RecoverAsync("paths", ["--dry-run"], "y", "", "s", "s", "s");
 
         Expect(run, 3, "(1 more question)", "orders/1/a.pdf becomes", "orders/2/a.pdf");
     }

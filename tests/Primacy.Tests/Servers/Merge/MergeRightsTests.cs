@@ -62,9 +62,9 @@ public sealed class MergeRightsTests
         await lab.RunAsync(Kept, Database, OwnersCode);
         var roles = await lab.ListAsync(Kept, Database, "SELECT rolname FROM pg_roles");
 
-        var trusted = await lab.TryMergeAsync(Database, options: "--dry-run --trust-functions");
-        await lab.MergeAsync(Database, options: "--dry-run");
-        await lab.MergeAsync(Database);
+        var trusted = await lab.TryMergeAsync(Database, NewKeys, "--dry-run --trust-functions");
+        await lab.MergeAsync(Database, NewKeys, "--dry-run");
+        await lab.MergeAsync(Database, NewKeys);
 
         Assert.Contains("warning: superuser", trusted.Error, StringComparison.Ordinal);
         Assert.Equal(

@@ -38,7 +38,7 @@ public sealed partial class MergeSafetyTests
         await using var holder = await lab.Servers.ConnectAsync(Kept, Database);
         await WalEvidenceLab.RunAsync(holder, "BEGIN; SELECT pg_advisory_xact_lock(hashtext('primacy_merge'))");
 
-        var merge = lab.TryMergeAsync(Database);
+        var merge = lab.TryMergeAsync(Database, NewKeys);
         await WaitForLockAsync(lab);
         await WalEvidenceLab.RunAsync(holder, "ROLLBACK");
 
@@ -56,12 +56,12 @@ public sealed partial class MergeSafetyTests
         var fork = await lab.Servers.ForkByHistoryAsync(Kept);
         await lab.RunAsync(Kept, Database, "ALTER TABLE orders ADD CONSTRAINT holds_ann CHECK (note <> 'ann')");
 
-        await lab.MergeAsync(Database, options: "--dry-run");
+        await lab.MergeAsync(Database, NewKeys, "--dry-run");
         Assert.Empty(await ReadAsync(fork, 1));
-        await lab.MergeAsync(Database);
+        await lab.MergeAsync(Database, NewKeys);
         Assert.Equal(["shop: 1 and 1 of 2"], await ReadAsync(fork, 1));
         await lab.RunAsync(Kept, Database, "ALTER TABLE orders DROP CONSTRAINT holds_ann");
-        await lab.MergeAsync(Database);
+        await lab.MergeAsync(Database, NewKeys);
         await lab.Servers.RunAsync(Kept, "CREATE DATABASE copied TEMPLATE shop");
         Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1));
         Assert.Equal(["shop: 2 and 0 of 2"], await ReadAsync(fork, 1, "dropped", Database));
@@ -109,8 +109,8 @@ public sealed partial class MergeSafetyTests
         await using var open = await lab.Servers.ConnectAsync(Kept, Database);
         await WalEvidenceLab.RunAsync(open, $"BEGIN; {Bob}");
 
-        Assert.Contains("2 carried", await lab.MergeAsync(Database, options: "--dry-run"), StringComparison.Ordinal);
-        var merge = lab.MergeAsync(Database);
+        Assert.Contains("2 carried", await lab.MergeAsync(Database, NewKeys, "--dry-run"), StringComparison.Ordinal);
+        var merge = lab.MergeAsync(Database, NewKeys);
         // The merge gives up by itself, which ends this loop.
         const string Pausing = "SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
         while (!merge.IsCompleted && await lab.ListAsync(Kept, Database, Pausing) is "")
@@ -167,7 +167,7 @@ public sealed partial class MergeSafetyTests
         var export = lab.FindExport(Database, side: Twin);
 
         var refused = await RecoverRun.TryAsync(lab.Servers.Lab, Twin, export);
-        await RecoverRun.MergeAsync(lab.Servers.Lab, Kept, export);
+        await RecoverRun.MergeAsync(lab.Servers.Lab, Kept, export, NewKeys);
 
         refused.AssertFailed("--other-branch");
         Assert.Equal("(ann,ann) (bob,)", await lab.ListAsync(Kept, Database, Orders));
@@ -230,7 +230,15 @@ public sealed partial class MergeSafetyTests
         async Task ExpectAsync(string counts, string export, string skipped) =>
             Assert.StartsWith(
                 counts,
-                await RecoverRun.MergeAsync(lab.Servers.Lab, Kept, export, "", "--other-cluster", "--skip", skipped),
+                await RecoverRun.MergeAsync(
+                    lab.Servers.Lab,
+                    Kept,
+                    export,
+                    NewKeys,
+                    "--other-cluster",
+                    "--skip",
+                    skipped
+                ),
                 StringComparison.Ordinal
             );
     }

@@ -16,16 +16,16 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     static readonly Dictionary<string, (string Fork, string Lost, string Kept)> Databases = new()
     {
         ["rules"] = Combine([.. All.Keys]),
-        ["screen"] = Combine("sales", "vote", "instalment", "words"),
-        ["declined"] = Combine("sales", "vote", "count"),
-        ["tomorrow"] = Combine("instalment"),
-        ["edited"] = Combine("instalment"),
-        ["changed"] = Combine("sales"),
-        ["rest"] = Combine("one_delivery"),
-        ["corrected"] = Combine("one_lost_correction"),
-        ["reopened"] = Combine("vote"),
-        ["scope"] = Combine("words"),
-        ["stale"] = Combine("sales", "words"),
+        ["screen"] = Skipping("sales", "vote", "instalment", "words"),
+        ["declined"] = Skipping("sales", "vote", "count"),
+        ["tomorrow"] = Skipping("instalment"),
+        ["edited"] = Skipping("instalment"),
+        ["changed"] = Skipping("sales"),
+        ["rest"] = Skipping("one_delivery"),
+        ["corrected"] = Skipping("one_lost_correction"),
+        ["reopened"] = Skipping("vote"),
+        ["scope"] = Skipping("words"),
+        ["stale"] = Skipping("sales", "words"),
         ["chance"] = (
             $"CREATE TABLE topup (id serial PRIMARY KEY, who int, cents int); {Pay("n")}; {Pay("n")}",
             string.Join(" | ", Enumerable.Range(2001, 20).Select(who => $"{Pay($"{who}")} LIMIT 1")),
@@ -57,9 +57,13 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         foreach (var name in All.Keys)
             before[name] = await Lab.ListAsync(Kept, Database, RowsOf(name));
 
-        var run = await RecoverAsync(Database, ["--yes", "--auto", "--output", "json"]);
+        var run = await RecoverAsync(Database, ["--yes", "--auto", "--output", "json", .. Write(NewKeys)]);
 
         Expect(run, 3, "\"accepted\": true", "below zero", "above w");
+        Assert.Equal(0, CountOf(run, "skipped"));
+        Assert.Equal(before["logout"], await Lab.ListAsync(Kept, Database, RowsOf("logout")));
+        var answers = Write(NewKeys, "kept t_logout.v", "repeated c_vote.note");
+        var answered = await RecoverAsync(Database, ["--yes", "--output", "json", .. answers]);
         List<string> wrong = [];
         foreach (var (name, given) in All)
         {
@@ -71,23 +75,30 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
                 wrong.Add($"{name}: {rows}");
         }
         Assert.True(wrong is [], string.Join('\n', wrong));
-        Assert.Equal(3 * All.Values.Count(one => one.IsLeftOut), CountOf(run, "skipped"));
-        Assert.Equal(0, CountOf(await RecoverAsync(Database, ["--yes", "--output", "json"]), "applied"));
+        Assert.Equal(3 * All.Values.Count(one => one.IsLeftOut), CountOf(answered, "skipped"));
+        Assert.Equal(3, CountOf(answered, "applied"));
+        Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 0);
         Expect(await RecoverAsync(Database, ["--undo", "--yes"]), 0);
         Assert.Equal(dump, await Lab.DumpAsync(Database));
     }
 
     [Fact]
-    public async Task FirstScreen_TakesOneAnswer_AndItsProposalsEndWithTheUndo()
+    public async Task FirstScreen_SuggestsASum_AndThoseOfAutoEndWithTheUndo()
     {
         const string Database = "screen";
-        Expect(await RecoverAsync(Database, ["--yes"]), 3, "With --auto", "No rows were changed");
+        Expect(
+            await RecoverAsync(Database, ["--yes"]),
+            3,
+            "Primacy suggests adding both changes",
+            "No rows were changed"
+        );
 
         Expect(
-            await RecoverAsync(Database, [], "y"),
+            await RecoverAsync(Database, ["--auto"], "y"),
             3,
-            "t_sales.v, 3 rows: add both changes where it follows c_sales.n",
-            "3  may have been entered again: c_instalment 3",
+            "With --auto, Primacy adds both changes:",
+            "t_sales.v, where it follows c_sales.n",
+            "6  may have been entered again: c_vote 3, c_instalment 3",
             "6 transactions are back"
         );
 
@@ -106,7 +117,12 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     [Trait("Category", "Long")]
     public async Task Proposals_ThatAreDeclined_LeaveTheirWorkWaiting()
     {
-        Expect(await RecoverAsync("declined", [], "decide", "2,3", "done", "y"), 3, "6 transactions are held back");
+        Expect(
+            await RecoverAsync("declined", [], "1y 2n", "done", "y"),
+            3,
+            "Suggested: yes",
+            "6 transactions are held back"
+        );
 
         Assert.Equal("(23)", await ListValuesAsync("declined", "count"));
         Assert.Equal("(240)", await ListValuesAsync("declined", "sales"));
@@ -116,9 +132,11 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     [Trait("Category", "Long")]
     public async Task Pairs_ThatARunWithoutRowsHasLeftOut_CanBeOpenedAgain()
     {
-        Expect(await RecoverAsync("reopened", [], "y"), 0, "3 transactions are skipped");
+        await RecoverAsync("reopened", ["--output", "draft"]);
+        var confirmed = Write(Operator.Output.Replace("#same", "same", StringComparison.Ordinal));
+        Expect(await RecoverAsync("reopened", confirmed, "y"), 0, "3 transactions are skipped");
 
-        Expect(await RecoverAsync("reopened", ["--skip", "none"], "1", "done", "y"), 3, "3 transactions are held back");
+        Expect(await RecoverAsync("reopened", ["--skip", "none"], "y"), 3, "3 transactions are held back");
     }
 
     [Fact]
@@ -141,10 +159,10 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         const string Database = "tomorrow";
         Expect(await RecoverAsync(Database, ["--yes", "--auto"]), 3, "3 transactions are back");
         for (var copy = 0; copy < 3; copy++)
-            await Lab.RunAsync(Kept, Database, Databases[Database].Kept.Split(" | "));
+            await Lab.RunAsync(Kept, Database, Databases[Database].Kept.Split(" | ")[1..]);
         Expect(await RecoverAsync(Database, ["--yes"]), 3, "No rows were changed");
 
-        Expect(await RecoverAsync(Database, [], "1", "y"), 0, "An earlier run has found", "2 transactions are back");
+        Expect(await RecoverAsync(Database, [], "1", "y"), 0, "2 transactions are back");
 
         Assert.Equal(
             "(5001,341,5) (5002,349,6) (5003,349,6)",
@@ -157,7 +175,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     {
         Operator.Meanwhile = () => Lab.RunAsync(Kept, "changed", "UPDATE t_sales SET v = 100 WHERE id = 5001");
 
-        Expect(await RecoverAsync("changed", [], "y"), 3, "Apply 3 of 3", "2 transactions are back");
+        Expect(await RecoverAsync("changed", ["--auto"], "y"), 3, "Apply 3 of 3", "2 transactions are back");
 
         Assert.Equal("(100) (232)", await ListValuesAsync("changed", "sales"));
     }
@@ -167,13 +185,13 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     public async Task Answer_BesideASum_CoversOnlyTheRowsThatItHasLeftOpen()
     {
         Expect(
-            await RecoverAsync("rest", [], "decide", "", "2", "n", "y"),
+            await RecoverAsync("rest", ["--auto"], "decide", "2", "n"),
             1,
             "before  '300' lost    '292' now     '249'"
         );
 
         Expect(await RecoverAsync("rest", ["--yes"]), 3, "No rows were changed");
-        Expect(await RecoverAsync("rest", ["--yes", "--auto"]), 0);
+        Expect(await RecoverAsync("rest", [], "1", "decide", "2", "y"), 0);
 
         Assert.Equal("(232) (249)", await ListValuesAsync("rest", "one_delivery"));
         Assert.DoesNotContain("otherwise", (await RecoverAsync("rest", ["--answers"])).Out, StringComparison.Ordinal);
@@ -182,7 +200,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     [Fact]
     public async Task Undo_OfAValueThatWasSet_SubtractsNothingFromALaterOne()
     {
-        Expect(await RecoverAsync("corrected", [], "decide", "", "3", "y"), 0);
+        Expect(await RecoverAsync("corrected", ["--auto"], "decide", "3", "y"), 0);
         await Lab.RunAsync(Kept, "corrected", "UPDATE t_one_lost_correction SET v = 48 WHERE v = 99");
 
         Expect(await RecoverAsync("corrected", ["--undo", "--yes"]), 3, "was changed after the merge");
@@ -195,9 +213,9 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
     public async Task Answer_AboutTheWinner_IsKeptOnlyAfterAMerge_AndOnlyForItsLoss()
     {
         const string Database = "scope";
-        Expect(await RecoverAsync(Database, [], "3", "n", ""), 1, "overwrite newer ones: public.t_words.v in 3 rows");
+        Expect(await RecoverAsync(Database, [], "3", "n"), 1, "overwrite newer ones: public.t_words.v in 3 rows");
         AssertFitsOnScreen(Operator.Output.Split("Both servers changed")[1].Split("/later]:")[0]);
-        Expect(await RecoverAsync(Database, ["--dry-run"], "y", "3", ""), 0, "Keep your answers");
+        Expect(await RecoverAsync(Database, ["--dry-run"], "y", "3"), 0, "Your answers are not kept");
         Expect(await RecoverAsync(Database, ["--answers"]), 0, "no answers are kept");
         await File.WriteAllTextAsync(
             _home["other"],
@@ -221,7 +239,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         await Lab.RunAsync(Kept, Database, "CREATE TABLE gone (n int)");
         await File.WriteAllTextAsync(
             _home["old"],
-            "[stale]\nadd gone.n\nloser t_sales.v",
+            "[stale]\nadd gone.n\nloser t_sales.v\nignore t_sales.v",
             TestContext.Current.CancellationToken
         );
         Expect(await RecoverAsync(Database, ["--answers", "--decisions", _home["old"]]), 0);
@@ -256,12 +274,26 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Assert.DoesNotMatch("sesame|\n +kubectl version\n", Operator.Output);
     }
 
+    /// <summary>The primary skips numbers after its promotion, so no lost row needs a new key.</summary>
+    static (string Fork, string Lost, string Kept) Skipping(params string[] names)
+    {
+        var (fork, lost, kept) = Combine(names);
+        return (fork, lost, $"SELECT setval(oid, 95000) FROM pg_class WHERE relkind = 'S' | {kept}");
+    }
+
     static string Pay(string who) => Topups.Replace("{0}", who, StringComparison.Ordinal);
 
     static int CountOf(CliRun run, string name) => JsonElement.Parse(run.Out).GetProperty(name).GetInt32();
 
     static void AssertFitsOnScreen(string text) =>
         Assert.True(text.Split('\n') is { Length: <= 24 } lines && lines.All(line => line.Length <= 80), text);
+
+    /// <summary>Writes a file of decisions, and returns the option that names it.</summary>
+    string[] Write(params string[] lines)
+    {
+        File.WriteAllLines(_home["decisions"], lines);
+        return ["--decisions", _home["decisions"]];
+    }
 
     Task<string> ListValuesAsync(string database, string name) =>
         Lab.ListAsync(Kept, database, $"SELECT DISTINCT v FROM t_{name}");

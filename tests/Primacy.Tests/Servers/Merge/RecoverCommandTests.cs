@@ -21,6 +21,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         INSERT INTO products VALUES ('tea', 40)
         """;
 
+    const string Answers = $"add products.stock\n{NewKeys}";
     const string Before = "35 bob";
     const string Merged = "33 ann bob";
 
@@ -53,7 +54,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     [Trait("Category", "Long")]
     public async Task Decisions_FromStandardInput_AreKeptOrApplied_ButNeverEmpty()
     {
-        const string Decision = "[store]\nadd products.stock\n";
+        const string Decision = $"[store]\n{Answers}\n";
         await _lab.ExportAsync();
 
         Expect(await PipeAsync(Decision), 1, "add --yes to apply them");
@@ -87,23 +88,24 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         await _lab.ExportAsync();
 
         Expect(
-            await _terminal.RecoverAsync(Target, "", "y", "0", "s"),
+            await _terminal.RecoverAsync(Target, "y", "", "", "y", "0", "s", "s"),
             3,
             "products.stock",
             "1 transaction is held back"
         );
         Expect(await _terminal.RecoverAsync(Target, [null]), 1, "stopped at a question");
         Expect(
-            await _terminal.RecoverAsync(Target, "1", "show", "", "y"),
+            await _terminal.RecoverAsync(Target, "1-2y", "show", ""),
             1,
             "Apply 1 of 1",
             "ann",
+            "Your answers are not kept",
             "No rows were changed"
         );
         Assert.Equal(Before, await ReadShopAsync());
-        Expect(await _terminal.RecoverAsync(Target, "y"), 0, "earlier answers", "1 transaction is back", "--undo");
+        Expect(await _terminal.RecoverAsync(Target, "1-2y", "y"), 0, "1 transaction is back", "--undo");
         Assert.Equal(Merged, await ReadShopAsync());
-        Expect(await _terminal.RecoverAsync(Target), 0, "An earlier merge has applied 1");
+        Expect(await _terminal.RecoverAsync(Target), 0, "earlier answers", "An earlier merge has applied 1");
         Expect(await _terminal.RecoverAsync([.. Target, "--undo"], "n"), 1, "Undo 1 of 1");
         Expect(await RunAsync("--undo", "--dry-run", "--yes"), 0, "would be undone");
         Assert.Equal(Merged, await ReadShopAsync());
@@ -128,7 +130,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         var json = JsonElement.Parse(partly.Out);
         Assert.Equal((1, 1), (json.GetProperty("applied").GetInt32(), json.GetProperty("held").GetInt32()));
         Assert.Equal(("20000", Before), (await CountAsync(), await ReadShopAsync()));
-        Expect(await RunAsync("--yes", "--decisions", Decide("[store]\r\nadd products.stock\r\n")), 0);
+        Expect(await RunAsync("--yes", "--decisions", Decide($"[store]\r\nadd products.stock\r\n{NewKeys}\r\n")), 0);
         Assert.Equal(("20000", Merged), (await CountAsync(), await ReadShopAsync()));
 
         await _lab.RunAsync(Kept, "store", "INSERT INTO invoices SELECT id FROM orders WHERE customer = 'ann'");
@@ -143,7 +145,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer, note) VALUES ('bob', 'a namesake')");
         await _lab.RunAsync(Kept, "store", "UPDATE products SET stock = 40");
         await _lab.ExportAsync();
-        string[] merge = [.. Target, "--side", "node-1", "--decisions", Decide("add products.stock")];
+        string[] merge = [.. Target, "--side", "node-1", "--decisions", Decide(Answers)];
 
         _terminal.Meanwhile = () => RenameAsync("bob", "rob");
         Expect(await _terminal.RecoverAsync(merge, "y", "n"), 1, "Apply 1 of 2", "Apply this", "No rows were changed");
@@ -182,7 +184,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     {
         await _lab.ExportAsync();
         var servers = _lab.Servers.Lab;
-        string[] apply = ["--from", Export, "--side", "node-1", "--decisions", Decide("add products.stock")];
+        string[] apply = ["--from", Export, "--side", "node-1", "--decisions", Decide(Answers)];
         var both = $"host=127.0.0.1,127.0.0.1 port={servers.Instances[0].RealPort},{servers.Instances[1].RealPort}";
 
         Expect(
@@ -219,7 +221,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         await _lab.RunAsync(Kept, "postgres", "CREATE ROLE survivor");
         await _lab.ExportAsync();
 
-        var run = await RunAsync("--yes", "--decisions", Decide("[store]\nadd products.stock"));
+        var run = await RunAsync("--yes", "--decisions", Decide($"[store]\n{Answers}"));
 
         Expect(run, 3, "cannot be applied", "public.t", "auditor", "Rows that both sides changed");
         Assert.DoesNotContain("survivor", run.Out, StringComparison.Ordinal);
@@ -231,7 +233,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     {
         var servers = _lab.Servers.Lab;
         await servers.KillAsync(Lost, TestContext.Current.CancellationToken);
-        string[] options = ["--yes", "--primary", Address(Kept), "--decisions", Decide("add products.stock"), "--from"];
+        string[] options = ["--yes", "--primary", Address(Kept), "--decisions", Decide(Answers), "--from"];
 
         Expect(await _terminal.RecoverAsync([.. options, _home.Path]), 1, "no transactions to merge and no saved WAL");
         Expect(await _terminal.RecoverAsync([.. options, WalOf(Kept)]), 1, "no rows to merge");
@@ -256,7 +258,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
             COPY merge_rows_9 ("#row", "#group", "#change", objoid, classoid, objsubid, description) FROM STDIN;
             """;
 
-        Expect(await ForgeAsync("DELETE FROM public.orders;"), 1, "does not load rows: DELETE");
+        Expect(await ForgeAsync("DELETE FROM public.orders;"), 1, "does not describe rows: DELETE");
         Expect(await ForgeAsync($"{Comment}\n9\t0\ti\t1\t1\t0\tforged\n\\."), 3, "pg_description does not exist");
 
         Assert.Equal("orders(1)", await _lab.DumpAsync("shop"));
@@ -277,7 +279,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
     {
         await _lab.RunAsync(Lost, "store", "INSERT INTO orders (customer) VALUES ('cy')");
         await _lab.ExportAsync();
-        string[] merge = ["--yes", "--side", "node-1", "--decisions", Decide("add products.stock")];
+        string[] merge = ["--yes", "--side", "node-1", "--decisions", Decide(Answers)];
         Expect(await RunAsync(merge), 0, "2 transactions are back");
         await _lab.RunAsync(Lost, "store", Order("di", 1));
         await _lab.Servers.Lab.KillAsync(Lost, TestContext.Current.CancellationToken);

@@ -145,6 +145,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Trait("Category", "Long")]
     public async Task Pairs_SomeConfirmed_StayOut_AndTheirDependantsFollow(string database)
     {
+        await AllowNewKeysAsync(database, "ignore customer.city");
         var before = await Lab.DumpAsync(database);
 
         var run = await RecoverAsync(database, [], "all", "", "4", "show", "1", "y");
@@ -164,6 +165,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     public async Task Pairs_WithoutAnAnswer_AreListed_AndCanBeReviewedAsAFile()
     {
         const string Database = "unanswered";
+        await AllowNewKeysAsync(Database, "ignore customer.city");
         var unasked = await RecoverAsync(Database, ["--yes", "--output", "json"]);
         Expect(unasked, 3, "\"same\": \"same ");
         Assert.Equal(0, JsonElement.Parse(unasked.Out).GetProperty("skipped").GetInt32());
@@ -181,7 +183,9 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
         Assert.Equal("(ada,Rome,cake) (ada,Rome,jam) (ada,Rome,tea)", await Lab.ListAsync(Kept, Database, Orders));
         var lines = confirmed.Split('\n');
-        var corrected = $"{lines.First(line => line is ['s', ..])}\n{lines.Last(line => line is ['#', 'd', ..])[1..]}";
+        var corrected =
+            $"{lines.First(line => line.StartsWith("same ", StringComparison.Ordinal))}\n{lines.Last(line => line is ['#', 'd', ..])[1..]}";
+        corrected += $"\n{NewKeys}";
         Expect(await DecideAsync(Database, corrected), 0, "1 transaction is back", "2 transactions are skipped");
         Assert.Equal("(cake) (cake) (jam) (tea)", await Lab.ListAsync(Kept, Database, "SELECT note FROM orders"));
     }
@@ -197,15 +201,17 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task Row_WithoutVersions_IsNotPairedAsTheWorkOfItsLastWriter()
     {
+        await AllowNewKeysAsync("tied");
         var confirmed = (await DraftAsync("tied")).Replace("#same", "same", StringComparison.Ordinal);
 
-        Expect(await DecideAsync("tied", confirmed), 0, "Only a part of the rows was compared in public.task");
+        Expect(await DecideAsync("tied", confirmed), 0, "searched only a part of public.task");
         Assert.Equal("(closed) (open)", await Lab.ListAsync(Kept, "tied", "SELECT state FROM task"));
     }
 
     [Fact]
     public async Task Row_ThatTheLoserHasMoved_IsPaired_AndItsTwinMoves()
     {
+        await AllowNewKeysAsync("moved");
         var run = await RecoverAsync("moved", [], "decide", "all", "show", "y");
 
         Expect(run, 0, "update public.task: state=closed");
@@ -244,7 +250,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task EqualWork_OfWhichOneWasCancelled_PairsTheOther()
     {
-        Expect(await RecoverAsync("cancelled", [], "decide", "all", "y"), 0, "1 transaction is skipped");
+        await AllowNewKeysAsync("cancelled");
+        Expect(await RecoverAsync("cancelled", [], "all", "none", "y"), 0, "1 transaction is skipped");
 
         Assert.Equal("(1,open,Door) (3,cancelled,Door)", await Lab.ListAsync(Kept, "cancelled", "TABLE task"));
     }
@@ -252,9 +259,9 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task Child_OfARowWithANewKey_IsNotPairedWithThatOfItsFormerKey()
     {
-        Expect(await DecideAsync("stranger", "repeated seat.place"), 3, "1 transaction is back");
+        Expect(await DecideAsync("stranger", $"repeated seat.place\n{NewKeys}"), 3, "1 transaction is back");
 
-        Expect(await DecideAsync("stranger", "repeated seat.place"), 3, "1 transaction is held back");
+        Expect(await DecideAsync("stranger", $"repeated seat.place\n{NewKeys}"), 3, "1 transaction is held back");
     }
 
     [Theory]
@@ -284,9 +291,9 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     }
 
     [Fact]
-    public async Task Job_ThatBothServersRan_TakesOneQuestion_AndSparesItsBatch()
+    public async Task Job_ThatBothServersRan_IsSkipped_AndSparesItsBatch()
     {
-        Expect(await RecoverAsync("jobs", [], "decide", "all", "y"), 0, "3 transactions are back");
+        Expect(await RecoverAsync("jobs", [], "all", "none", "y"), 0, "3 transactions are back");
 
         var receipts = await Lab.ListAsync(Kept, "jobs", "SELECT name, state FROM job JOIN receipt ON job = name");
         Assert.Equal("(new,done) (old,done)", receipts);
@@ -295,7 +302,8 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task UniqueReference_OfATwin_IsNotOfferedAsAParent()
     {
-        Expect(await RecoverAsync("inferred", [], "all", "1", "y"), 0, "[1/6/later]");
+        await AllowNewKeysAsync("inferred", "reference detail.post_id post.id");
+        Expect(await RecoverAsync("inferred", [], "1", "1", "y"), 0, "[1/6/later]");
 
         Assert.Equal(
             "(Hello)",
@@ -306,7 +314,7 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
     [Fact]
     public async Task EqualInsert_BesideAnotherUpdate_IsAConflict()
     {
-        Expect(await RecoverAsync("edited", [], "3", "y"), 0, "Both servers changed public.page.body");
+        Expect(await RecoverAsync("edited", [], "3", "none", "4", "y"), 0, "Both servers changed public.page.body");
 
         Assert.Equal("(7,lost)", await Lab.ListAsync(Kept, "edited", "TABLE page"));
     }
@@ -379,6 +387,9 @@ public sealed partial class RepeatedWorkTests(RepeatedWorkTests.Split split)
 
     static string Settle(string name, string status, string payer) =>
         $"UPDATE invoice SET status = '{status}' WHERE name LIKE '{name}'; INSERT INTO payment VALUES ('{payer}')";
+
+    async Task AllowNewKeysAsync(string database, string more = "") =>
+        Expect(await DecideAsync(database, $"[{database}]\n{NewKeys}\n{more}", "--answers"), 0);
 
     async Task<string> DraftAsync(string database)
     {

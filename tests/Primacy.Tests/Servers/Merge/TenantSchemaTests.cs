@@ -61,7 +61,7 @@ public sealed class TenantSchemaTests
         await lab.RunAsync(Kept, "postgres", "INSERT INTO t7.orders (mark) VALUES ('kept')");
 
         Assert.Empty((await lab.ExportAsync()).NotCovered);
-        await lab.MergeAsync("postgres", "plain *.*");
+        await lab.MergeAsync("postgres", "plain *.*\nsequence t7.orders.id default");
 
         Assert.Equal("(1,kept) (2,\"ticket 2\")", await lab.ListAsync(Kept, "postgres", "TABLE t7.orders"));
         Assert.Equal("3", await lab.RunAsync(Kept, "postgres", "SELECT nextval('tickets')"));
