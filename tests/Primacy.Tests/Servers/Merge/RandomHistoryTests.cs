@@ -77,7 +77,8 @@ public sealed class RandomHistoryTests : IDisposable
                 (states[history.Who], history.IsTouched) switch
                 {
                     ("ready", true) => $"guessed Touched {database}: {history.Lost}",
-                    var (state, isTouched) => $"{state} {(isTouched ? "Touched" : "Untouched")} {database}: {history.Lost}",
+                    var (state, isTouched) =>
+                        $"{state} {(isTouched ? "Touched" : "Untouched")} {database}: {history.Lost}",
                 }
             ),
         ];
@@ -96,8 +97,14 @@ public sealed class RandomHistoryTests : IDisposable
             .EnumerateArray()
             .ToDictionary(one => $"{one.GetProperty("id")}", one => $"{one.GetProperty("state")}");
         var query = loss.All.Select(one => $"(SELECT xmin::text FROM {one.LostRow} LIMIT 1)");
-        var ids = await lab.RunAsync(Lost, database, $"SELECT array_to_string(ARRAY[{string.Join(", ", query)}], ' ', 'none')");
-        return loss.All.Zip(ids.Split(' ')).ToDictionary(one => one.First.Who, one => states.GetValueOrDefault(one.Second));
+        var ids = await lab.RunAsync(
+            Lost,
+            database,
+            $"SELECT array_to_string(ARRAY[{string.Join(", ", query)}], ' ', 'none')"
+        );
+        return loss
+            .All.Zip(ids.Split(' '))
+            .ToDictionary(one => one.First.Who, one => states.GetValueOrDefault(one.Second));
     }
 
     /// <summary>Returns a line for each history, which begins with its outcome and its repetition.</summary>

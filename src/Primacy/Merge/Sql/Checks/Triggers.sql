@@ -14,7 +14,8 @@ BEGIN
          USING (tgrelid) JOIN merge_writes AS w USING (staged)
          WHERE tgtype & CASE change WHEN 'i' THEN 4 WHEN 'u' THEN 16 ELSE 8 END <> 0
            AND NOT (is_hypertable AND tgname ~ '^ts_')
-           AND w.root NOT IN (SELECT root FROM merge_decisions WHERE verb = 'verbatim' AND col IS NULL)
+           AND w.root NOT IN (SELECT root FROM merge_decisions
+                               WHERE verb = 'verbatim' AND col IS NULL AND NOT is_pattern)
            AND (tgconstraint <> 0 OR %s OR EXISTS (
                     SELECT FROM (SELECT xmin::text::int8 AS "#transaction" FROM pg_depend
                                   WHERE (classid, objid) = ('pg_trigger'::regclass, x.oid)) AS d WHERE %s))

@@ -31,12 +31,6 @@ CREATE FUNCTION is_stamp(x merge_conflicts, type regtype) RETURNS bool LANGUAGE 
                         AND date_part('epoch', clock_timestamp()) + zone + 60)
 $$;
 
--- Only is_stamp needs these, and most merges never call it.
-CREATE PROCEDURE index_transactions() LANGUAGE sql AS $$
-    CREATE INDEX IF NOT EXISTS merge_transactions_group ON merge_transactions (g, committed);
-    CREATE INDEX IF NOT EXISTS merge_transactions_id ON merge_transactions (id);
-$$;
-
 -- Returns a join of the disputed rows at the fork (as "o") with this server's versions (as "k").
 CREATE FUNCTION disputed_pairs(t merge_tables) RETURNS text LANGUAGE sql AS $$
     SELECT format('%1$I AS o JOIN %1$I AS k ON k."#row" = o."#row" AND k."#change" = ''k'' '
@@ -135,9 +129,11 @@ END $$;
 
 CREATE PROCEDURE compare_rows() LANGUAGE plpgsql AS $$
 BEGIN
+    -- is_stamp and lacks_renewal look up the commit of each row.
+    CREATE INDEX ON merge_transactions (g, committed);
+    CREATE INDEX ON merge_transactions (id);
     PERFORM blame_steps(NULL);
     IF EXISTS (SELECT FROM merge_disputed) THEN
-        CALL index_transactions();
         PERFORM find_conflicts(t) FROM merge_tables AS t
           WHERE rel::oid IN (SELECT rel FROM merge_places JOIN merge_disputed USING (r));
         ANALYZE merge_conflicts;

@@ -44,8 +44,8 @@ BEGIN
         (SELECT string_agg(format('AND num_nulls(%s) > 0', list('%I', keys)), ' ') FROM merge_indexes
           WHERE rel = t.rel AND is_unique AND condition = 'true' AND cardinality(keys) = cardinality(expressions)
             AND keys <@ content),
-        whole(t.root), is_written_by_others(),
-        CASE WHEN t.rel = t.root AND pg_relation_size(t.rel) < scanned_bytes_max THEN 'true'
+        CASE WHEN is_hypertable(t) THEN t.root::text ELSE whole(t.root) END, is_written_by_others(),
+        CASE WHEN t.rel = t.root AND NOT is_hypertable(t) AND pg_relation_size(t.rel) < scanned_bytes_max THEN 'true'
              ELSE narrow_to_newer(t, content) END))::int);
     IF equal <> '{}' THEN
         EXECUTE format('INSERT INTO merge_repeats SELECT ''equal-insert'', $1, $2, ''{NULL}'', "#row", "#group", '

@@ -13,10 +13,10 @@ CREATE TEMP TABLE merge_relations (
     is_enforced bool, is_likely bool, kind name, kind_pattern text, key_pattern text, id int);
 
 -- Returns the type as which keys are compared with a column without a foreign key, and the form of such keys.
-CREATE FUNCTION key_form(type oid) RETURNS TABLE (wide text, pattern text) IMMUTABLE LANGUAGE sql AS $$
+CREATE FUNCTION key_form(type oid) RETURNS TABLE (wide text, pattern text) STABLE LANGUAGE sql AS $$
     SELECT 'int8', '^-?[0-9]{1,18}$' WHERE is_number(type) UNION ALL
     SELECT 'uuid', '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$' WHERE type = 'uuid'::regtype UNION ALL
-    SELECT 'text', '.' WHERE type = ANY ('{text,varchar}'::regtype[])
+    SELECT 'text', '.' FROM pg_type WHERE oid = type AND typcategory = 'S'
 $$;
 
 -- Returns the distinct results of an expression for the staged rows (as "b") of a table.
@@ -35,8 +35,9 @@ WITH columns AS MATERIALIZED (
                   AND regexp_replace(k.attname, '_?(type|kind|class)$', '', 'i')
                       = regexp_replace(a.attname, '_?id$', '', 'i')) AS kind
       FROM catalog_tables JOIN pg_attribute AS a ON attrelid = rel
-     WHERE NOT is_partition AND attnum > 0 AND atttypid = ANY ('{int2,int4,int8,numeric,uuid,text,varchar}'::regtype[])
+     WHERE NOT is_partition AND attnum > 0
        AND (attname ~* '.(id|pk|fk)$|^(id|fk)_' OR lower(attname) IN (SELECT singular FROM merge_parents))
+       AND EXISTS (SELECT FROM base_type(atttypid, -1) AS b, key_form(b.type))
        AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = rel AND contype = 'f' AND attnum = ANY (conkey))
     UNION ALL
     SELECT root, schema, c.name, field, format('"%s"\s*:\s*"?([\w-]+)', field), NULL
@@ -49,21 +50,22 @@ SELECT * FROM columns AS c
                     WHERE (root, d.col) = (rel, c.col) AND verb IN ('plain', 'reference', 'add', 'sum')
                       AND d.kind IS NULL AND (prefix IS NULL OR strpos(prefix, '"' || name || '"') > 0));
 
--- A name points to the tables that it fits best, and to those of other schemas only if its own has none.
+-- A name points to the tables that it fits best, and to those of other schemas only if its own has none. It also
+-- counts beside a type, since product_type need not name a table.
 CREATE PROCEDURE find_named_relations() LANGUAGE sql AS $$
     WITH columns AS MATERIALIZED (SELECT *, short_stem(name) AS stem FROM merge_named_columns),
     scores AS MATERIALIZED (
-        SELECT stem, singular, score FROM (SELECT DISTINCT stem FROM columns WHERE kind IS NULL) AS c,
+        SELECT stem, singular, score FROM (SELECT DISTINCT stem FROM columns) AS c,
                (SELECT DISTINCT singular FROM merge_parents) AS p, word_score(stem, singular) AS score WHERE score > 0),
     near AS MATERIALIZED (
-        SELECT rel, c.col, key_pattern, root, p.col AS key, score
-          FROM columns AS c JOIN scores USING (stem) JOIN merge_parents AS p USING (singular, schema) WHERE kind IS NULL
+        SELECT rel, c.col, kind, key_pattern, root, p.col AS key, score
+          FROM columns AS c JOIN scores USING (stem) JOIN merge_parents AS p USING (singular, schema)
         UNION ALL
-        SELECT rel, c.col, key_pattern, root, p.col, 2 FROM columns AS c JOIN merge_parents AS p ON root = rel
-         WHERE kind IS NULL AND stem ~ '(^|_)(parent|root)$'),
+        SELECT rel, c.col, kind, key_pattern, root, p.col, 2 FROM columns AS c JOIN merge_parents AS p ON root = rel
+         WHERE stem ~ '(^|_)(parent|root)$'),
     far AS (
-        SELECT rel, c.col, key_pattern, root, p.col AS key, score
-          FROM (SELECT * FROM columns WHERE kind IS NULL AND (rel, col) NOT IN (SELECT rel, col FROM near)) AS c
+        SELECT rel, c.col, kind, key_pattern, root, p.col AS key, score
+          FROM (SELECT * FROM columns WHERE (rel, col) NOT IN (SELECT rel, col FROM near)) AS c
           JOIN scores USING (stem) JOIN merge_parents AS p USING (singular)),
     ranked AS (
         SELECT *, rank() OVER best, count(*) OVER best FROM (TABLE near UNION ALL TABLE far) AS named
@@ -74,8 +76,8 @@ CREATE PROCEDURE find_named_relations() LANGUAGE sql AS $$
           FROM columns WHERE kind IS NOT NULL)
     INSERT INTO merge_relations (child, child_columns, parent, parent_columns, is_likely, kind, kind_pattern,
                                  key_pattern)
-    SELECT rel, ARRAY[col], root, ARRAY[key], score > 1 AND count = 1, NULL, NULL, key_pattern FROM ranked
-     WHERE rank = 1 AND (rel, col) <> (root, key)
+    SELECT rel, ARRAY[col], root, ARRAY[key], score > 1 AND count = 1 AND kind IS NULL, NULL, NULL, key_pattern
+      FROM ranked WHERE rank = 1 AND (rel, col) <> (root, key)
     UNION ALL
     SELECT rel, ARRAY[c.col], root, ARRAY[p.col], true, kind, pattern, NULL
       FROM typed AS c JOIN merge_parents AS p USING (schema),
@@ -93,7 +95,13 @@ CREATE PROCEDURE find_relations() LANGUAGE sql AS $$
     SELECT root, ARRAY[col], parent, ARRAY[parent_col], true, kind, '^' || quote_pattern(kind_value) || '$',
            CASE WHEN prefix IS NOT NULL OR NOT EXISTS (SELECT FROM key_form(type))
                 THEN concat(quote_pattern(prefix), '"?([\w-]+)') END
-      FROM merge_decisions WHERE verb = 'reference';
+      FROM merge_decisions WHERE verb = 'reference'
+    UNION ALL
+    -- A text may also be a list of numbers.
+    SELECT root, ARRAY[col], parent, ARRAY[parent_col], true, kind, '^' || quote_pattern(kind_value) || '$',
+           '(?<!\w)([0-9]+)(?!\w)'
+      FROM merge_decisions JOIN pg_attribute ON (attrelid, attname) = (parent, parent_col), key_form(type)
+     WHERE verb = 'reference' AND prefix IS NULL AND wide = 'text' AND is_number(atttypid);
     INSERT INTO merge_relations
     SELECT child, child_columns, parent, parent_columns, conpfeqop, collations, is_enforced, NOT is_enforced
       FROM merge_foreign_keys;

@@ -33,6 +33,14 @@ SELECT x.*, names, CASE WHEN code <> 'equal-insert' OR verb = 'independent' THEN
  WHERE transaction NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'unrelated')
    AND (code <> 'equal-insert' OR transaction NOT IN (SELECT id FROM merge_pair_answers WHERE verb = 'distinct'));
 
+-- Returns the work that the answer "repeated" is about. A batch that took that step for further rows is still needed.
+CREATE FUNCTION list_repeated_work() RETURNS TABLE (transaction int8, g int) LANGUAGE sql AS $$
+    SELECT transaction, g FROM merge_judged_repeats AS x WHERE verb = 'repeated' AND NOT EXISTS (
+               SELECT FROM merge_writes AS w
+                WHERE (w.transaction, w.staged) = (x.transaction, x.staged) AND w.r NOT IN (SELECT r FROM merge_repeats)
+                  AND CASE code WHEN 'shared-deletion' THEN change = 'd' ELSE w.columns @> x.columns END)
+$$;
+
 -- The conflicts in which both sides may have taken the same step. "is_sign" excludes times of change and unknown
 -- values.
 -- If one side has paid an order, and the other has paid and shipped it, only its status shows the common step.
@@ -139,7 +147,7 @@ BEGIN
         RETURN;
     END IF;
     ANALYZE merge_repeats;
-    INSERT INTO merge_redone SELECT DISTINCT g FROM merge_judged_repeats WHERE verb = 'repeated';
+    INSERT INTO merge_redone SELECT DISTINCT g FROM list_repeated_work();
     INSERT INTO merge_held
     SELECT g, format('may repeat work: both sides %s', CASE code
                          WHEN 'migration' THEN format('inserted an equal row into %s after a migration', root)
@@ -160,7 +168,7 @@ BEGIN
         RETURN;
     END IF;
     WITH repeated AS MATERIALIZED (
-        SELECT transaction FROM merge_judged_repeats WHERE verb = 'repeated' UNION SELECT find_retries()),
+        SELECT transaction FROM list_repeated_work() UNION SELECT find_retries()),
     skipped AS (
         INSERT INTO merge_skipped
         SELECT unnest(array_agg(id)) FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' GROUP BY g

@@ -11,8 +11,8 @@
 --                                        fork are not known, any write counts
 --   child   is ordinary, in a parent     written a row that refers to it
 --
--- Conflicts.sql has the values that both sides have changed, and the rows that the loser has removed. Repeats.sql has
--- the rows that both have inserted.
+-- Conflicts.sql has the values that both sides have changed, and the rows that the loser has removed.
+-- EqualInserts.sql has the rows that both have inserted.
 
 -- The changes that are still missing, without those of rows that the loss has inserted and deleted again. "columns" are
 -- the ordinary ones that an update sets.
@@ -35,7 +35,7 @@ CREATE TEMP TABLE merge_touches (
 CREATE TEMP VIEW merge_transient_rows AS
 SELECT net FROM merge_steps JOIN merge_nets USING (staged, net) JOIN merge_tables USING (staged)
  WHERE first IS NOT NULL AND change = 'd' AND g NOT IN (SELECT unwanted_groups())
-   AND root NOT IN (SELECT root FROM merge_decisions WHERE verb = 'interim');
+   AND root NOT IN (SELECT root FROM merge_decisions WHERE verb = 'interim' AND col IS NULL);
 
 CREATE FUNCTION list_writes(t merge_tables) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -78,7 +78,8 @@ CREATE FUNCTION as_key(columns name[]) RETURNS text LANGUAGE sql AS $$
 $$;
 
 -- A changed row refers to the parents that it sets, and to those that it has on this server. A parent that the loss
--- has inserted is another row than this server's with that key, unless an earlier run has applied it.
+-- has inserted is another row than this server's with that key, unless an earlier run has applied it. The values
+-- that such a run has set say nothing about this server's work, but the others of that row still do.
 CREATE FUNCTION list_parent_keys(x merge_relations) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     children text := (
@@ -96,10 +97,13 @@ DECLARE
           FROM merge_tables WHERE x.child = ANY (ancestors));
     parents text := (
         SELECT string_agg(format($query$
-                   SELECT %1$s, %2$L, "#row", "#change", "#group", CASE WHEN "#change" <> 'i' THEN %4$s END
+                   SELECT %1$s, %2$L, "#row", "#change", "#group", CASE WHEN "#change" <> 'i' THEN %4$s END,
+                          ARRAY(SELECT (%5$L::text[])[i] FROM unnest("#columns") AS i)
                      FROM %2$I AS b WHERE "#change" = 'i' OR "#change" IN ('o', 'd', 'm') AND "#net" IS NULL
-                   UNION ALL SELECT %1$s, %2$L, NULL, "#change", "#group", NULL FROM %3$I AS b WHERE "#change" = 'i'
-                   $query$, as_key(x.parent_columns), staged, original_of(t), as_object(t, 'b')), ' UNION ALL ')
+                   UNION ALL SELECT %1$s, %2$L, NULL, "#change", "#group", NULL, NULL FROM %3$I AS b
+                              WHERE "#change" = 'i'
+                   $query$, as_key(x.parent_columns), staged, original_of(t), as_object(t, 'b'), t.columns),
+                   ' UNION ALL ')
           FROM merge_tables AS t WHERE x.parent = ANY (ancestors));
 BEGIN
     IF children IS NULL THEN
@@ -107,12 +111,14 @@ BEGIN
     END IF;
     EXECUTE format($query$
         INSERT INTO merge_parent_keys
-        SELECT DISTINCT ON (key) $1, key, rows, p.staged, p.net, p.fork
+        SELECT DISTINCT ON (c.key) $1, c.key, rows, p.staged, p.net,
+               CASE WHEN is_earlier THEN fork - changed ELSE fork END
           FROM (SELECT key, array_agg(DISTINCT r) AS rows FROM (%s) AS c GROUP BY key) AS c
-          LEFT JOIN (SELECT * FROM (%s) AS p (key, staged, net, change, g, fork)
-                      WHERE g NOT IN (SELECT g FROM merge_held WHERE state = 'earlier')) AS p USING (key)
-         WHERE $2 OR key ->> 0 !~ '^(0$|-)' ORDER BY key, p.fork IS NOT NULL
-        $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb'))
+          LEFT JOIN (SELECT *, g IN (SELECT g FROM merge_held WHERE state = 'earlier') AS is_earlier
+                       FROM (%s) AS p (key, staged, net, change, g, fork, changed)) AS p
+                 ON p.key = c.key AND (NOT is_earlier OR change = 'o')
+         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, p.fork IS NOT NULL
+        $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[]'))
       USING x.id, x.operators IS NOT NULL;
 END $$;
 
@@ -186,7 +192,7 @@ SELECT v.ctid AS version, c.name AS col,
             THEN 'time'
             WHEN (v.net, c.name) IN (TABLE merge_settled_values) THEN 'settled' ELSE 'ordinary' END AS weight
   FROM merge_versions AS v, jsonb_each_text(present), merge_columns AS c
- WHERE (c.staged, c.name) = (v.staged, key::name) AND fork IS NOT NULL
+ WHERE (c.staged, c.name) = (v.staged, key::name) AND fork ? key
    AND fork ->> key IS DISTINCT FROM value
    AND (fork ->> key IS NOT NULL OR is_written OR is_always_exported(value, c.type));
 
@@ -211,12 +217,11 @@ CREATE PROCEDURE judge_versions() LANGUAGE sql AS $$
     DELETE FROM merge_versions;
 $$;
 
--- Identifies what the reader of a report has seen of a touch. A time may move on.
+-- Identifies what the reader of a report has seen of a touch. A time may move on, but not appear, as deleted_at does.
 CREATE FUNCTION hash_of(x merge_touches) RETURNS text LANGUAGE sql AS $$
-    SELECT left(md5(concat((SELECT system FROM merge_source), x.kind, x.root, x.col, x.other,
-                           string_agg(value, ',' ORDER BY key))), 12)
-      FROM jsonb_each_text(x.present)
-     WHERE (x.col IS NULL OR x.is_lost_column OR key = x.col) AND value !~ '^\d{4}-\d\d-\d\d \d\d:\d\d'
+    SELECT left(md5(concat((SELECT system FROM merge_source), x.kind, x.root, x.col, x.other, jsonb_object_agg(
+                               key, CASE WHEN value ~ '^\d{4}-\d\d-\d\d \d\d:\d\d' THEN 'time' ELSE value END))), 12)
+      FROM jsonb_each_text(x.present) WHERE x.col IS NULL OR x.is_lost_column OR key = x.col
 $$;
 
 CREATE FUNCTION describe_touch(x merge_touches) RETURNS text STABLE LANGUAGE sql AS $$

@@ -100,7 +100,9 @@ CREATE PROCEDURE list_parents() LANGUAGE sql AS $$
                 THEN short_stem(attname) END
       FROM catalog_tables JOIN pg_index ON indrelid = rel
       JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
-     WHERE indisprimary AND indnkeyatts = 1 AND NOT is_partition AND NOT EXISTS (SELECT FROM merge_parents)
+     WHERE indisprimary AND NOT is_partition AND NOT EXISTS (SELECT FROM merge_parents)
+       AND (indnkeyatts = 1 OR is_partitioned
+            AND names(rel, (indkey::int2[])[1:indnkeyatts - 1]) <@ partition_keys(ARRAY[rel]))
 $$;
 
 -- Returns the tables that these words may name, as word_score rates them. Of tables with the same name, only the one

@@ -42,7 +42,7 @@ CREATE PROCEDURE find_overwrites() LANGUAGE sql AS $$
     SELECT d.g, s.g, 'taken-back', d.staged, NULL, s.r FROM steps AS d JOIN steps AS s USING (net)
      WHERE d.change IN ('d', 'm') AND d.g <> s.g;
     DELETE FROM merge_overwrites AS o USING merge_tables AS t JOIN merge_decisions AS d USING (root)
-     WHERE o.staged = t.staged AND (o.col = d.col OR d.col IS NULL)
+     WHERE o.staged = t.staged AND o.col IS NOT DISTINCT FROM d.col
        AND verb = CASE code WHEN 'overwrites' THEN 'overwrite' ELSE 'interim' END;
     ANALYZE merge_overwrites;
 $$;
@@ -72,7 +72,8 @@ CREATE PROCEDURE doubt_overwrites() LANGUAGE sql AS $$
            ARRAY[CASE WHEN is_addable THEN 'Yes, it is a sum: add only their own changes' END,
                  CASE code WHEN 'overwrites' THEN 'No, apply their values as they are'
                            ELSE 'Yes, apply the earlier transactions' END],
-           ARRAY['add ' || subject, CASE code WHEN 'overwrites' THEN decision ELSE for_this_loss(decision) END],
+           ARRAY['add ' || subject, CASE code WHEN 'overwrites' THEN decision
+                                              ELSE for_this_loss(decision || ' ' || name_of(a.root, '*')) END],
            CASE WHEN is_addable THEN sum_guess(c) END, 'several lost transactions changed it in one row',
            'add ' || subject, 'decline ' || subject
       FROM asked AS a LEFT JOIN merge_columns AS c ON (c.staged, c.name) = (a.staged, col),

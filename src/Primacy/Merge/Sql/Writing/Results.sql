@@ -1,4 +1,4 @@
--- The results of a merge or an undo. Report.sql and "primacy recover" read them before the transaction ends.
+-- The results of a merge or an undo. "primacy recover" reads them before the transaction ends.
 
 CREATE TEMP VIEW merge_summary AS
 SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried,
@@ -8,10 +8,6 @@ SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried,
        (SELECT printable(string_agg(name, ', ')) FROM merge_incomplete WHERE is_omitted) AS omitted,
        (SELECT fork FROM merge_branch), (SELECT timeline FROM merge_source)
   FROM merge_transactions LEFT JOIN merge_held AS h USING (g) LEFT JOIN merge_skipped AS s USING (id);
-
-CREATE TEMP VIEW merge_table_report AS
-SELECT name AS table, inserted, updated, deleted, renumbered, merged FROM merge_tables
- WHERE inserted + updated + deleted > 0;
 
 CREATE TEMP VIEW merge_held_report AS
 SELECT id AS transaction, committed, regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') AS reason
