@@ -31,7 +31,9 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
             _evidence = await TrySearchAsync();
         if (_evidence is not { Pairs: [_, ..] pairs, At: var at })
             return;
-        _waits = [.. (await ReadAnswersAsync()).ListWaits(pairs.Where(pair => !pair.IsDecided(at)))];
+        WorkPair[] undecided = [.. pairs.Where(pair => !pair.IsDecided(at))];
+        await MaskAsync(undecided);
+        _waits = [.. (await ReadAnswersAsync()).ListWaits(undecided)];
         await session.RunAsync(DecisionStatements.LoadWaits(_waits));
     }
 
@@ -89,7 +91,7 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
         var question = await ReadAnswersAsync();
         var byDecision = evidence.Pairs.Where(question.IsOpen).ToLookup(pair => pair.IsDecided(evidence.At));
         WorkPair[] open = [.. byDecision[false]];
-        await MaskAsync([.. open.SelectMany(PairDescription.ListSources).Distinct()]);
+        await MaskAsync(open);
         List<MergeQuestion> questions =
         [
             .. open.GroupBy(pair => pair.MainTable)
@@ -139,8 +141,9 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
         };
     }
 
-    async Task MaskAsync(ComparedRow[] rows)
+    async Task MaskAsync(WorkPair[] pairs)
     {
+        ComparedRow[] rows = [.. pairs.SelectMany(PairDescription.ListSources).Distinct()];
         var masks = await MaskedValues.ReadAsync(
             session,
             from row in rows
@@ -191,7 +194,7 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
     {
         var columns = await session.ListAsync(
             "SELECT root, name, full_name, role, parent, is_unique, is_naming, rule, is_number, "
-                + "is_timestamp, is_generated FROM merge_compared_columns ORDER BY number",
+                + "is_timestamp FROM merge_compared_columns ORDER BY number",
             row => (Table: row.Text("root"), Column: ToColumn(row))
         );
         var byTable = columns.ToLookup(one => one.Table, one => one.Column);
@@ -214,8 +217,7 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
                     .. byTable[row.Text("root")]
                         .IntersectBy(ToTexts(JsonElement.Parse(row.Text("columns"))), one => one.Name),
                 ],
-                row.Flag("confirms_pairs"),
-                row.Flag("is_partial")
+                row.Flag("confirms_pairs")
             );
 
         static ComparedColumn ToColumn(NamedRow row) =>
@@ -231,7 +233,6 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
                 HasRule = row.Text("rule") is not "",
                 IsNumber = row.Flag("is_number"),
                 IsTimestamp = row.Flag("is_timestamp"),
-                IsGenerated = row.Flag("is_generated"),
             };
     }
 

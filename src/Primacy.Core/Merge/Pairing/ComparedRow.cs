@@ -47,9 +47,6 @@ internal sealed class ComparedColumn
 
     public bool IsTimestamp { get; init; }
 
-    /// <summary>True for a key that the database draws, from a sequence or by its default.</summary>
-    public bool IsGenerated { get; init; }
-
     /// <summary>Returns a value without its secrets. It is set before a pair is described.</summary>
     public Func<string, string> Mask { get; set; } = value => value;
 
@@ -66,8 +63,7 @@ internal sealed record ComparedTable(string Name, ComparedColumn[] Columns, Uniq
 
 /// <summary>The columns of a unique index.</summary>
 /// <param name="ConfirmsPairs">True if the decision "repeated" names it.</param>
-/// <param name="IsPartial">True if it covers only some rows, such as the open ones.</param>
-internal sealed record UniqueKey(ComparedColumn[] Columns, bool ConfirmsPairs, bool IsPartial = false);
+internal sealed record UniqueKey(ComparedColumn[] Columns, bool ConfirmsPairs);
 
 /// <summary>A row of either server, with a text for each column of its table.</summary>
 internal sealed class ComparedRow(ComparedTable table, long transaction, string?[] values)

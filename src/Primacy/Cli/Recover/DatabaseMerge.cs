@@ -104,7 +104,7 @@ internal sealed class DatabaseMerge(
     /// <summary>A dry run or a declined merge keeps no answer.</summary>
     public void WriteUnkeptAnswers()
     {
-        if (_decisions.AnswerLines is not [_, ..] lines)
+        if (_decisions.DialogueLines is not [_, ..] lines)
             return;
         var heading = DecisionLine.HeadingOf(exported.Database).Text;
         Array.ForEach(

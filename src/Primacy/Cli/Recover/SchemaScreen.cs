@@ -15,7 +15,7 @@ internal sealed partial class SchemaScreen(MergeQuestion[] open)
     public void Write(ConsoleOutput screen)
     {
         screen.Line();
-        screen.Line("Work waits until it is known what these columns are. Your answers are kept.");
+        screen.Line("Work waits until it is known what these columns are.");
         screen.Line("Leave out what you are not sure of, and a reference to another table.");
         foreach (var (index, question) in Shown.Index())
         {

@@ -28,6 +28,12 @@ internal sealed class DatabaseDecisions(DecisionKeeper keeper, string database, 
 
     public string[] AnswerLines => [.. _answers.SelectMany(answer => answer.Split('\n'))];
 
+    /// <summary>The answers, and a line for the transactions that they leave out.</summary>
+    public string[] DialogueLines =>
+        _leftOut is []
+            ? AnswerLines
+            : [.. AnswerLines, new TransactionDecision(Verb.Skip, [.. _leftOut], null).Format()];
+
     /// <summary>Checks for decisions of the dialogue that are not stored yet.</summary>
     public bool HasUnkept(MergeResult result) => _answers is not [] || (_leftOut is not [] && result.ChangesChoice);
 
@@ -54,7 +60,7 @@ internal sealed class DatabaseDecisions(DecisionKeeper keeper, string database, 
     /// <inheritdoc cref="DecisionKeeper.Require"/>
     public void Require(MergeResult dryRun) => keeper.Require(dryRun);
 
-    /// <summary>Returns true if the answer changes which rows count as equal, so that the search is outdated.</summary>
+    /// <summary>Returns true if the answer can change the pairs or the suggested sums, which are then outdated.</summary>
     public bool Add(string answer)
     {
         var first = new DecisionText(answer).Parse().First();
@@ -62,7 +68,14 @@ internal sealed class DatabaseDecisions(DecisionKeeper keeper, string database, 
             _leftOut.AddRange(skip.Ids);
         else
             _answers.Add(answer);
-        return first.Parsed.Verb is Verb.Reference or Verb.Add or Verb.Sum or Verb.Sequence or Verb.Omit or Verb.Into;
+        return first.Parsed.Verb
+            is Verb.Reference
+                or Verb.Add
+                or Verb.Sum
+                or Verb.Decline
+                or Verb.Sequence
+                or Verb.Omit
+                or Verb.Into;
     }
 
     public void Remove(string answer) => _answers.Remove(answer);
@@ -73,7 +86,7 @@ internal sealed class DatabaseDecisions(DecisionKeeper keeper, string database, 
         if (dryRun.Error is not null)
             return;
         await keeper.KeepSkipsAsync(dryRun, Skips);
-        await keeper.KeepCautionsAsync(dryRun, _waits);
+        await keeper.KeepCautionsAsync(dryRun, [.. _waits, .. AnswerLines]);
         await keeper.KeepReviewsAsync(dryRun);
     }
 

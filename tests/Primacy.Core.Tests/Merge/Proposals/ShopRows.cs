@@ -95,7 +95,6 @@ sealed partial class ShopRows(Func<string, ColumnRole>? roleOf = null)
                 Parent = isReference ? $"{name}.id" : null,
                 IsUnique = isKey || Has('!'),
                 IsNaming = isKey || Has('^'),
-                IsGenerated = isKey,
                 IsNumber = isKey || isReference || Has('#'),
                 IsTimestamp = Has('@'),
             };

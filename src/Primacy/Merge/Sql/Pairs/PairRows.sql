@@ -91,8 +91,7 @@ SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, compar
        parent_of(c) AS parent, is_unique, c.name = ANY (naming) AS is_naming,
        CASE WHEN has_terms(c) THEN 'add'
             ELSE coalesce(answer_of(c), CASE WHEN is_decided(c, 'decline') THEN 'decline' END) END AS rule,
-       is_number(type) AS is_number, is_timestamp(type) AS is_timestamp,
-       c.role = 'key' AND (c.has_default OR c.is_identity) AS is_generated
+       is_number(type) AS is_number, is_timestamp(type) AS is_timestamp
   FROM tables AS t JOIN merge_columns AS c USING (staged),
        LATERAL (SELECT (c.staged, c.name) IN (TABLE keys)) AS u (is_unique)
  WHERE c.role <> 'derived' AND type <> 'tsvector'::regtype;
@@ -102,8 +101,7 @@ SELECT c, c.root, c.number, c.name, name_of(c.root, c.name) AS full_name, compar
 CREATE TEMP VIEW merge_compared_keys AS
 SELECT t.root, json_agg(m.name) AS columns,
        bool_or(is_decided(c, 'repeated') AND NOT is_decided(c, 'independent'))
-           AND bool_and(NOT is_number((c).type) OR role = 'Reference') AS confirms_pairs,
-       bool_or(i.condition <> 'true') AS is_partial
+           AND bool_and(NOT is_number((c).type) OR role = 'Reference') AS confirms_pairs
   FROM merge_compared_tables JOIN merge_tables AS t USING (root, staged) JOIN merge_indexes AS i USING (rel)
   JOIN merge_compared_columns AS m ON m.root = t.root AND m.name = ANY (i.columns)
  WHERE i.is_unique GROUP BY t.root, i.name
