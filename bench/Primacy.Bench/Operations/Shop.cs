@@ -11,6 +11,7 @@ internal sealed class Shop(Site site) : IDisposable
         add products.stock
         add accounts.balance
         repeated invoices.paid
+        sequence *.* default
         consumer {Subscriber.Slot}
 
         """;
