@@ -11,7 +11,8 @@ namespace Primacy.Archive;
 /// <remarks>
 /// PostgreSQL takes every exit code up to 125 for "not found". Here that would turn a network error into the end of the
 /// WAL. Most tools have a code of their own for a missing file: 1 in pgBackRest, and 74 in WAL-G. So the command is
-/// first asked for a file that no archive has, and any other code than that answer is a failure.
+/// first asked for a file that no archive has, and any other code than that answer is a failure. Some tools have one
+/// code for both, so <see cref="WalArchive"/> also checks that the archive still responds.
 /// </remarks>
 /// <param name="directory">
 /// An empty directory for the command's output. WAL-G also puts its prefetched files there.
@@ -32,6 +33,12 @@ internal sealed partial class RestoreCommand(string command, string directory)
     readonly string _output = Path.Combine(directory, "RECOVERYXLOG");
     ProgramResult? _notFound;
 
+    /// <summary>Half of the space that was free at first. The disk may be the one of the primary's pg_wal.</summary>
+    long? _reserveBytes;
+
+    /// <summary>Returns the free space of the directory's disk.</summary>
+    public Func<string, long> MeasureFree { get; init; } = SplitStore.MeasureFree;
+
     /// <summary>The end of the last run that has fetched nothing, for a message.</summary>
     public string LastRefusal { get; private set; } = "";
 
@@ -49,9 +56,14 @@ internal sealed partial class RestoreCommand(string command, string directory)
     public async Task<bool> TryFetchAsync(string target, long? bytes, CancellationToken cancellation)
     {
         var name = Path.GetFileName(target);
-        // On a full disk, cp ends as if the file were missing.
-        if (SplitStore.MeasureFree(directory) < bytes)
-            throw new RecoveryException($"the disk is too full to fetch {name}. {ScratchDirectory.Location}");
+        var free = MeasureFree(directory);
+        _reserveBytes ??= free / 2;
+        // Also, on a full disk, cp ends as if the file were missing.
+        if (free - bytes < _reserveBytes)
+            throw new RecoveryException(
+                $"there is no room to fetch {name}, because fetched WAL may take only half of the free disk space. "
+                    + ScratchDirectory.Location
+            );
         var notFound = _notFound ??= await RunAsync(AbsentFile, cancellation);
         var result = await RunAsync(name, cancellation);
         // A redirection, and Barman, create the file before they know whether the archive has it.

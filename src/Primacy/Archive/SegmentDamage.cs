@@ -14,20 +14,20 @@ internal static class SegmentDamage
     /// <summary>The search ends after this many pages in a row that are empty or recycled.</summary>
     const int UnwrittenPagesMax = 128;
 
-    /// <summary>Returns the end of the valid records in a segment, which may be partial.</summary>
-    public static Lsn FindEnd(Stream segment, Lsn start, ulong segmentBytes)
+    /// <summary>Reads the valid records of a segment, which may be partial.</summary>
+    public static BranchScan Scan(Stream segment, Lsn start, ulong segmentBytes)
     {
         var scan = new BranchScan(start, start, segmentBytes);
         var page = new byte[WalReader.PageBytes];
         while (scan.Next is { } next && TryRead(segment, next.BytesSince(start), page))
             scan.Add(next, page);
-        return scan.End;
+        return scan;
     }
 
     /// <param name="start">The position that the segment's name states.</param>
     public static bool HidesRecords(Stream segment, Lsn start)
     {
-        var end = FindEnd(segment, start, (ulong)segment.Length);
+        var end = Scan(segment, start, (ulong)segment.Length).End;
         var page = new byte[WalReader.PageBytes];
         var at = end.SegmentStart(WalReader.PageBytes);
         for (

@@ -11,6 +11,16 @@ namespace Primacy.Archive;
 /// An archive that only a <see cref="RestoreCommand"/> can read. It cannot be listed, so the primary's history shows
 /// which files to ask for.
 /// </summary>
+/// <remarks>
+/// A broken connection can look like a missing file. So a file counts as missing only if the archive afterwards
+/// delivers a file that it had before, and then lacks the missing one again:
+/// <code>
+/// the connection                       first search   known file   second search   result
+/// works                                A B, not C     A            not C           the WAL ends with B
+/// breaks after A                       A, not B       fails                        an error
+/// breaks after A, and comes back       A, not B       A            B, not C        the WAL ends with B
+/// </code>
+/// </remarks>
 /// <param name="directory">An empty directory.</param>
 internal sealed class WalArchive(string command, string directory)
 {
@@ -22,17 +32,33 @@ internal sealed class WalArchive(string command, string directory)
     /// <summary>Parallel uploads can leave this many files missing before a present one.</summary>
     const int GapMax = 8;
 
+    /// <summary>The number of times that a missing file is asked for.</summary>
+    const int Searches = 2;
+
+    /// <summary>A foreign branch of up to this many files is fetched without --side, as it may have no rows.</summary>
+    const int ForeignFilesMax = 16;
+
     /// <summary>The number of earlier promotions at which the archive is asked for abandoned WAL.</summary>
     const int EarlierSwitchesMax = 20;
 
     readonly RestoreCommand _command = new(command, CreateDirectory(directory, "pg_wal"));
     readonly string _earlier = CreateDirectory(directory, "earlier");
 
+    /// <summary>The directory for files that are fetched only to see whether the archive delivers them.</summary>
+    readonly string _probed = CreateDirectory(directory, "probed");
+
     /// <summary>The path of each file that was asked for; null if the archive lacks it.</summary>
     readonly Dictionary<string, string?> _asked = [];
 
+    /// <summary>The names of the segments that belong to another database system. They are not kept.</summary>
+    readonly HashSet<string> _ofOtherSystem = [];
+
     ulong _segmentBytes;
+    string? _system;
     int _fetched;
+
+    /// <summary>True if a file was missing since the archive has last shown that it responds.</summary>
+    bool _hasUncheckedMiss;
 
     /// <summary>The directory with the fetched files.</summary>
     public string Files { get; } = CreateDirectory(directory, "wal");
@@ -40,13 +66,19 @@ internal sealed class WalArchive(string command, string directory)
     /// <summary>The number of segments so far. Any thread may read it.</summary>
     public int Fetched => Volatile.Read(ref _fetched);
 
-    /// <summary>The value of --side, which may name a timeline that an earlier promotion has left.</summary>
+    /// <summary>The value of --side, which may name a timeline that is not fetched otherwise.</summary>
     public string? Side { get; init; }
 
     /// <summary>
     /// The timelines that earlier promotions have left, whose WAL is in the archive but was not fetched.
     /// </summary>
-    public List<TimelineId> Unfetched { get; } = [];
+    public SortedSet<TimelineId> Unfetched { get; } = [];
+
+    /// <summary>The foreign branches that were not fetched. That of a test server could fill the disk.</summary>
+    public List<ForeignBranch> LongBranches { get; } = [];
+
+    /// <summary>A sentence about the first file of another database system; null if there was none.</summary>
+    public string? OtherSystem { get; private set; }
 
     /// <inheritdoc cref="RestoreCommand.Doubt"/>
     public string? Doubt => _command.Doubt;
@@ -72,6 +104,44 @@ internal sealed class WalArchive(string command, string directory)
     )
     {
         var (own, end) = await IdentifyAsync(primary, time, cancellation);
+        var history = Lineage.Of(own.Timeline, own.Switches);
+        for (var search = 0; search < Searches; search++)
+        {
+            foreach (
+                var (name, _) in _asked.Where(one => one.Value is null && !_ofOtherSystem.Contains(one.Key)).ToArray()
+            )
+                _asked.Remove(name);
+            var oldest = await FetchBranchesAsync(own, cancellation);
+            // The primary may have gone back without a new timeline, as from a snapshot.
+            var isAhead = await IsAheadAsync(history, ReadEndAsync, cancellation);
+            if (isAhead)
+                await FetchFromAsync(history, end, cancellation);
+            if (isAhead || listsMistakes)
+                await FetchNewestAsync(history, end, oldest, newest, cancellation);
+            // Only a file that exists shows that the command works.
+            if (Fetched == 0)
+                await FetchNewestAsync(
+                    history,
+                    history.Switches is [.., var last] ? last.At : end,
+                    default,
+                    1,
+                    cancellation
+                );
+            if (Fetched == 0)
+                throw new RecoveryException(
+                    $"--restore-command has found none of {_asked.Count} files. Check that it names this cluster's "
+                        + $"archive, and that it works for this user. {OtherSystem ?? _command.LastRefusal}"
+                );
+            await RequireResponseAsync(cancellation);
+        }
+
+        async Task<Lsn> ReadEndAsync() => (await IdentifyAsync(primary, time, cancellation)).End;
+    }
+
+    /// <summary>Fetches the branches beside the primary's history.</summary>
+    /// <returns>The position before which no mistake is searched.</returns>
+    async Task<Lsn> FetchBranchesAsync(Lineage own, CancellationToken cancellation)
+    {
         var restore = own.Switches.LastOrDefault(one => one.IsAtTarget);
         var history = Lineage.Of(own.Timeline, own.Switches);
         TimelineSwitch[] leftBranches =
@@ -97,23 +167,7 @@ internal sealed class WalArchive(string command, string directory)
             if (await FindAsync(NameOf(history.Before(earlier), earlier.At), _earlier, cancellation) is not null)
                 Unfetched.Add(earlier.Parent);
         }
-        // The primary may have gone back without a new timeline, as from a snapshot.
-        if (await FetchFromAsync(history, end, cancellation) || listsMistakes)
-            await FetchNewestAsync(history, end, oldest, newest, cancellation);
-        // Only a file that exists shows that the command works.
-        if (Fetched == 0)
-            await FetchNewestAsync(
-                history,
-                history.Switches is [.., var last] ? last.At : end,
-                default,
-                1,
-                cancellation
-            );
-        if (Fetched == 0)
-            throw new RecoveryException(
-                $"--restore-command has found none of {_asked.Count} files. Check that it names this cluster's archive, "
-                    + $"and that it works for this user. {_command.LastRefusal}"
-            );
+        return oldest;
     }
 
     /// <summary>
@@ -125,8 +179,10 @@ internal sealed class WalArchive(string command, string directory)
             var start = reader.Position.SegmentStart(_segmentBytes);
             try
             {
-                return await FindAsync(NameOf(history, start), _earlier, cancellation) is { } path
-                    && new RecordedWal(new() { [start] = path }, _segmentBytes).TryReadInto(reader, end);
+                if (await FindAsync(NameOf(history, start), _earlier, cancellation) is { } path)
+                    return new RecordedWal(new() { [start] = path }, _segmentBytes).TryReadInto(reader, end);
+                await RequireResponseAsync(cancellation);
+                return false;
             }
             catch (RecoveryException fault)
             {
@@ -149,7 +205,7 @@ internal sealed class WalArchive(string command, string directory)
         await server.IdentifyAsync(cancellation);
         if (server is not { Error: null, Info: { Timeline: { } current } info })
             throw new IOException(server.Error);
-        _segmentBytes = info.SegmentBytes;
+        (_segmentBytes, _system) = (info.SegmentBytes, info.System);
         return (new(current, [.. await server.ReadSwitchesAsync(cancellation)]), info.FlushedLsn);
     }
 
@@ -159,6 +215,7 @@ internal sealed class WalArchive(string command, string directory)
     /// </summary>
     async Task FetchOtherTimelinesAsync(Lineage own, TimelineId after, CancellationToken cancellation)
     {
+        LongBranches.Clear();
         for (var number = after.Value + 1; ; number++)
         {
             var timeline = new TimelineId(number);
@@ -170,19 +227,83 @@ internal sealed class WalArchive(string command, string directory)
             if (path is null || HistoryFile.Read(await File.ReadAllTextAsync(path, cancellation)) is not { } switches)
                 continue;
             var other = Lineage.Of(timeline, switches);
-            if (other.FindFork(own) is { } fork)
+            if (other.FindFork(own) is not { } fork)
+                continue;
+            var beyond = NameOf(other, new(fork.Value + ForeignFilesMax * _segmentBytes));
+            if (Side != ExportedCopy.NameBranch(timeline) && await FindAsync(beyond, _probed, cancellation) is not null)
+                LongBranches.Add(new(timeline, fork, [.. switches]));
+            else
                 await FetchFromAsync(other, fork, cancellation);
         }
     }
 
-    /// <summary>Fetches a branch to its end, and returns whether the archive has any of it.</summary>
+    /// <summary>Checks for a file that the primary has yet to complete, so that it cannot have archived it.</summary>
+    /// <param name="readEnd">Returns the end of the primary's WAL, which moves on while a file is fetched.</param>
+    async Task<bool> IsAheadAsync(Lineage own, Func<Task<Lsn>> readEnd, CancellationToken cancellation)
+    {
+        var current = (await readEnd()).SegmentStart(_segmentBytes);
+        foreach (var start in (Lsn[])[current, new(current.Value + _segmentBytes)])
+        {
+            if (
+                await TryFetchAsync(Path.Combine(_probed, NameOf(own, start)), cancellation)
+                && (await readEnd()).SegmentStart(_segmentBytes) <= start
+            )
+                return true;
+        }
+        return false;
+    }
+
+    /// <summary>Fails unless the archive still delivers a file that it has delivered before.</summary>
+    async Task RequireResponseAsync(CancellationToken cancellation)
+    {
+        if (!_hasUncheckedMiss)
+            return;
+        // Tools prefetch the files that follow a requested one, so only the first is surely not in their cache.
+        var name = _asked.Where(one => one.Value is not null).Select(one => one.Key).Min(StringComparer.Ordinal)!;
+        if (!await TryFetchAsync(Path.Combine(_probed, name), cancellation))
+            throw new RecoveryException(
+                $"--restore-command no longer finds {name}, so its connection may have broken before the end of the "
+                    + $"WAL. {_command.LastRefusal.TrimEnd('.')}. Remove that cause, and run this again"
+            );
+        _hasUncheckedMiss = false;
+    }
+
+    /// <summary>Returns a position that a branch has not reached in the archive yet.</summary>
+    /// <remarks>
+    /// Its server may archive as fast as Primacy fetches. Doubling the distance outruns it: for 20 files, this asks at
+    /// the distances 8, 16, 32 and 40, and returns 40. If 32 is only a gap, the fetch finds a file after it.
+    /// </remarks>
+    async Task<Lsn> FindLimitAsync(Lineage branch, Lsn from, CancellationToken cancellation)
+    {
+        var distance = (ulong)GapMax;
+        while (await HasAsync(distance) || await HasAsync(distance + GapMax))
+            distance *= 2;
+        return At(distance + GapMax);
+
+        Lsn At(ulong files) => new(from.Value + files * _segmentBytes);
+
+        async Task<bool> HasAsync(ulong files) =>
+            await FindAsync(NameOf(branch, At(files)), Files, cancellation) is not null;
+    }
+
+    /// <summary>Fetches a branch to its present end, and returns whether the archive has any of it.</summary>
     /// <remarks>It looks past missing files, so that a gap is reported instead of being taken for the end.</remarks>
     async Task<bool> FetchFromAsync(Lineage branch, Lsn from, CancellationToken cancellation)
     {
         var (hasAny, missing) = (false, 0);
-        for (var position = from; missing <= (hasAny ? GapMax : 1); position = new(position.Value + _segmentBytes))
+        Lsn? limit = null;
+        for (
+            var position = from;
+            missing <= (hasAny ? GapMax : 1) && position != limit;
+            position = new(position.Value + _segmentBytes)
+        )
         {
-            var isFound = await FindAsync(NameOf(branch, position), Files, cancellation) is not null;
+            var name = NameOf(branch, position);
+            var isFound = await FindAsync(name, Files, cancellation) is not null;
+            if (_ofOtherSystem.Contains(name))
+                break;
+            if (isFound)
+                limit ??= await FindLimitAsync(branch, from, cancellation);
             (hasAny, missing) = (hasAny || isFound, isFound ? 0 : missing + 1);
         }
         if (hasAny && branch.Timeline.Value > 1)
@@ -200,9 +321,10 @@ internal sealed class WalArchive(string command, string directory)
             MayHaveOlderFiles = found == countMax;
             if (MayHaveOlderFiles)
                 return;
-            if (await FindAsync(NameOf(own, new(number * _segmentBytes)), Files, cancellation) is not null)
+            var name = NameOf(own, new(number * _segmentBytes));
+            if (await FindAsync(name, Files, cancellation) is not null)
                 found++;
-            else if (found > 0 || ++unarchived > UnarchivedMax)
+            else if (found > 0 || _ofOtherSystem.Contains(name) || ++unarchived > UnarchivedMax)
                 return;
         }
     }
@@ -214,10 +336,27 @@ internal sealed class WalArchive(string command, string directory)
     {
         if (_asked.TryGetValue(name, out var known))
             return known;
-        var (path, isSegment) = (Path.Combine(into, name), !Path.HasExtension(name));
-        var isFound = await _command.TryFetchAsync(path, isSegment ? (long)_segmentBytes : null, cancellation);
-        if (isFound && isSegment)
+        var path = Path.Combine(into, name);
+        var isFound = await TryFetchAsync(path, cancellation);
+        if (isFound && !Path.HasExtension(name))
             Interlocked.Increment(ref _fetched);
         return _asked[name] = isFound ? path : null;
+    }
+
+    /// <summary>Returns false if the archive lacks a file, or has that of another database system.</summary>
+    async Task<bool> TryFetchAsync(string path, CancellationToken cancellation)
+    {
+        var (name, isSegment) = (Path.GetFileName(path), !Path.HasExtension(path));
+        if (!await _command.TryFetchAsync(path, isSegment ? (long)_segmentBytes : null, cancellation))
+        {
+            _hasUncheckedMiss = true;
+            return false;
+        }
+        if (!isSegment || ValidSegment.Read(new(path, name)) is not { System: var system } || $"{system}" == _system)
+            return true;
+        File.Delete(path);
+        _ofOtherSystem.Add(name);
+        OtherSystem ??= $"The file {name} is of the database system {system}, and not of {_system}.";
+        return false;
     }
 }

@@ -155,6 +155,34 @@ internal sealed class WalDirectory(WalFiles files)
         return [new(GapKind.MissingWal, missing[0], text)];
     }
 
+    /// <summary>
+    /// A new primary archives its part of the fork's segment as NAME.partial, which lacks the lost commits. Some tools
+    /// deliver that in place of the old primary's whole file, so any fetched file that ends at the fork may be one.
+    /// </summary>
+    Gap[] FindPartialFile(ValidSegment last, Lineage lineage, Lsn fork)
+    {
+        var name = WalSegmentWriter.GetFileNameIn(lineage, fork, last.Bytes);
+        NamedSegment[] copies = [.. files.Segments.Where(file => file.Name == name)];
+        if (
+            copies is []
+            || !copies.All(file => file.IsPartial || IsFetched(file))
+            || ValidSegment.Read(new(files.SelectFullest(copies[0].Path), name))?.Scan() is not { } scan
+            || scan.End > fork
+        )
+            return [];
+        var isFetched = copies.Any(IsFetched);
+        // A directory hides no file, and after a switchover, the partial one has all of the old primary's WAL.
+        if (!isFetched && scan.EndsWithShutdown)
+            return [];
+        var text =
+            $"The file {name} ends where the servers diverged, so it may be only the new primary's partial copy. "
+            + (isFetched ? "If your command is barman-cloud-wal-restore, add --no-partial. Otherwise add" : "Add")
+            + " the old primary's pg_wal with a further --from.";
+        return [new(GapKind.MissingWal, name, text)];
+
+        bool IsFetched(NamedSegment file) => Path.GetDirectoryName(file.Path) == Archive?.Files;
+    }
+
     async Task<DecodedWal> ExportAsync(
         ValidSegment last,
         ConnectionSettings primary,
@@ -172,6 +200,7 @@ internal sealed class WalDirectory(WalFiles files)
         RecordedServer server;
         Lsn fork;
         bool isLeftByRestore;
+        bool isLeft;
         await using (var kept = new ComparedServer(Primary, primary, Timeout, time))
         {
             await kept.IdentifyAsync(cancellation);
@@ -190,6 +219,13 @@ internal sealed class WalDirectory(WalFiles files)
             if (found is null || found.Value.SegmentStart(last.Bytes) > last.Start)
                 return new(timeline, [.. damage.Select(gap => gap.Text)]) { IsEmpty = damage is [] };
             fork = found.Value;
+            isLeft = own.Switches.Any(one => one.At == fork && own.Before(one) == lineage);
+            if (isLeft && FindPartialFile(last, lineage, fork) is [var partial])
+            {
+                damage = [partial, .. damage];
+                if (partial.Subject == last.File.Name)
+                    return new(timeline, [.. damage.Select(gap => gap.Text)]);
+            }
             // An earlier attempt at the restore may have left the same timeline at the same target, or at a later one.
             isLeftByRestore =
                 switches.LastOrDefault(one => one.IsAtTarget) is { } restore
@@ -201,7 +237,11 @@ internal sealed class WalDirectory(WalFiles files)
         var branch = new RecordedBranch(server, server.Start, time) { ProvenFork = fork, Progress = Progress };
         var source = new WalSource(branch, (Primary, primary)) { CutOff = UnknownEnd, Holes = [.. damage] };
         var decoded = await DecodeAsync(timeline, source, new(nameTarget(), time), cancellation);
-        return decoded with { IsLeftByRestore = isLeftByRestore };
+        return decoded with
+        {
+            IsLeftByRestore = isLeftByRestore,
+            Foreign = isLeft ? null : new(timeline, fork, files.ReadSwitches(timeline) ?? []),
+        };
     }
 
     /// <summary>Returns null if the primary has all of the files.</summary>
@@ -304,4 +344,7 @@ internal sealed record DecodedWal(TimelineId Timeline, IReadOnlyList<string> Gap
 
     /// <summary>True if the last restore in the primary's history has left this branch.</summary>
     public bool IsLeftByRestore { get; init; }
+
+    /// <summary>Null if the primary has left this branch, or the service has recorded it from a member.</summary>
+    public ForeignBranch? Foreign { get; init; }
 }

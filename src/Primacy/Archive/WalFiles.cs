@@ -192,6 +192,9 @@ internal sealed record NamedSegment(string Path, string Name)
 {
     public TimelineId Timeline =>
         new(uint.Parse(Name.AsSpan(0, 8), NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+
+    public bool IsPartial =>
+        System.IO.Path.GetFileName(Path).Contains(WalSegmentWriter.PartialSuffix, StringComparison.Ordinal);
 }
 
 /// <summary>A segment whose header matches its name.</summary>
@@ -208,11 +211,17 @@ internal sealed record ValidSegment(NamedSegment File, Lsn Start, ulong Bytes, S
             : new(file, start, bytes, WalPageHeader.System(header));
     }
 
+    public BranchScan Scan()
+    {
+        using var content = new ArchivedFile(File.Path).Open();
+        return SegmentDamage.Scan(content, Start, Bytes);
+    }
+
     /// <summary>Returns its content up to the end of its valid records.</summary>
     public byte[] ReadRecords()
     {
         using var content = new ArchivedFile(File.Path).Open();
-        var length = (long)SegmentDamage.FindEnd(content, Start, Bytes).BytesSince(Start);
+        var length = (long)SegmentDamage.Scan(content, Start, Bytes).End.BytesSince(Start);
         var records = new byte[Math.Min(length, content.Length)];
         content.Position = 0;
         content.ReadExactly(records);

@@ -78,8 +78,8 @@ internal sealed class CopyFinder(
         );
         if (isDryRun && archive.MayHaveOlderFiles)
             call.Report($"the newest {newest} WAL files are searched for mistakes. For more, add --wal-files N.");
-        if (archive.Doubt is { } doubt)
-            dialog.Warn($"the WAL may not really end where --restore-command has found no file. {doubt}");
+        if (archive.OtherSystem is { } other)
+            dialog.Warn($"the archive also has the WAL of another cluster, which is not used. {other}");
         foreach (var side in archive.Unfetched.Select(ExportedCopy.NameBranch))
             dialog.Warn(
                 "the archive also has WAL from the time of an earlier promotion, which may have lost commits. "
@@ -185,8 +185,10 @@ internal sealed class CopyFinder(
 
     string Describe(ExportedCopy copy) =>
         copy.Wal is { } wal
-            ? $"{string.Join(' ', wal.Select(AsOption))} --side {copy.Branch}"
+            ? AsOptions(wal, copy.Branch)
             : $"{AsOption(copy.Directory)} --side {ConsoleOutput.ShellQuoted(copy.Side)}";
+
+    string AsOptions(string[] wal, string? side) => $"{string.Join(' ', wal.Select(AsOption))} --side {side}";
 
     string AsOption(string path) =>
         path == _archive?.Files ? "--restore-command COMMAND" : $"--from {ConsoleOutput.ShellQuoted(path)}";
@@ -206,10 +208,15 @@ internal sealed class CopyFinder(
         // One directory may have a plain repository beside an encrypted one.
         if (unused is [var first, ..] && (paths.Length > 1 || copies.Count + recordings.Length == 0))
             throw new RecoveryException($"--from: {first}");
+        if (_archive?.Doubt is { } doubt)
+            unused.Add($"The WAL may not really end where --restore-command has found no file. {doubt}");
+        foreach (var branch in _archive?.LongBranches ?? [])
+            unused.Add(DescribeRefusal(branch, new WalDirectory(_archive!.Files)));
         List<string> proofs = [];
+        ExportedCopy[] exports = [.. copies];
         foreach (var recording in recordings)
         {
-            foreach (var decoded in await DecodeAsync(recording, unused, proofs))
+            foreach (var decoded in await DecodeAsync(recording, exports, unused, proofs))
             {
                 if (copies is [] || decoded.HasCommits)
                     copies.Add(decoded);
@@ -231,7 +238,7 @@ internal sealed class CopyFinder(
                 .. paths.SelectMany(ExportedCopy.ReadGaps),
                 .. paths.SelectMany(ExportedCopy.ReadUnapplied),
                 .. unused,
-                .. proofs,
+                .. _archive is null or { Doubt: null, LongBranches: [] } ? proofs : [],
             ];
             throw new RecoveryException($"{name} {finding}. {string.Join(' ', reasons.Distinct())}");
         }
@@ -259,9 +266,15 @@ internal sealed class CopyFinder(
     }
 
     /// <summary>Returns a copy for each timeline with lost rows.</summary>
+    /// <param name="exports">The saved exports beside the WAL.</param>
     /// <param name="reasons">Gets a sentence for WAL that gives no export, but may have lost rows.</param>
     /// <param name="proofs">Gets a sentence if the primary is proven to have all of its commits.</param>
-    async Task<List<ExportedCopy>> DecodeAsync(WalDirectory recording, List<string> reasons, List<string> proofs)
+    async Task<List<ExportedCopy>> DecodeAsync(
+        WalDirectory recording,
+        ExportedCopy[] exports,
+        List<string> reasons,
+        List<string> proofs
+    )
     {
         List<ExportedCopy> copies = [];
         try
@@ -282,19 +295,28 @@ internal sealed class CopyFinder(
             );
             foreach (var decoded in timelines.Where(one => !one.IsEmpty))
             {
-                if (decoded.Path is { } target && CopyCatalog.FindExports(target) is [var copy])
+                if (decoded.Path is { } target && CopyCatalog.FindExports(target) is [var export])
                 {
-                    copies.Add(copy.AsDecodedFrom(recording.Files.Directories, decoded.Timeline));
+                    var copy = export.AsDecodedFrom(recording.Files.Directories, decoded.Timeline);
+                    // This precedes the choice of the fullest copy, as a test server can have the lost commits, too.
+                    if (decoded.Foreign is { } foreign && !Admit(foreign, copy, exports))
+                    {
+                        reasons.Add(DescribeRefusal(foreign, recording));
+                        continue;
+                    }
+                    copies.Add(copy);
                     if (decoded.IsLeftByRestore)
-                        _restored = copies[^1];
+                        _restored = copy;
                 }
                 else
+                {
                     reasons.Add(
                         $"Timeline {decoded.Timeline} in {NameOf(recording)} cannot be merged, "
                             + $"but may have lost rows. {string.Join(' ', decoded.Gaps)}"
                     );
+                    _hasUndecodedBranch |= decoded is { Path: not null, Foreign: null };
+                }
             }
-            _hasUndecodedBranch |= timelines.Count(one => one is { IsEmpty: false, Path: not null }) > copies.Count;
             if (timelines.TrueForAll(one => one.IsEmpty))
                 proofs.Add($"No lost rows are in {NameOf(recording)}: {primary.Name} has all commits in these files.");
         }
@@ -304,4 +326,19 @@ internal sealed class CopyFinder(
         }
         return copies;
     }
+
+    /// <summary>Checks whether --side names a foreign branch, or it is known to be that of a member.</summary>
+    bool Admit(ForeignBranch branch, ExportedCopy copy, ExportedCopy[] exports)
+    {
+        if (call.GetValue(RecoverOptions.Side) != copy.Branch)
+            return !RecoverOptions.HasFrom(call) || (copy.HasCommits && exports.Any(one => one.Covers(copy)));
+        dialog.Warn($"timeline {branch.Timeline} is used because --side names it. {branch.DescribeOrigin()}");
+        return true;
+    }
+
+    string DescribeRefusal(ForeignBranch branch, WalDirectory source) =>
+        $"Timeline {branch.Timeline} in {NameOf(source)} is not used, because {primary.Name} has not left it. "
+        + $"It may be that of another server, such as a restore test. {branch.DescribeOrigin()} "
+        + $"If its transactions belong on {primary.Name}, use "
+        + AsOptions(source.Files.Directories, ExportedCopy.NameBranch(branch.Timeline));
 }

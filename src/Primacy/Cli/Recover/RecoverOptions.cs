@@ -73,7 +73,7 @@ internal static class RecoverOptions
     public static readonly Option<string?> Side = Text(
         "--side",
         "MEMBER",
-        "Use the transactions of this member, if DIR has several."
+        "Use the transactions of this member, or of timeline-N in the WAL."
     );
 
     public static readonly Option<string?> Database = Text("--database", "NAME", "Work only in this database.");

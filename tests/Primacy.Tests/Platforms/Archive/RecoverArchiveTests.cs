@@ -21,6 +21,8 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     const string Switch = "SELECT pg_switch_wal()";
     const string Order = "UPDATE products SET stock = stock - 1; INSERT INTO orders VALUES (1, 'lost')";
 
+    static readonly string[] FirstTimeline = ["--side", "timeline-1"];
+
     readonly TemporaryDirectory _home = new();
     MergeLab _lab = null!;
     Terminal _terminal = null!;
@@ -105,7 +107,10 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         await Servers.KillAsync(Lost, Cancellation);
         await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')");
 
-        Expect(await RecoverAsync(WalOf(Lost)), 3, "1 transaction is back");
+        // A clone that has kept archiving leaves the same WAL.
+        Expect(await RecoverAsync(WalOf(Lost)), 1, "No promotion began it", "--side timeline-1");
+        Assert.Equal("40 kept", await ReadShopAsync());
+        Expect(await RecoverAsync(WalOf(Lost), FirstTimeline), 3, "1 transaction is back");
         Assert.Equal("39 kept lost", await ReadShopAsync());
 
         await RunAsync(Kept, "ALTER SYSTEM SET wal_keep_size = 0", "SELECT pg_reload_conf()");
@@ -190,7 +195,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         await Servers.KillAsync(Lost, Cancellation);
         await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", "INSERT INTO t SELECT generate_series(1, 900)");
 
-        await _terminal.RecoverAsync([.. Options(WalOf(Kept)), "--from", WalOf(Lost), "--yes"]);
+        await _terminal.RecoverAsync([.. Options(WalOf(Kept)), "--from", WalOf(Lost), .. FirstTimeline, "--yes"]);
 
         Assert.Equal("39 kept lost", await ReadShopAsync());
     }
@@ -251,7 +256,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
 
         Assert.DoesNotContain("No lost rows", (await RecoverAsync(WalOf(Lost))).Error, StringComparison.Ordinal);
         await RunAsync(Kept, "CHECKPOINT");
-        await RecoverAsync(WalOf(Lost));
+        await RecoverAsync(WalOf(Lost), FirstTimeline);
 
         Assert.Equal("39 lost", await ReadShopAsync());
     }
@@ -271,7 +276,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         await Servers.StartAsync(Kept, Cancellation);
         await Servers.PromoteAsync(Kept, Cancellation);
 
-        Expect(await RecoverAsync(WalOf(Lost)), 3, "1 transaction is back");
+        Expect(await RecoverAsync(WalOf(Lost), FirstTimeline), 3, "1 transaction is back");
 
         Assert.Equal("39 kept lost", await ReadShopAsync());
     }
@@ -396,7 +401,8 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     string[] Options(string from) =>
         ["--from", from, "--primary", $"host=127.0.0.1 port={Servers.Instances[Kept - 1].RealPort}"];
 
-    Task<CliRun> RecoverAsync(string from) => _terminal.RecoverAsync([.. Options(from), "--yes"]);
+    Task<CliRun> RecoverAsync(string from, params string[] more) =>
+        _terminal.RecoverAsync([.. Options(from), .. more, "--yes"]);
 
     async Task RecoverWithinAsync(string directory) =>
         await new Command(TestedProgram.Path)

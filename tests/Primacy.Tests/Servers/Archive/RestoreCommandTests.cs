@@ -98,8 +98,29 @@ public sealed class RestoreCommandTests : IAsyncLifetime
         Expect(run, 3, "3 transactions are back", "Nothing is held back", "--restore-command COMMAND");
         Assert.Equal("39 2", await ReadShopAsync());
         var asked = await File.ReadAllLinesAsync(_home["asked"], Cancellation);
-        Assert.Distinct(asked);
+        // Only the first file that was found is fetched again, as a check of the connection.
+        Assert.Distinct(asked.Where(name => name != _lost[0] && File.Exists(_home[$"store/{name}"])));
         Assert.DoesNotContain(_unneeded, asked);
+    }
+
+    /// <summary>Like barman-wal-restore with -p, it has one exit code for a missing file and for a failure.</summary>
+    [Fact]
+    public async Task Command_ThatLosesItsConnection_AppliesAllOrNothing()
+    {
+        Expect(await RecoverAsync(FailFor(requests: 1000)), 1, "no longer", _lost[0]);
+        Assert.Equal("40 0", await ReadShopAsync());
+
+        // The outage begins with the last file, so no gap shows it.
+        File.Delete(_home["failed"]);
+        Expect(await RecoverAsync(FailFor(requests: 1)), 3, "3 transactions are back");
+        Assert.Equal("39 2", await ReadShopAsync());
+
+        string[] FailFor(int requests) =>
+            [
+                "--restore-command",
+                $"cd {_home.Path}; if [ %f = {_lost[2]} ] || [ -e failed ]; then echo >> failed; "
+                    + $"[ $(wc -l < failed) -gt {requests} ] || exit 2; fi; cp store/%f %p 2>/dev/null || exit 2",
+            ];
     }
 
     [Fact]
