@@ -282,8 +282,15 @@ internal sealed class WalArchive(string command, string directory)
 
         Lsn At(ulong files) => new(from.Value + files * _segmentBytes);
 
-        async Task<bool> HasAsync(ulong files) =>
-            await FindAsync(NameOf(branch, At(files)), Files, cancellation) is not null;
+        async Task<bool> HasAsync(ulong files)
+        {
+            var name = NameOf(branch, At(files));
+            if (await FindAsync(name, Files, cancellation) is not null)
+                return true;
+            // It may be archived by the time that the fetch reaches it, and would then look like a gap.
+            _asked.Remove(name);
+            return false;
+        }
     }
 
     /// <summary>Fetches a branch to its present end, and returns whether the archive has any of it.</summary>

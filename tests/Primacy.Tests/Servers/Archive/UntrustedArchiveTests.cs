@@ -126,22 +126,29 @@ public sealed class UntrustedArchiveTests : IAsyncDisposable
     [Fact]
     public async Task Fetch_OfAPrimaryThatWritesAsFast_Ends()
     {
-        const string Psql = $"{PeerPrograms.PostgresDirectory}/psql";
         await StartAsync();
-        Assert.SkipUnless(File.Exists(Psql), $"needs {Psql}");
         for (var i = 0; i < 3; i++)
             await RunAsync(1, "INSERT INTO t VALUES (1)", Switch);
-        // The primary completes one more file during each request, 100 times.
-        var psql = $"PGPASSWORD={Servers.Password} {Psql} '{Address(1)} user=postgres' -XAtq";
-        var command =
-            $"echo %f >> {_home["asked"]}; [ $(wc -l < {_home["asked"]}) -lt 100 ] || exit 1; "
-            + $"last=$({psql} -c 'INSERT INTO t VALUES (1)' -c '{Switch}') || exit 2; "
-            + $"[ $(printf '%s\\n' %f $last | sort | tail -n 1) = $last ] && cp {WalOf(1)}/%f %p";
 
-        var run = await RecoverAsync(1, "--restore-command", command, "--dry-run", "--wal-files", "2");
+        var run = await RecoverAsync(1, [.. FetchingWhileWriting(1), "--dry-run", "--wal-files", "2"]);
 
         Assert.DoesNotContain("--restore-command has", run.Error, StringComparison.Ordinal);
         Assert.InRange((await File.ReadAllLinesAsync(_home["asked"], Cancellation)).Length, 3, 30);
+    }
+
+    [Fact]
+    public async Task Fetch_OfAnOldPrimaryThatWritesAsFast_EndsWithoutAGap()
+    {
+        await StartAsync();
+        await _lab.Servers.SplitAsync(Kept);
+        await RunAsync(Lost, "INSERT INTO orders VALUES (2, 'lost')");
+
+        var run = await RecoverAsync(Kept, FetchingWhileWriting(Lost));
+
+        Assert.InRange((await File.ReadAllLinesAsync(_home["asked"], Cancellation)).Length, 20, 70);
+        Assert.DoesNotContain("lacks the file", run.Out + run.Error, StringComparison.Ordinal);
+        Expect(run, 3, "Nothing is held back");
+        Assert.Equal("common lost", await ReadOrdersAsync(Kept));
     }
 
     [Fact]
@@ -186,6 +193,21 @@ public sealed class UntrustedArchiveTests : IAsyncDisposable
             if (string.CompareOrdinal(file.Name, last) <= 0)
                 file.CopyTo($"{Store}/{file.Name}");
         }
+    }
+
+    /// <summary>The server completes one more file during each request, 100 times.</summary>
+    string[] FetchingWhileWriting(int server)
+    {
+        const string Psql = $"{PeerPrograms.PostgresDirectory}/psql";
+        Assert.SkipUnless(File.Exists(Psql), $"needs {Psql}");
+        var psql = $"PGPASSWORD={Servers.Password} {Psql} '{Address(server)} user=postgres' -XAtq";
+        return
+        [
+            "--restore-command",
+            $"echo %f >> {_home["asked"]}; [ $(wc -l < {_home["asked"]}) -lt 100 ] || exit 1; "
+                + $"last=$({psql} -c 'INSERT INTO t VALUES (1)' -c '{Switch}') || exit 2; "
+                + $"[ $(printf '%s\\n' %f $last | sort | tail -n 1) = $last ] && cp {WalOf(server)}/%f %p 2>/dev/null",
+        ];
     }
 
     string WalOf(int server) => Path.Combine(Servers.Instances[server - 1].DataDirectory, "pg_wal");
