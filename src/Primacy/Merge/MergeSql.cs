@@ -78,6 +78,7 @@ internal static class MergeSql
         "Triggers",
         "Constraints",
         "Children",
+        "Fenced",
         "ChangedRows",
         "Writes",
         "SavedNets",

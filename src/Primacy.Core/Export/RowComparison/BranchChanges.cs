@@ -137,6 +137,8 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
 
     void AddOther(in WalRecord record)
     {
+        if (Log is not null && record.Lsn >= Fork && FenceMessage.Read(record) is { } isFenced)
+            Log.IsFenced = isFenced;
         switch (record.ResourceManager)
         {
             case ResourceManager.Sequence when record.Lsn >= Fork:

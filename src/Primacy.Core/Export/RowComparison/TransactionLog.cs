@@ -37,6 +37,9 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>True if there were too many transactions. Nothing is known about rows then.</summary>
     public bool IsFull { get; private set; }
 
+    /// <summary>True while the WAL is between the two marks of <see cref="FenceMessage"/>.</summary>
+    public bool IsFenced { get; set; }
+
     /// <summary>The OIDs of the catalogs that had already left their initial files at the fork, if known.</summary>
     public Dictionary<RelationFile, uint> RewrittenCatalogs { get; init; } = [];
 
@@ -73,6 +76,7 @@ internal sealed class TransactionLog(int countMax)
             new(end.TransactionId, end.At, transaction.FindDatabase() ?? 0, changesFiles, isOld, hasUnknownStart)
             {
                 Span = hasUnknownStart ? null : SpanOf(transaction),
+                IsFenced = IsFenced,
             }
         );
         _groups.Add();
@@ -239,6 +243,9 @@ internal readonly record struct CommittedTransaction(
 {
     /// <summary>The positions of its first and last change of a row; null if they are unknown.</summary>
     public (Lsn First, Lsn Last)? Span { get; init; }
+
+    /// <summary>True if it was committed while the server was fenced.</summary>
+    public bool IsFenced { get; init; }
 }
 
 /// <summary>The changes of a row since the fork.</summary>

@@ -154,6 +154,7 @@ CREATE PROCEDURE decide_steps() LANGUAGE plpgsql AS $$
 BEGIN
     CALL hold_late_troubles();
     CALL hold_unconfirmed();
+    CALL hold_fenced();
     CALL list_all_writes();
     CALL give_new_keys();
     CALL hold_doubtful_work();

@@ -91,6 +91,9 @@ internal sealed class FenceAttempt(
                     IsUnavailable: true
                 );
         _isReadOnly = true;
+        // With a bypass, commits succeed until the databases are closed.
+        if (access.Bypass is null)
+            await SettingsFence.MarkAsync(session, isSet: true);
         if (!await IsRouterMovedAsync())
             return Unknown(SessionsStay);
         _hasEndedSessions = true;

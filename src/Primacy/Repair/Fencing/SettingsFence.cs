@@ -1,11 +1,12 @@
 using Primacy.Postgres;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Repair.Fencing;
 
 /// <summary>
 /// Makes a server read-only by default, and lets the commits of clients that override that wait for a standby that does
-/// not exist. This is not in the WAL, covers every database, and leaves managers and readers connected.
+/// not exist. This is not replicated, covers every database, and leaves managers and readers connected.
 /// </summary>
 internal sealed class SettingsFence(PostgresConnection session, TimeProvider time, CancellationToken cancellation)
 {
@@ -43,8 +44,27 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
     }
 
     /// <summary>Lifts the fence if there is one. Returns false if it is still in effect.</summary>
-    public async Task<bool> LiftAsync() =>
-        await ReadAsync(session) is not { } former || await ApplyAsync(former.LiftStatements, isSet: false);
+    public async Task<bool> LiftAsync()
+    {
+        if (await ReadAsync(session) is not { } former)
+            return true;
+        await MarkAsync(session, isSet: false);
+        return await ApplyAsync(former.LiftStatements, isSet: false);
+    }
+
+    /// <summary>
+    /// Writes a <see cref="FenceMessage"/>. Both are written while the fence is in effect, so that no commit before or
+    /// after the fence is between them.
+    /// </summary>
+    public static async Task MarkAsync(PostgresConnection session, bool isSet)
+    {
+        try
+        {
+            await session.QueryAsync(FenceMessage.ToSql(isSet));
+        }
+        // A site that has revoked the function is fenced nevertheless.
+        catch (ServerErrorException error) when (error.SqlState is SqlStates.InsufficientPrivilege) { }
+    }
 
     /// <summary>Returns the fence that is in effect; null if there is none.</summary>
     public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>

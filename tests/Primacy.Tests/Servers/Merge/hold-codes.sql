@@ -302,6 +302,14 @@ CREATE TABLE attempt (id serial, n int);
 DO $$ BEGIN INSERT INTO attempt VALUES (0, 0); INSERT INTO attempt (n) VALUES (1); RAISE 'refused';
 EXCEPTION WHEN raise_exception THEN INSERT INTO log VALUES ('refused'); END $$
 
+-- The marks that a fence writes to the WAL.
+-- fork
+CREATE TABLE late_order (item text PRIMARY KEY)
+-- lost fenced
+SELECT pg_logical_emit_message(false, 'primacy_fence', 'set'); INSERT INTO late_order VALUES ('during the fence')
+-- lost applied
+SELECT pg_logical_emit_message(false, 'primacy_fence', 'lifted'); INSERT INTO late_order VALUES ('after its end')
+
 -- decisions
 add account.balance
 sequence ticket.id draft.id note.id event.id default
