@@ -208,10 +208,8 @@ internal sealed class CopyFinder(
         // One directory may have a plain repository beside an encrypted one.
         if (unused is [var first, ..] && (paths.Length > 1 || copies.Count + recordings.Length == 0))
             throw new RecoveryException($"--from: {first}");
-        if (_archive?.Doubt is { } doubt)
-            unused.Add($"The WAL may not really end where --restore-command has found no file. {doubt}");
-        foreach (var branch in _archive?.LongBranches ?? [])
-            unused.Add(DescribeRefusal(branch, new WalDirectory(_archive!.Files)));
+        string[] doubts = [.. ListDoubts()];
+        unused.AddRange(doubts);
         List<string> proofs = [];
         ExportedCopy[] exports = [.. copies];
         foreach (var recording in recordings)
@@ -238,13 +236,22 @@ internal sealed class CopyFinder(
                 .. paths.SelectMany(ExportedCopy.ReadGaps),
                 .. paths.SelectMany(ExportedCopy.ReadUnapplied),
                 .. unused,
-                .. _archive is null or { Doubt: null, LongBranches: [] } ? proofs : [],
+                .. doubts is [] ? proofs : [],
             ];
             throw new RecoveryException($"{name} {finding}. {string.Join(' ', reasons.Distinct())}");
         }
         unused.ForEach(dialog.Warn);
         HasUnusedWal |= unused.Count > 0;
         return recordings is [] || copies is [_] ? copies : [.. copies.OrderBy(copy => copy.IsSecondChoice())];
+    }
+
+    /// <summary>Returns why the fetched files may not be all of the lost WAL.</summary>
+    IEnumerable<string> ListDoubts()
+    {
+        if (_archive?.Doubt is { } doubt)
+            yield return $"The WAL may not really end where --restore-command has found no file. {doubt}";
+        foreach (var branch in _archive?.LongBranches ?? [])
+            yield return DescribeRefusal(branch, new WalDirectory(_archive!.Files));
     }
 
     /// <summary>
