@@ -18,6 +18,7 @@ internal sealed class ContentIndex
     public ContentIndex(IReadOnlyList<LostWork> lost, IReadOnlyList<ComparedRow> primary)
     {
         ComparedRow[] inserts = [.. lost.SelectMany(work => work.Inserts)];
+        ComparedRow[] newer = [.. primary.Where(row => !row.IsOld)];
         _loss = lost[0].Committed;
         _columns = inserts
             .SelectMany(row => row.Table.Columns)
@@ -26,11 +27,11 @@ internal sealed class ContentIndex
         _primaryValues = primary.SelectMany(row => row.Cells).ToLookup(cell => cell.Column, cell => cell.Value);
         _random = [.. _primaryValues.Where(IsRandom).Select(values => values.Key)];
         _updated = [.. lost.SelectMany(work => work.Modifications).SelectMany(one => one.Changed)];
-        _sharedTokens = [.. ListTokens(lost.SelectMany(work => work.Rows)).Intersect(ListTokens(primary))];
+        _sharedTokens = [.. ListTokens(lost.SelectMany(work => work.Rows)).Intersect(ListTokens(newer))];
         Work = lost.ToDictionary(work => work.Id);
         Lost = IndexByValue(inserts);
-        Primary = IndexByValue(primary);
-        ByWriter = primary.ToLookup(row => (row.Table, row.Transaction));
+        Primary = IndexByValue(newer);
+        ByWriter = newer.ToLookup(row => (row.Table, row.Transaction));
         LostKeys = inserts.SelectMany(KeysOf).ToLookup(key => key.Value);
     }
 
@@ -39,7 +40,7 @@ internal sealed class ContentIndex
     /// <summary>The lost inserts, by each value and by its wording.</summary>
     public ILookup<(ComparedColumn Column, string Value), ComparedRow> Lost { get; }
 
-    /// <summary>The rows of the primary, by each value and by its wording.</summary>
+    /// <summary>The newer rows of the primary, by each value and by its wording.</summary>
     public ILookup<(ComparedColumn Column, string Value), ComparedRow> Primary { get; }
 
     public ILookup<(ComparedTable, long), ComparedRow> ByWriter { get; }

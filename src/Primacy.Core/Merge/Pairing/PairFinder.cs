@@ -16,7 +16,7 @@ internal sealed class PairFinder
     PairFinder(ContentIndex index, RowUses uses) => (_index, _uses) = (index, uses);
 
     /// <param name="lost">The transactions in the order of their commits, so that parents are paired first.</param>
-    /// <param name="primary">Its rows since the fork, in the order of their keys. Older ones are ignored.</param>
+    /// <param name="primary">Its rows, in the order of their keys. Older ones only show what a column contains.</param>
     /// <param name="isWholeLoss">False if further lost transactions exist, which may need any twin.</param>
     public static IReadOnlyList<WorkPair> Find(
         IReadOnlyList<LostWork> lost,
@@ -24,10 +24,9 @@ internal sealed class PairFinder
         bool isWholeLoss
     )
     {
-        ComparedRow[] newer = [.. primary.Where(row => !row.IsOld)];
-        if (lost is [] || newer is [])
+        if (lost is [] || primary.All(row => row.IsOld))
             return [];
-        var index = new ContentIndex(lost, newer);
+        var index = new ContentIndex(lost, primary);
         var uses = new RowUses(index, isWholeLoss);
         var finder = new PairFinder(index, uses);
         List<WorkPair> pairs = [];
