@@ -213,15 +213,16 @@ public sealed class LostMigrationTests
         );
         await lab.ExportRecordingAsync();
 
-        foreach (
-            var (database, decision) in new[] { ("other_tool", "kept t.n"), ("in_steps", "kept t.n"), ("at_once", "") }
-        )
+        const string Step = "kept t.n\nindependent t.n";
+        // The records of an unknown tool wait as repeated work.
+        (string, string, int)[] repetitions = [("other_tool", Step, 2), ("in_steps", Step, 0), ("at_once", "", 0)];
+        foreach (var (database, decision, held) in repetitions)
         {
             await lab.MergeAsync(database, Plain);
             Assert.Equal("(1,5)", await lab.ListAsync(Kept, database, "TABLE t"));
             await lab.RunAsync(Kept, database, migrations[database].Split('|'));
             var output = await lab.MergeAsync(database, $"{Plain}\n{decision}", Applied);
-            Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
+            Assert.True(output.Contains($" {held} held back", StringComparison.Ordinal), output);
             Assert.Equal(Migrated, await lab.ListAsync(Kept, database, "TABLE t"));
         }
         foreach (var (answer, rows) in new[] { ("redone", "(1,500) (2,7) (3,900)"), ("unrelated", Migrated) })

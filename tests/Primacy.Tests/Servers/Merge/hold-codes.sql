@@ -312,6 +312,7 @@ SELECT pg_logical_emit_message(false, 'primacy_fence', 'lifted'); INSERT INTO la
 
 -- decisions
 add account.balance
+independent draft
 sequence ticket.id draft.id note.id event.id default
 reference note.ticket_id ticket.id
 reference tag.object_id ticket.id when content_type_id = 1

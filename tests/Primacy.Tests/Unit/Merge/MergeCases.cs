@@ -125,7 +125,7 @@ internal static class MergeCases
                 "3 carried, 2 held back"
             )
             {
-                Answer = "ignore t.b t.c\nindependent t.c t",
+                Answer = "ignore t.b t.c t.big\nindependent t.c t",
             },
             ["later_time_of_change_wins"] = new(
                 """
@@ -205,7 +205,7 @@ internal static class MergeCases
                 "INSERT INTO page VALUES (1, 2)",
                 "TABLE page",
                 "(1,1) (1,2) (1,3)",
-                "a key of public.page_pkey belongs to another row"
+                "1 carried, 1 held back"
             ),
             ["all_kinds_of_keys_clash"] = new(
                 """

@@ -39,6 +39,12 @@ internal static class MergeRuleCases
         {
             Answer = "ignore users.role",
         },
+        new("long_value", Set("role = 'admin'"), Set("logins = 1"), "may have changed public.users.bio")
+        {
+            Fork = "ALTER TABLE users ADD bio text; ALTER TABLE users ALTER bio SET STORAGE EXTERNAL; "
+                + "UPDATE users SET bio = repeat('long', 3000)",
+            Answer = "ignore users.bio users.logins",
+        },
         new("time_hides_a_write", Set($"role = 'admin', {Seen}"), Set(Seen), "has changed public.users.seen_at")
         {
             Answer = "ignore users.seen_at",

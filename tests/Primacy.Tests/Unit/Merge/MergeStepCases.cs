@@ -26,10 +26,7 @@ internal static class MergeStepCases
                 "SELECT slug FROM post",
                 "(a) (b) (taken)",
                 "2 carried, 1 held back"
-            ) with
-            {
-                Answer = "later person.expires by 2592000",
-            },
+            ),
             ["settled_conflict_frees_other_columns"] = Case(
                 $"{Set("role = 'admin'")} | {Set("credit = 70")} | DELETE FROM person WHERE name = 'ann'",
                 Ann,
@@ -152,8 +149,7 @@ internal static class MergeStepCases
                 "3 carried, 0 held back"
             ) with
             {
-                Kept = Enqueue,
-                Answer = "independent job",
+                Kept = "INSERT INTO job (state) VALUES ('other')",
             },
         };
 

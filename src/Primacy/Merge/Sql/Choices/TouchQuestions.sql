@@ -12,7 +12,8 @@ SELECT x FROM merge_touches AS x
 CREATE FUNCTION show_touch(x merge_touches) RETURNS text LANGUAGE sql AS $$
     WITH shown AS (
         SELECT attnum, attname, key = x.col AND NOT x.is_lost_column AS is_changed, show_value(value, hint) AS present,
-               show_value(x.fork ->> key, hint) AS fork, value IS NULL AS is_null
+               CASE WHEN may_lack_fork(x) THEN 'unknown' ELSE show_value(x.fork ->> key, hint) END AS fork,
+               value IS NULL AS is_null
           FROM jsonb_each_text(x.present) JOIN pg_attribute ON (attrelid, attname) = (x.other, key::name),
                masking_hint(x.other::text, attname, hint_of(attname, atttypid)) AS hint)
     SELECT printable(concat(x.other, ': ', coalesce(string_agg(words, ', '), 'the row is missing'))) FROM (

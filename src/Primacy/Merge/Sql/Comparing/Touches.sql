@@ -224,14 +224,21 @@ CREATE FUNCTION hash_of(x merge_touches) RETURNS text LANGUAGE sql AS $$
       FROM jsonb_each_text(x.present) WHERE x.col IS NULL OR x.is_lost_column OR key = x.col
 $$;
 
+-- Checks whether the export may lack the former value of the column that seems to have changed.
+CREATE FUNCTION may_lack_fork(x merge_touches) RETURNS bool STABLE LANGUAGE sql AS $$
+    SELECT x.fork ->> x.col IS NULL AND NOT is_always_exported(x.present ->> x.col, atttypid)
+      FROM pg_attribute WHERE (attrelid, attname) = (x.root, x.col) AND NOT x.is_lost_column
+$$;
+
 CREATE FUNCTION describe_touch(x merge_touches) RETURNS text STABLE LANGUAGE sql AS $$
     SELECT format(CASE WHEN x.kind = 'child' THEN 'changes a row of %1$s that newer work in %3$s refers to'
                        WHEN x.kind = 'row' AND x.is_lost_column
                        THEN 'changes a row in which the primary may have set %s.%I back'
-                       WHEN x.kind = 'row' THEN 'changes a row in which the primary has changed %s.%I'
+                       WHEN x.kind = 'row' THEN 'changes a row in which the primary %4$s changed %1$s.%2$I'
                        WHEN x.present IS NULL THEN 'refers to a row of %s that the primary lacks'
                        WHEN x.col IS NULL THEN 'refers to a row of %s that the primary has written'
-                       ELSE 'refers to a row in which the primary has changed %s.%I' END, x.root, x.col, x.other)
+                       ELSE 'refers to a row in which the primary %4$s changed %1$s.%2$I' END,
+                  x.root, x.col, x.other, CASE WHEN may_lack_fork(x) THEN 'may have' ELSE 'has' END)
 $$;
 
 CREATE PROCEDURE hold_touches() LANGUAGE sql AS $$
