@@ -42,7 +42,7 @@ public sealed class CoincidenceTests(CoincidenceTests.Split split) : IClassFixtu
     [MemberData(nameof(Names))]
     public async Task Number_ThatEqualsAChangedKey_WaitsUnlessItCannotBeThatKey(string database)
     {
-        var output = await split.Lab.MergeAsync(database, MergeCase.NewKeys);
+        var output = await split.Lab.MergeAsync(database, NewKeys);
 
         var count = await split.Lab.RunAsync(Kept, database, "SELECT count(*) FROM log");
         Assert.Equal(Cases[database].IsBack ? "2" : "1", count);
@@ -51,7 +51,7 @@ public sealed class CoincidenceTests(CoincidenceTests.Split split) : IClassFixtu
             output.Contains("may refer to public.customers.id", StringComparison.Ordinal)
         );
 
-        await split.Lab.MergeAsync(database, $"{MergeCase.NewKeys}\nplain log.*");
+        await split.Lab.MergeAsync(database, $"{NewKeys}\nplain log.*");
 
         Assert.Equal(
             await split.Lab.ListAsync(Lost, database, "TABLE log"),

@@ -141,7 +141,7 @@ public sealed class LostMigrationTests
         {
             var result = await lab.TryMergeAsync(
                 database,
-                $"{Plain}\n{MergeCase.NewKeys}\n{one.Decisions}",
+                $"{Plain}\n{NewKeys}\n{one.Decisions}",
                 options[database]
             );
             var output = result.Exit is 1 ? "" : result.Text;

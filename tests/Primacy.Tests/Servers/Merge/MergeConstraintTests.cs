@@ -155,7 +155,7 @@ public sealed class MergeConstraintTests(MergeConstraintTests.Split split) : ICl
     public async Task Undo_NewRowRefersByAnUnenforcedKey_KeepsItsParent()
     {
         const string Database = "undone";
-        await Lab.MergeAsync(Database, MergeCase.NewKeys);
+        await Lab.MergeAsync(Database, NewKeys);
         await Lab.RunAsync(Kept, Database, "INSERT INTO sale (buyer) SELECT id FROM person WHERE name = 'lost'");
 
         await Lab.UndoAsync(Database);

@@ -33,7 +33,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     /// <summary>The decoder lacks this type, so an export has only the net changes of these rows.</summary>
     const string Refine = "UPDATE filter SET path = concat('$.at', txid_current())::jsonpath";
 
-    static readonly MergeOptions Adding = new() { Decisions = $"add stock.n\nplain *.*\n{MergeCase.NewKeys}" };
+    static readonly MergeOptions Adding = new() { Decisions = $"add stock.n\nplain *.*\n{NewKeys}" };
 
     static readonly (string Kind, string Sql)[] Blocks =
     [

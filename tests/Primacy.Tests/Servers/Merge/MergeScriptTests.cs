@@ -94,7 +94,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     public async Task Merge_SecondExport_CarriesTheRestWithTheKeysOfTheFirst()
     {
         const string Database = "exported_again";
-        var first = await Lab.MergeAsync(Database, MergeCase.NewKeys);
+        var first = await Lab.MergeAsync(Database, NewKeys);
         Assert.Contains("1 carried, 1 held back", first, StringComparison.Ordinal);
         Assert.Equal(
             ["keys: public.customer,id,11,12"],
@@ -102,7 +102,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
         );
 
         await Lab.ExportAsync("again");
-        var output = await Lab.MergeAsync(Database, $"add account.balance\n{MergeCase.NewKeys}", export: "again");
+        var output = await Lab.MergeAsync(Database, $"add account.balance\n{NewKeys}", export: "again");
 
         Assert.Contains("1 carried, 0 held back, 1 carried by an earlier run", output, StringComparison.Ordinal);
         Assert.Equal(
@@ -186,7 +186,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
 
         var result = await Lab.TryMergeAsync(
             Database,
-            $"reference note.link ticket.id after \"ticket,\"\n{MergeCase.NewKeys}"
+            $"reference note.link ticket.id after \"ticket,\"\n{NewKeys}"
         );
 
         Assert.Contains("line 1: no lost value has the prefix", result.Error, StringComparison.Ordinal);

@@ -79,7 +79,7 @@ public sealed class UndeclaredReferenceTests
             var lines = decided.Select(table => $"reference {table.Name}.link {table.Parent}.id {table.Form.Clause}");
             var output = await lab.MergeAsync(
                 Database,
-                string.Join('\n', lines.Append(MergeCase.NewKeys)),
+                string.Join('\n', lines.Append(NewKeys)),
                 $"--skip {skip}"
             );
             Assert.Equal(("", before), (await ListAsync(misplaced), await ListAsync(keptRows)));

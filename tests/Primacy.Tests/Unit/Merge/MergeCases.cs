@@ -6,8 +6,6 @@ namespace Primacy.Tests.Merge;
 /// <param name="Printed">A part of <see cref="RecoverRun.Text"/>.</param>
 internal sealed record MergeCase(string Fork, string Lost, string Kept, string Query, string? Expected, string Printed)
 {
-    public const string NewKeys = "sequence *.* default";
-
     public string Decisions { get; init; } = "";
 
     /// <summary>Further decisions, without which more work must wait.</summary>
@@ -16,7 +14,7 @@ internal sealed record MergeCase(string Fork, string Lost, string Kept, string Q
     public bool AllowsNewKeys { get; init; } = true;
 
     /// <summary>The lines of all decisions but the answer.</summary>
-    public string Unanswered => AllowsNewKeys ? $"{Decisions}\n{NewKeys}" : Decisions;
+    public string Unanswered => AllowsNewKeys ? $"{Decisions}\n{MergeLab.NewKeys}" : Decisions;
 
     public string Answered => $"{Unanswered}\n{Answer}";
 
