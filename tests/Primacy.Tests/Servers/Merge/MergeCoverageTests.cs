@@ -207,15 +207,17 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     async Task AcceptProposalsAsync()
     {
         const string Database = "proposed";
-        await _recorder.RunAsync(Kept, Database, Script(Database), new() { IsDryRun = true });
+        var dryRun = new MergeOptions { IsDryRun = true, Decisions = NewKeys };
+        await _recorder.RunAsync(Kept, Database, Script(Database), dryRun, holdsPairs: true);
         var accepted = new MergeOptions
         {
-            Proposals = [.. _recorder.LastDryRun!.Proposals.SelectMany(one => one.Lines)],
+            Decisions = NewKeys,
+            Proposals = [.. _recorder.LastDryRun!.Waits, .. _recorder.LastDryRun.Proposals.SelectMany(one => one.Lines)],
         };
         await ExpectAsync("applied conflict limit unconfirmed", Kept, Database, _ => Script(Database)(accepted));
-        await _recorder.RunAsync(Kept, Database, Script(Database), new() { IsDryRun = true });
+        await _recorder.RunAsync(Kept, Database, Script(Database), dryRun, holdsPairs: true);
         var choices = _recorder.LastDryRun.Cases.SelectMany(one => one.Choices[0].Lines);
-        var reviewed = new MergeOptions { Decisions = string.Join('\n', choices) };
+        var reviewed = new MergeOptions { Decisions = string.Join('\n', choices.Append(NewKeys)) };
         await ExpectAsync("applied carried repeated", Kept, Database, _ => Script(Database)(reviewed));
     }
 

@@ -46,11 +46,13 @@ internal sealed partial class MergeRecorder(MergeLab lab)
         );
 
     /// <summary>Returns the code of each transaction by its ID; "applied" if it is not held back.</summary>
+    /// <param name="holdsPairs">Searches for pairs before the decisions, as the dry run of a recovery does.</param>
     public async Task<Dictionary<string, string>> RunAsync(
         int server,
         string database,
         Func<MergeOptions, IEnumerable<MergeStatement>> statements,
-        MergeOptions options
+        MergeOptions options,
+        bool holdsPairs = false
     )
     {
         var login = WalEvidenceLab.Settings(lab.Servers.Lab, server) with
@@ -59,16 +61,17 @@ internal sealed partial class MergeRecorder(MergeLab lab)
             Database = database,
         };
         await using var session = await MergeSession.OpenAsync(login, TimeProvider.System, Cancellation);
-        await session.RunAsync(
-            statements(options).Select(one => one with { Sql = WithoutInlining(one.Sql) }).Prepend(new(Track))
-        );
+        var all = statements(options).Select(one => one with { Sql = WithoutInlining(one.Sql) }).Prepend(new(Track));
+        var search = new EvidenceReader(session, database, null);
+        await session.RunAsync(holdsPairs ? all.SkipLast(1) : all);
+        if (holdsPairs)
+        {
+            await search.HoldPairsAsync();
+            await session.RunAsync(MergeStatements.Decide());
+        }
         if (options.IsDryRun)
         {
-            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(
-                1,
-                MergeListing.Cases,
-                new(session, database, null)
-            );
+            LastDryRun = await new MergeResultReader(session, database).ReadDryRunAsync(1, MergeListing.Cases, search);
             AssertCasesCoverAll(LastDryRun);
         }
         var codes = await session.ListAsync(
