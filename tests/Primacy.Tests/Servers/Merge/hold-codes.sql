@@ -283,6 +283,15 @@ INSERT INTO letter (line) VALUES ('lost')
 -- lost trigger
 INSERT INTO shift VALUES ('sam')
 
+-- A parent that cannot be read.
+-- fork
+CREATE FOREIGN DATA WRAPPER without_handler; CREATE SERVER unusable FOREIGN DATA WRAPPER without_handler;
+CREATE TABLE region (code text) PARTITION BY LIST (code);
+CREATE FOREIGN TABLE region_all PARTITION OF region DEFAULT SERVER unusable;
+CREATE TABLE office (area text);
+-- lost trouble
+INSERT INTO office VALUES ('north')
+
 -- Neighbours.
 -- fork
 CREATE TABLE published (line text); CREATE PUBLICATION news FOR TABLE published;
@@ -313,6 +322,7 @@ SELECT pg_logical_emit_message(false, 'primacy_fence', 'lifted'); INSERT INTO la
 -- decisions
 add account.balance
 independent draft
+reference office.area region.code
 sequence ticket.id draft.id note.id event.id default
 reference note.ticket_id ticket.id
 reference tag.object_id ticket.id when content_type_id = 1
