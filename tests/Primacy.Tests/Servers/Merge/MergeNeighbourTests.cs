@@ -372,7 +372,7 @@ public sealed class MergeNeighbourTests(MergeNeighbourTests.Split split) : IClas
                AND backend_type = 'autovacuum worker' AND query_start < now() - interval '2 s'
             """;
         await using var session = await Lab.OpenSessionAsync(Database);
-        var statements = MergeStatements.ForMerge(Lab.FindExport(Database), new());
+        var statements = MergeStatements.ForMerge(Lab.FindExport(Database), new() { Decisions = NewKeys });
         await session.RunAsync(statements.Select(one => one with { Sql = one.Sql.Split(Lock)[0] }));
         await Lab.RunAsync(
             Kept,

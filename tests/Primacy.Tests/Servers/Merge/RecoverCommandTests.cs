@@ -253,8 +253,9 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         var text = await File.ReadAllTextAsync(script, TestContext.Current.CancellationToken);
         await _lab.RunAsync(Kept, "postgres", "CREATE DATABASE shop");
         await _lab.RunAsync(Kept, "shop", "CREATE TABLE orders AS SELECT 1");
-        const string Comment = """
-            CALL stage('merge_rows_9', 'pg_description', 0, '{objoid,classoid,objsubid,description}', '{objoid}');
+        const string Columns = "ARRAY['objoid', 'classoid', 'objsubid', 'description']::name[]";
+        const string Comment = $"""
+            CALL stage('merge_rows_9', 'pg_description', 0, {Columns}, ARRAY['objoid']::name[]);
             COPY merge_rows_9 ("#row", "#group", "#change", objoid, classoid, objsubid, description) FROM STDIN;
             """;
 
