@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Primacy.Lab;
 using Primacy.Peers;
 using Primacy.Saving.Copies;
@@ -116,8 +117,7 @@ public sealed class LostMergeTests
         Expect(await RecoverAsync(lab, 2, "--undo"), 0);
         // Another order with the same content takes the key.
         await lab.Servers.RunAsync(2, "INSERT INTO orders VALUES (1, 'first')");
-        await File.AppendAllTextAsync(DecisionsOf(lab), "independent orders", TestContext.Current.CancellationToken);
-        Expect(await RecoverAsync(lab, 2, From(lab, 3)), 0);
+        Expect(await RecoverAsOtherWorkAsync(3), 0);
         var held = await RecoverAsync(lab, 2, undecided);
         Expect(held, 3, "belongs to a lost merge");
         Assert.DoesNotContain("Add both", held.Out + held.Error, StringComparison.Ordinal);
@@ -125,8 +125,21 @@ public sealed class LostMergeTests
         Assert.Equal("(39) (first) (first)", await ListOrdersAsync(lab, 2));
 
         Expect(await RecoverAsync(lab, 2, "--undo"), 0);
-        Expect(await RecoverAsync(lab, 2, From(lab, 1)), 0);
+        Expect(await RecoverAsOtherWorkAsync(1), 0);
         Assert.Equal("(39) (edited) (first)", await ListOrdersAsync(lab, 2));
+
+        async Task<CliRun> RecoverAsOtherWorkAsync(int side)
+        {
+            var asked = await RecoverAsync(lab, 2, [.. From(lab, side), "--dry-run", "--output", "json"]);
+            var other = Regex.Match(asked.Out, @"(distinct|unrelated) \d+ at [\d.]+").Value;
+            var file = $"{DecisionsOf(lab)}.{side}";
+            await File.WriteAllLinesAsync(
+                file,
+                ["add stock.n", MergeLab.NewKeys, other],
+                TestContext.Current.CancellationToken
+            );
+            return await RecoverAsync(lab, 2, [.. From(lab, side)[..^1], file]);
+        }
     }
 
     [Fact]

@@ -207,6 +207,8 @@ public sealed partial class MergeSafetyTests
         await File.WriteAllTextAsync(released, script, Cancellation);
         var order = await lab.RunAsync(Lost, Database, "SELECT xmin FROM orders");
         var (first, second) = hasReleaseMerged ? (released, current) : (current, released);
+        // That release has not recorded which rows it wrote, so its customer looks like work of the primary.
+        var answers = hasReleaseMerged ? $"{NewKeys}\nignore customer" : NewKeys;
 
         if (hasReleaseMerged)
         {
