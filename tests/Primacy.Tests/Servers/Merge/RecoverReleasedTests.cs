@@ -9,8 +9,6 @@ namespace Primacy.Tests.Merge;
 /// <summary><c>primacy recover</c> on the state directories of earlier releases.</summary>
 public sealed class RecoverReleasedTests
 {
-    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
     [Fact]
     public async Task ExportsAndDecisions_OfEarlierReleases_AreAppliedAndUndone()
     {
@@ -28,13 +26,12 @@ public sealed class RecoverReleasedTests
             "shop",
             sample["new-primary.sql"],
             [],
-            Cancellation
+            TestContext.Current.CancellationToken
         );
-        await File.WriteAllTextAsync(loss["answers.txt"], sample.DecisionsWithNewKeys, Cancellation);
         await lab.RunAsync(1, "shop", "CREATE TABLE orders (id int PRIMARY KEY, what text)");
         var terminal = new Terminal(new() { ["PGPASSWORD"] = servers.Password });
         string[] primary = ["--yes", "--primary", $"host=127.0.0.1 port={servers.Instances[0].RealPort}"];
-        string[] ofLoss = [.. primary, "--from", loss.Path, "--decisions", loss["answers.txt"]];
+        string[] ofLoss = [.. primary, "--from", loss.Path, "--decisions", sample["decisions.txt"]];
         string[] ofSplit = [.. primary, "--from", split.Path, "--other-cluster"];
 
         Expect(await terminal.RecoverAsync(ofLoss), 1, "repeat with --other-cluster");

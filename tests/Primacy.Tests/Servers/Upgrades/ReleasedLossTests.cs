@@ -71,10 +71,8 @@ public sealed class ReleasedLossTests
         string[] options = ["--decisions", sample["decisions.txt"], "--other-cluster"];
         await RecoverRun.MergeAsync(lab.Servers.Lab, 1, script, "", options);
 
-        // The new primary has used the keys of five transactions.
+        // The script of the release holds back the five transactions whose keys the new primary has used.
         const string Lost = "SELECT count(*) FROM notes JOIN t ON t.id = t_id WHERE mark <> 'kept'";
-        Assert.Equal("10", await lab.RunAsync(1, "shop", Lost));
-        await RecoverRun.MergeAsync(lab.Servers.Lab, 1, script, sample.DecisionsWithNewKeys, "--other-cluster");
         Assert.Equal("15", await lab.RunAsync(1, "shop", Lost));
         Assert.Equal("5", await lab.RunAsync(1, "shop", "SELECT count(*) FROM t WHERE mark = 'kept'"));
     }

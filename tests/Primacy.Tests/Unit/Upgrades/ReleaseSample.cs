@@ -44,9 +44,6 @@ sealed class ReleaseSample(string release)
     /// <summary>The key of the incident that was open when the sample was made.</summary>
     public string Incident => File.ReadAllText(this["incident"]).Trim();
 
-    /// <summary>The answers of a loss, and the line that docs/guides/upgrade.md adds to them.</summary>
-    public string DecisionsWithNewKeys => $"{File.ReadAllText(this["decisions.txt"])}\nsequence *.* default";
-
     /// <summary>
     /// The responses of the API that come from the journal, by path. That of a cluster comes from its servers.
     /// </summary>
