@@ -46,7 +46,7 @@ public sealed class DecodingLimitTests
         var terminal = new Terminal(
             new() { ["XDG_STATE_HOME"] = home.Path, ["PGPASSWORD"] = lab.Servers.Lab.Password }
         );
-        var dryRun = await terminal.RecoverAsync([.. lab.ListRecoverOptions(Database), "--dry-run"]);
+        var dryRun = await terminal.RecoverAsync([.. lab.ListRecoverOptions(Database), "--dry-run"], "n");
         await lab.MergeAsync(Database, "plain *.*");
 
         Terminal.Expect(dryRun, 3, "still missing, because there was no room to decode them");

@@ -186,6 +186,20 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
     public async Task<string> DraftAsync(string database) =>
         (await TryMergeAsync(database, options: "--dry-run --output draft")).Output;
 
+    /// <summary>Returns the decisions, with the answer that each pair of a dry run is different work.</summary>
+    public async Task<string> AddDistinctPairsAsync(string database, string decisions, string export = "rows")
+    {
+        var run = await TryMergeAsync(database, decisions, "--dry-run", export);
+        var questions = run.Json.GetProperty("copies")[0].GetProperty("databases")[0].GetProperty("questions");
+        var lines =
+            from question in questions.EnumerateArray()
+            from choice in question.GetProperty("choices").EnumerateArray()
+            select $"{choice.GetProperty("line")}" into line
+            where line.StartsWith("distinct ", StringComparison.Ordinal)
+            select line;
+        return string.Join('\n', [decisions, .. lines]);
+    }
+
     /// <summary>Requires that nothing is held back, and that both servers then have the same rows.</summary>
     public async Task AssertMergesAllAsync(string database, string export = "rows")
     {

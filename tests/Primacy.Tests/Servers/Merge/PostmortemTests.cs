@@ -25,9 +25,10 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         var terminal = new Terminal(new() { ["PGPASSWORD"] = Lab.Password, ["SUDO_USER"] = "carla" });
         string[] orders = ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token"];
         string[] merge = [.. orders, "--yes", "--decisions", $"{directory}/answers"];
-        const string Answers = "add stock.amount # for ann@example.com\nsequence users.id default\nrepeated users";
-        await File.WriteAllTextAsync(merge[^1], Answers, Cancellation);
+        const string Answers = "add stock.amount # for ann@example.com\nsequence users.id default";
+        await File.WriteAllTextAsync(merge[^1], $"{Answers}\nrepeated users.email", Cancellation);
         Expect(await terminal.RecoverAsync(merge), 0);
+        await File.WriteAllTextAsync(merge[^1], Answers, Cancellation);
         Expect(await terminal.RecoverAsync([.. orders, "--yes", "--undo"]), 0);
         await Lab.RejoinAsync(1, 2, Cancellation);
         await service.NotifiedAsync("One primary again");

@@ -121,9 +121,10 @@ public sealed class RandomMergeTests
         var (keptRows, before) = (await ListAsync(KeptRows), await ListAsync(Everything));
         var tables = await lab.DumpAsync(Database);
 
-        var rehearsal = await lab.MergeAsync(Database, Decisions, "--dry-run");
+        var decisions = await lab.AddDistinctPairsAsync(Database, Decisions);
+        var rehearsal = await lab.MergeAsync(Database, decisions, "--dry-run");
         Assert.Equal(before, await ListAsync(Everything));
-        var output = await lab.MergeAsync(Database, Decisions);
+        var output = await lab.MergeAsync(Database, decisions);
 
         Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
         Assert.Equal(output, rehearsal);
@@ -137,13 +138,13 @@ public sealed class RandomMergeTests
         var after = await ListAsync(Everything);
         Assert.StartsWith(
             "0 carried, 0 held back",
-            await lab.MergeAsync(Database, Decisions),
+            await lab.MergeAsync(Database, decisions),
             StringComparison.Ordinal
         );
         Assert.Equal(after, await ListAsync(Everything));
         Assert.Matches("^[0-9]+ done, 0 held$", await lab.UndoAsync(Database));
         Assert.Equal(tables, await lab.DumpAsync(Database));
-        Assert.Contains(" 0 held back, 0", await lab.MergeAsync(Database, Decisions), StringComparison.Ordinal);
+        Assert.Contains(" 0 held back, 0", await lab.MergeAsync(Database, decisions), StringComparison.Ordinal);
         await RunAsync(Kept, [.. Work(random, Kept).Take(Steps / 5)]);
 
         Task RunAsync(int number, params string[] statements) => lab.RunAsync(number, Database, statements);

@@ -58,13 +58,15 @@ public sealed class RandomSchemaMergeTests
         await lab.RunAsync(Kept, Database, Work("kept"));
         var (keptRows, keptTotal) = (await ListAsync(Kept, "kept"), await ReadTotalAsync(Kept));
         var states = new Stack<string>();
+        var decisions = Decisions;
 
         for (var export = 0; export < Exports; export++)
         {
             await lab.RunAsync(Lost, Database, Work("lost"));
             await lab.ExportAsync($"rows{export}");
             states.Push(await lab.DumpAsync(Database));
-            var output = await lab.MergeAsync(Database, Decisions, export: $"rows{export}");
+            decisions = await lab.AddDistinctPairsAsync(Database, decisions, $"rows{export}");
+            var output = await lab.MergeAsync(Database, decisions, export: $"rows{export}");
             Assert.True(output.Contains(" 0 held back", StringComparison.Ordinal), output);
             Assert.Equal(await ListAsync(Lost, "lost"), await ListAsync(Kept, "lost"));
             Assert.Equal(keptRows, await ListAsync(Kept, "kept"));

@@ -27,7 +27,7 @@ public sealed class ReleasedMergeTests
         var export = Path.GetDirectoryName(
             Assert.Single(Directory.GetFiles(state.Path, "saved.json", SearchOption.AllDirectories))
         )!;
-        await File.WriteAllTextAsync(state["add.txt"], "add public.stock.n\n", Cancellation);
+        await File.WriteAllTextAsync(state["add.txt"], $"add public.stock.n\n{MergeLab.NewKeys}", Cancellation);
         string[] merge = ["--from", export, "--decisions", state["add.txt"]];
 
         await RecoverAsync(merge);
