@@ -24,11 +24,14 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
     RowEvidence? _evidence = known;
     TransactionDecision[] _waits = [];
 
+    /// <summary>True if the search has not read the lost rows, because no newer row could repeat them.</summary>
+    bool _lacksLostRows;
+
     /// <summary>Lets the pairs wait. It precedes the decisions, so that one dry run is enough.</summary>
     public async Task HoldPairsAsync()
     {
         if (_evidence is null && await session.ListTextsAsync(MayHavePairsSql) is [_])
-            _evidence = await TrySearchAsync();
+            _evidence = await TrySearchAsync(needsSums: false);
         if (_evidence is not { Pairs: [_, ..] pairs, At: var at })
             return;
         WorkPair[] undecided = [.. pairs.Where(pair => !pair.IsDecided(at))];
@@ -41,19 +44,19 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
     public async Task<MergeResult> AddToAsync(MergeResult result)
     {
         // Without newer rows, a sum can still free the work after a skipped transaction.
-        if (result.Held > 0)
-            _evidence ??= await TrySearchAsync();
+        if (result.Held > 0 && (_evidence is null || _lacksLostRows))
+            _evidence = await TrySearchAsync(needsSums: true);
         return _evidence is null ? result : await AddAsync(result, _evidence);
     }
 
     /// <summary>A failed search does not fail the recovery: equal rows make work wait without it.</summary>
-    async Task<RowEvidence> TrySearchAsync()
+    async Task<RowEvidence> TrySearchAsync(bool needsSums)
     {
         await session.RunAsync(new MergeStatement("SAVEPOINT pairs"));
         RowEvidence? found = null;
         try
         {
-            found = await SearchAsync();
+            found = await SearchAsync(needsSums);
         }
         catch (ServerErrorException fault)
         {
@@ -67,7 +70,7 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
             };
     }
 
-    async Task<RowEvidence> SearchAsync()
+    async Task<RowEvidence> SearchAsync(bool needsSums)
     {
         await session.RunAsync(new MergeStatement(MergeSql.Read("PairRows")));
         var tables = await ReadTablesAsync();
@@ -76,7 +79,8 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
             "SELECT id FROM merge_sizes WHERE id > 0 EXCEPT SELECT id FROM merge_carried "
                 + "EXCEPT TABLE merge_compared LIMIT 1"
         );
-        var lost = await ReadLostAsync(tables);
+        _lacksLostRows = !needsSums && primary is [];
+        var lost = _lacksLostRows ? [] : await ReadLostAsync(tables);
         var now = (await session.ListAsync("SELECT clock_timestamp() AS now"))[0].Time("now");
         return RowEvidence.Of(lost, primary, isWholeLoss: others is [], now) with
         {
