@@ -29,12 +29,17 @@ public sealed class ApplicationInvariantTests(ApplicationInvariantTests.Failover
         Assert.True(await HasControlAsync(Lost), "The control is missing on the old primary");
         Assert.False(await HasControlAsync(Kept), "The control is present before the merge");
 
-        await MergeAsync();
+        var first = await MergeAsync();
+        if (application.Answer is { } answer)
+        {
+            Assert.Contains(answer, first.Output, StringComparison.Ordinal);
+            await MergeAsync(answer);
+        }
         if (application.BlindSpot is BlindSpot.None)
             await AssertInvariantAsync(Kept, "after --yes");
         Assert.True(await HasControlAsync(Kept), "The control is missing after --yes");
 
-        await MergeAsync("--auto");
+        await MergeAsync("", "--auto");
         if (application.BlindSpot is BlindSpot.None)
             await AssertInvariantAsync(Kept, "after --yes --auto");
 
@@ -47,11 +52,12 @@ public sealed class ApplicationInvariantTests(ApplicationInvariantTests.Failover
         async Task<bool> HasControlAsync(int server) =>
             await lab.ListAsync(server, database, application.Control) is not "";
 
-        async Task MergeAsync(params string[] options)
+        async Task<RecoverRun> MergeAsync(string decisions = "", params string[] options)
         {
             string[] arguments = ["--database", database, .. options];
-            var run = await RecoverRun.TryAsync(lab.Servers.Lab, Kept, failover.Split.Export, "", arguments);
+            var run = await RecoverRun.TryAsync(lab.Servers.Lab, Kept, failover.Split.Export, decisions, arguments);
             Assert.True(run.Exit is 0 or 3, $"Exit code {run.Exit}: {run.Error}");
+            return run;
         }
     }
 

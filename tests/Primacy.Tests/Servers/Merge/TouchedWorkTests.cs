@@ -36,6 +36,9 @@ public sealed class TouchedWorkTests(TouchedWorkTests.Failover failover) : IClas
             Pay,
             "UPDATE orders SET status = 'cancelled' WHERE id = '7'"
         ),
+        ["warehouses"] = Plural("warehouses", "warehouse"),
+        ["movies"] = Plural("movies", "movie"),
+        ["children"] = Plural("children", "child"),
         ["list_in_a_text"] = (
             $"{Orders}; {Fill}; CREATE TABLE payments (covers text)",
             "INSERT INTO payments VALUES ('9,7') | INSERT INTO payments VALUES ('8')",
@@ -49,12 +52,22 @@ public sealed class TouchedWorkTests(TouchedWorkTests.Failover failover) : IClas
         ["repeated_batch"] = ($"{Orders}; {Fill}", "UPDATE orders SET status = 'cancelled'", Cancel),
     };
 
+    static (string Fork, string Lost, string Kept) Plural(string table, string singular) =>
+        (
+            $"{Orders}; {Fill}; CREATE TABLE payments ({singular}_id int)".Replace("orders", table),
+            Pay,
+            Cancel.Replace("orders", table)
+        );
+
     MergeLab Lab => failover.Split.Lab;
 
     [Theory]
     [InlineData("beside_a_type", "")]
     [InlineData("partitioned_parent", "")]
     [InlineData("domain_and_padded_key", "")]
+    [InlineData("warehouses", "")]
+    [InlineData("movies", "")]
+    [InlineData("children", "")]
     [InlineData("list_in_a_text", "reference payments.covers orders.id")]
     public async Task PaymentOfACancelledOrder_Waits(string database, string decisions)
     {

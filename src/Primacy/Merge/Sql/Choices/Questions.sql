@@ -195,6 +195,7 @@ BEGIN
     CALL doubt_overwrites();
     CALL doubt_sequences();
     CALL doubt_new_keys();
+    CALL doubt_missing_parents();
     CALL doubt_touches();
     -- Several questions may ask whether one column is a sum. The first of them stands for all.
     WITH RECURSIVE guessed AS MATERIALIZED (

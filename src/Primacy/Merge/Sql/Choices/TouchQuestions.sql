@@ -21,11 +21,35 @@ CREATE FUNCTION show_touch(x merge_touches) RETURNS text LANGUAGE sql AS $$
           FROM shown WHERE is_changed OR NOT is_null ORDER BY is_changed IS NOT TRUE, attnum LIMIT 5) AS first
 $$;
 
+-- The names that only end like a table, and whose parent is missing. The value of stripe_customer_id is no key of
+-- customers, but that of referring_customer_id is one, and only a person knows.
+CREATE TEMP VIEW merge_doubted_relations AS
+SELECT * FROM merge_relations AS x
+ WHERE id IN (SELECT relation FROM merge_touches WHERE present IS NULL)
+   AND operators IS NULL AND kind IS NULL AND key_pattern IS NULL
+   AND short_stem(child_columns[1]) <> (SELECT singular(name) FROM catalog_tables WHERE rel = parent)
+   AND (child, child_columns[1]) NOT IN (SELECT root, col FROM merge_decisions WHERE verb = 'reference');
+
+CREATE PROCEDURE doubt_missing_parents() LANGUAGE sql AS $$
+    INSERT INTO merge_doubts (subject, question, groups, is_cause, labels, lines, guess, evidence, yes, no)
+    SELECT 'missing ' || name,
+           format('%s has a value that is no key of %s on the primary. If the primary has deleted that row, the lost '
+                  'work would refer to nothing. Does the column refer to that table?', name, parent),
+           array_agg(DISTINCT (x).g), true, ARRAY['Yes, it refers to ' || key, 'No, it is no reference'],
+           ARRAY[yes, no], format('a reference to %s', parent), 'the name fits, but the primary has no such row', yes, no
+      FROM merge_open_touches JOIN merge_doubted_relations ON id = (x).relation,
+           name_of(child, child_columns[1]) AS name, name_of(parent, parent_columns[1]) AS key,
+           format('reference %s %s', name, key) AS yes, concat('plain ', name) AS no
+     WHERE (x).present IS NULL GROUP BY name, parent, key, yes, no
+$$;
+
 -- A number that both sides change may be a sum. Otherwise, a changed row is asked about by its column, and a parent as
 -- a whole. That a row may have been set back says nothing about the schema, so that answer is for this loss only.
 -- The answer about a conflict in the same column may settle the question.
 CREATE PROCEDURE doubt_touches() LANGUAGE sql AS $$
-    WITH touches AS MATERIALIZED (SELECT x, (x).* FROM merge_open_touches),
+    WITH touches AS MATERIALIZED (
+        SELECT x, (x).* FROM merge_open_touches
+         WHERE ((x).present IS NULL AND (x).relation IN (SELECT id FROM merge_doubted_relations)) IS NOT TRUE),
     sums AS MATERIALIZED (
         SELECT DISTINCT root, name AS col, true AS is_sum FROM merge_columns AS c
          WHERE CASE WHEN (root, name) IN (SELECT root, col FROM touches)

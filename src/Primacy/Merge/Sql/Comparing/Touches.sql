@@ -24,12 +24,13 @@ CREATE TEMP TABLE merge_parent_keys (relation int, key jsonb, rows int[], staged
 -- This server's rows until they are judged, with the lost changes that touch them.
 -- "present" is null for a deleted one.
 CREATE TEMP TABLE merge_versions (
-    kind text, root regclass, rows int[], staged text, net int, fork jsonb, present jsonb, is_written bool);
+    kind text, root regclass, rows int[], staged text, net int, fork jsonb, present jsonb, is_written bool,
+    relation int);
 -- "root" and "col" name what has changed: on this server, or on the loser if this server shows no value. The column is
 -- null if it is not known.
 CREATE TEMP TABLE merge_touches (
     kind text, r int, g int, transaction int8, root regclass, col name, is_lost_column bool, net int, other regclass,
-    fork jsonb, present jsonb);
+    fork jsonb, present jsonb, relation int);
 
 -- The rows that the loss has inserted and deleted again. Their insert waits with their deletion (Overwrites.sql).
 CREATE TEMP VIEW merge_transient_rows AS
@@ -132,7 +133,7 @@ CREATE FUNCTION list_changed_parents(x merge_relations, keys merge_parent_keys[]
     SELECT hold_unchecked(x.parent, rows) FROM unnest(keys) WHERE EXISTS (TABLE merge_unreadable);
     INSERT INTO merge_versions
     SELECT 'parent', root_of(x.parent), rows, staged, net, CASE WHEN content IS NOT NULL THEN fork END, content,
-           is_written AND (net IN (TABLE merge_rebased)) IS NOT TRUE
+           is_written AND (net IN (TABLE merge_rebased)) IS NOT TRUE, x.id
       FROM look_up(x, true, (SELECT jsonb_agg(key) FROM unnest(keys)))
       JOIN unnest(keys) WITH ORDINALITY AS k ON ordinality = n;
 $$;
@@ -206,7 +207,7 @@ CREATE PROCEDURE judge_versions() LANGUAGE sql AS $$
          WHERE weight = 'ordinary' OR has_only_times AND kind = 'row' OR version IS NULL AND is_written)
     INSERT INTO merge_touches
     SELECT kind, w.r, w.g, w.transaction, CASE WHEN is_lost THEN w.root ELSE v.root END,
-           CASE WHEN is_lost THEN lost.col ELSE v.col END, is_lost, v.net, v.root, fork, present
+           CASE WHEN is_lost THEN lost.col ELSE v.col END, is_lost, v.net, v.root, fork, present, relation
       FROM causes AS v CROSS JOIN unnest(rows) AS u (r) JOIN merge_writes AS w USING (r)
      CROSS JOIN LATERAL (SELECT kind = 'child' OR kind = 'row' AND v.col IS NULL) AS l (is_lost)
       LEFT JOIN unnest(CASE WHEN is_lost THEN w.columns END) AS lost (col) ON true

@@ -3,11 +3,12 @@
 -- The keys that a name can point to.
 CREATE TEMP TABLE merge_parents (root regclass, col name, schema name, singular text, key_stem text);
 
--- Returns a name as lower-case words with underscores, the last one in the singular.
+-- Returns a name as lower-case words with underscores, the last one in the singular. The plural does not tell "company"
+-- from "movie", so the singular of "movie" is "movy", too.
 CREATE FUNCTION singular(name text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT regexp_replace(regexp_replace(
+    SELECT regexp_replace(regexp_replace(regexp_replace(
                lower(regexp_replace(regexp_replace(name, '([a-z])([A-Z])', '\1_\2', 'g'), '\W+', '_', 'g')),
-               'ies$', 'y'), '(?<=ss|us|x|ch|sh)es$|(?<![su])s$', '')
+               'people$', 'person'), 'ies?$', 'y'), '(?<=ss|[^ao]us|x|ch|sh)es$|(?<![su])s$|(?<=child)ren$', '')
 $$;
 
 CREATE FUNCTION is_named_as_key(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$

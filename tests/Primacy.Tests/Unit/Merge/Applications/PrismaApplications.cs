@@ -47,7 +47,10 @@ internal static class PrismaApplications
             """,
             Violations: """SELECT id FROM "Account" WHERE "userId" NOT IN (SELECT id FROM "User")""",
             Control: """SELECT id FROM "Account" WHERE provider = 'gitlab'"""
-        ),
+        )
+        {
+            Answer = "plain public.Account.providerAccountId",
+        },
         // An unused tag is deleted. The cascade would remove the primary's row from the implicit relation table.
         ["prisma_cascade_removes_the_only_tag"] = new(
             Fork: """

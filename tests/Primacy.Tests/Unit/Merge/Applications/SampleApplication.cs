@@ -17,6 +17,9 @@ internal sealed record SampleApplication(string Fork, string Lost, string Kept, 
 
     public BlindSpot BlindSpot { get; init; }
 
+    /// <summary>The answer that the last lost transaction needs, because a name wrongly points to a table.</summary>
+    public string? Answer { get; init; }
+
     /// <summary>
     /// WAL has sequences up to 32 numbers ahead, but <c>setval</c> logs the exact value. So without a gap, both servers
     /// draw the same keys.
