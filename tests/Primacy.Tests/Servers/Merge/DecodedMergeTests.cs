@@ -26,7 +26,7 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
         let name = $"misnamed_{one.Key}"
         let fork = one.Value.Fork.Replace($"DATABASE {one.Key}", $"DATABASE {name}", StringComparison.Ordinal)
         select KeyValuePair.Create(name, MisleadingNames.Apply(one.Value with { Fork = fork })),
-        .. MergeCases.All.Where(one => Regex.IsMatch(one.Key, Environment.GetEnvironmentVariable("CASES") ?? "")), //TMP
+        .. MergeCases.All,
     ]);
 
     public static TheoryData<string> Cases => [.. All.Keys];

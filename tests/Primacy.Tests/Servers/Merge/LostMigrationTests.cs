@@ -18,7 +18,6 @@ public sealed class LostMigrationTests
     /// <summary>Its migrations are repeated before the export, and its catalogs have left their first files.</summary>
     const string Early = "early";
 
-    static readonly Dictionary<string, UncertainMigration> Uncertain = UncertainMigrationCases.All.Where(one => System.Text.RegularExpressions.Regex.IsMatch(one.Key, Environment.GetEnvironmentVariable("UCASES") ?? "")).ToDictionary(); //TMP
     static readonly string[] Databases = [Decoded, Queried, Early];
 
     [Theory]
@@ -125,10 +124,10 @@ public sealed class LostMigrationTests
     {
         await using var lab = new MergeLab(await WalEvidenceLab.StartAsync());
         await lab.SplitDatabasesAsync(
-            Uncertain/*TMP*/.ToDictionary(one => one.Key, one => (one.Value.Fork, "SELECT", one.Value.Kept))
+            UncertainMigrationCases.All.ToDictionary(one => one.Key, one => (one.Value.Fork, "SELECT", one.Value.Kept))
         );
-        var options = Uncertain/*TMP*/.ToDictionary(one => one.Key, _ => Applied);
-        foreach (var (database, one) in Uncertain/*TMP*/)
+        var options = UncertainMigrationCases.All.ToDictionary(one => one.Key, _ => Applied);
+        foreach (var (database, one) in UncertainMigrationCases.All)
         foreach (var transaction in one.Lost.Split(" | "))
         {
             var id = await lab.RunAsync(Lost, database, $"SELECT txid_current(); {transaction.TrimStart('-')}");
@@ -138,7 +137,7 @@ public sealed class LostMigrationTests
         await lab.ExportAsync();
 
         List<string> faults = [];
-        foreach (var (database, one) in Uncertain/*TMP*/)
+        foreach (var (database, one) in UncertainMigrationCases.All)
         {
             var result = await lab.TryMergeAsync(
                 database,

@@ -219,8 +219,7 @@ public sealed class MergeHarmTests(MergeHarmTests.Split split) : IClassFixture<M
         Assert.Equal("(87,ann/bob/cy)", await Lab.ListAsync(Kept, "sums", Stock));
 
         await Lab.RunAsync(Kept, "sums", "UPDATE orders SET who = 'rob' WHERE who = 'bob'");
-        var distinct = (await Lab.DraftAsync("sums")).Replace("#distinct", "distinct", StringComparison.Ordinal);
-        await Lab.MergeAsync("sums", $"{AddStock}\n{distinct}");
+        await Lab.MergeAsync("sums", await Lab.AddDistinctPairsAsync("sums", AddStock));
         Assert.Equal("(85,ann/bob/cy/rob)", await Lab.ListAsync(Kept, "sums", Stock));
     }
 

@@ -56,8 +56,8 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         Assert.Matches("merge.apply.*merge.undo.*merge.apply", audit);
         Assert.DoesNotContain("example.com", audit, StringComparison.Ordinal);
         var options = Assert.Single(report.ReportCommands!).Split(' ')[3..^2];
-        // The sign-up that the first merge had skipped waits since the undo.
-        Expect(await terminal.RecoverAsync([.. orders, .. options]), 3, "1  will be held back", "bob@example.com");
+        // The sign-up that a person has called a repetition stays skipped after the undo.
+        Expect(await terminal.RecoverAsync([.. orders, .. options]), 2, "1  will be skipped", "bob@example.com");
 
         await using var journal = new SqliteConnection($"Data Source={directory}/state/primacy.db;Pooling=false");
         await journal.OpenAsync(Cancellation);

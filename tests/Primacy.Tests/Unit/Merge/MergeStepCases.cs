@@ -118,7 +118,7 @@ internal static class MergeStepCases
                 "1 carried, 1 held back"
             ) with
             {
-                Answer = "interim job",
+                Answer = "interim job.state",
             },
             ["cleanup_ties_nothing"] = Case(
                 $"{Enqueue}{Clash} | {Enqueue} | DELETE FROM job",
