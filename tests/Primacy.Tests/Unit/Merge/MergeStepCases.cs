@@ -45,7 +45,7 @@ internal static class MergeStepCases
                 "its value of public.person.credit may build on transaction"
             ) with
             {
-                Answer = "interim person",
+                Answer = "interim person.credit",
             },
             ["overdraft_holds_the_last"] = Case(
                 $"{Spend(10)} | {Spend(20)} | {Spend(30)} | {Spend(-1)}",
