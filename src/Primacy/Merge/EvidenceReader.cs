@@ -12,7 +12,7 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
 {
     const string Tables = "merge_compared_tables JOIN merge_tables AS t USING (root, staged)";
 
-    /// <summary>Returns a row if work is missing, and a transaction has committed on this server since the fork.</summary>
+    /// <summary>Returns a row if work is missing, and this server has had a commit since the fork.</summary>
     const string MayHavePairsSql = """
         SELECT first FROM first_after_fork() AS first
          WHERE EXISTS (SELECT FROM merge_transactions WHERE g NOT IN (SELECT g FROM merge_held WHERE state = 'earlier'))

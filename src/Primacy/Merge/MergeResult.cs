@@ -127,7 +127,7 @@ internal sealed record MergeResult(string Database)
     [JsonIgnore]
     public IReadOnlyList<string> ReviewLines { get; init; } = [];
 
-    /// <summary>The waiting pairs, accepted sums and choices from a report in the undo logs that this run has read.</summary>
+    /// <summary>The waiting pairs, accepted sums and choices from a report in the undo logs of this loss.</summary>
     [JsonIgnore]
     public IReadOnlyList<string> LoggedLines { get; init; } = [];
 

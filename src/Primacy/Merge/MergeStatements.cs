@@ -35,7 +35,9 @@ internal static class MergeStatements
     public static IEnumerable<MergeStatement> ForMerge(string path, MergeOptions options) =>
         ForComparison(path, options).Append(Decide());
 
-    /// <summary>The part of <see cref="ForMerge"/> that the search for pairs needs. <see cref="Decide"/> is the rest.</summary>
+    /// <summary>
+    /// The part of <see cref="ForMerge"/> that the search for pairs needs. <see cref="Decide"/> is the rest.
+    /// </summary>
     public static IEnumerable<MergeStatement> ForComparison(string path, MergeOptions options) =>
         Begin(options).Concat(DecisionStatements.Load(options)).Concat(ExportLoading.Load(path)).Concat(Compare());
 
@@ -161,7 +163,7 @@ internal sealed record MergeOptions
     /// <summary>Further lines of decisions, from the dialogue.</summary>
     public IReadOnlyList<string> Answers { get; init; } = [];
 
-    /// <summary>The waiting pairs, and the sums of --auto. A merge saves them for later runs, until it is undone.</summary>
+    /// <summary>The waiting pairs, and the sums of --auto. A merge saves them until it is undone.</summary>
     public IReadOnlyList<string> Proposals { get; init; } = [];
 
     /// <summary>The number of the database's last merges that an undo passes over.</summary>

@@ -60,7 +60,7 @@ internal sealed class DatabaseDecisions(DecisionKeeper keeper, string database, 
     /// <inheritdoc cref="DecisionKeeper.Require"/>
     public void Require(MergeResult dryRun) => keeper.Require(dryRun);
 
-    /// <summary>Returns true if the answer can change the pairs or the suggested sums, which are then outdated.</summary>
+    /// <summary>Returns true if the answer can outdate the pairs or the suggested sums.</summary>
     public bool Add(string answer)
     {
         var first = new DecisionText(answer).Parse().First();

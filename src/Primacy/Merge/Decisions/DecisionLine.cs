@@ -29,7 +29,7 @@ internal sealed class DecisionLine(string text, string? database = null, bool is
     /// <summary>True if it counts beside any file: it skips transactions, or lets them wait.</summary>
     public bool IsLasting => Parsed.Verb is Verb.Skip or Verb.Wait;
 
-    /// <summary>True if it only makes a merge more careful: a waiting pair, or the answer that a column is not a sum.</summary>
+    /// <summary>True if it only makes a merge more careful: a waiting pair, or a declined sum.</summary>
     public bool IsCaution =>
         Parsed.Decision is { Verb: Verb.Wait or Verb.Decline } or TransactionDecision { Choice.Verb: Verb.Wait };
 

@@ -30,7 +30,9 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
     /// <summary>Set for the kind <see cref="Schema"/>.</summary>
     public SchemaGuess? Column { get; init; }
 
-    /// <summary>The columns of a conflict, or the kinds of touches. It needs no choice if others settle all of them.</summary>
+    /// <summary>
+    /// The columns of a conflict, or the kinds of touches. It needs no choice if others settle all of them.
+    /// </summary>
     public IReadOnlyList<string> Disputed { get; init; } = [];
 
     /// <summary>Further evidence, such as the time of the repetition; one sentence each.</summary>

@@ -3,7 +3,7 @@ using Primacy.Merge.Decisions;
 
 namespace Primacy.Merge.Review;
 
-/// <summary>Makes a case of each transaction that waits because the primary has touched its rows or their parents.</summary>
+/// <summary>Makes a case of each transaction whose rows or their parents the primary has touched.</summary>
 internal sealed class TouchCases(WaitingWork work)
 {
     const int ShownMax = 10;

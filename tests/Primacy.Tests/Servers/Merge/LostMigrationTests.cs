@@ -139,11 +139,7 @@ public sealed class LostMigrationTests
         List<string> faults = [];
         foreach (var (database, one) in UncertainMigrationCases.All)
         {
-            var result = await lab.TryMergeAsync(
-                database,
-                $"{Plain}\n{NewKeys}\n{one.Decisions}",
-                options[database]
-            );
+            var result = await lab.TryMergeAsync(database, $"{Plain}\n{NewKeys}\n{one.Decisions}", options[database]);
             var output = result.Exit is 1 ? "" : result.Text;
             var rows = await lab.ListAsync(Kept, database, one.Query);
             var hasUnwanted = one.Unwanted is { } text && output.Contains(text, StringComparison.Ordinal);

@@ -62,15 +62,78 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     {
         await LoseTwiceAsync();
 
-        try { await HoldEachKindAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await LeaveOutRetryAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await AcceptProposalsAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await FollowClientAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await ContinueAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await MergeLostMergesAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await MergeReleasedScriptAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await SplitReleasedSumAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
-        try { await MergeAfterARestoreAsync(); } catch (Exception e) { File.AppendAllText("/tmp/cases-cov.txt", e + "\n"); }
+        try
+        {
+            await HoldEachKindAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await LeaveOutRetryAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await AcceptProposalsAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await FollowClientAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await ContinueAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await MergeLostMergesAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await MergeReleasedScriptAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await SplitReleasedSumAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
+        try
+        {
+            await MergeAfterARestoreAsync();
+        }
+        catch (Exception e)
+        {
+            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
+        }
 
         var manual = await File.ReadAllTextAsync($"{Repository.Root}/docs/design/merge.md", Cancellation);
         var table = manual.Split("| cause | codes |")[1].Split("\n\n")[0];
@@ -212,7 +275,11 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
         var accepted = new MergeOptions
         {
             Decisions = NewKeys,
-            Proposals = [.. _recorder.LastDryRun!.Waits, .. _recorder.LastDryRun.Proposals.SelectMany(one => one.Lines)],
+            Proposals =
+            [
+                .. _recorder.LastDryRun!.Waits,
+                .. _recorder.LastDryRun.Proposals.SelectMany(one => one.Lines),
+            ],
         };
         await ExpectAsync("applied conflict limit unconfirmed", Kept, Database, _ => Script(Database)(accepted));
         await _recorder.RunAsync(Kept, Database, Script(Database), dryRun, holdsPairs: true);
@@ -360,7 +427,10 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     )
     {
         var codes = await _recorder.RunAsync(server, database, statements, Adding);
-        File.AppendAllText("/tmp/cases-cov.txt", $"{database}: {expected} == {string.Join(' ', codes.Values.Distinct().Order(StringComparer.Ordinal))}\n");
+        File.AppendAllText(
+            "/tmp/cases-cov.txt",
+            $"{database}: {expected} == {string.Join(' ', codes.Values.Distinct().Order(StringComparer.Ordinal))}\n"
+        );
     }
 
     Func<MergeOptions, IEnumerable<MergeStatement>> Script(string database, int side = Lost, string export = "rows") =>

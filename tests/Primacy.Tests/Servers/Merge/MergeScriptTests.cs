@@ -184,10 +184,7 @@ public sealed class MergeScriptTests(MergeScriptTests.Split split) : IClassFixtu
     {
         const string Database = "mistyped_prefix";
 
-        var result = await Lab.TryMergeAsync(
-            Database,
-            $"reference note.link ticket.id after \"ticket,\"\n{NewKeys}"
-        );
+        var result = await Lab.TryMergeAsync(Database, $"reference note.link ticket.id after \"ticket,\"\n{NewKeys}");
 
         Assert.Contains("line 1: no lost value has the prefix", result.Error, StringComparison.Ordinal);
         Assert.Contains("1 carried, 1 held back", result.Text, StringComparison.Ordinal);

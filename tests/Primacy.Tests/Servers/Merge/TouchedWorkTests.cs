@@ -3,7 +3,7 @@ using static Primacy.Tests.Merge.MergeLab;
 
 namespace Primacy.Tests.Merge;
 
-/// <summary>Checks that unusual references, earlier runs and answers about other work do not free touched work.</summary>
+/// <summary>Checks that unusual references, earlier runs and answers about other work free no touched work.</summary>
 public sealed class TouchedWorkTests(TouchedWorkTests.Failover failover) : IClassFixture<TouchedWorkTests.Failover>
 {
     const string Orders = "CREATE TABLE orders (id int PRIMARY KEY, status text, note text)";

@@ -77,11 +77,7 @@ public sealed class UndeclaredReferenceTests
         async Task<string> MergeAsync(string skip, Table[] decided)
         {
             var lines = decided.Select(table => $"reference {table.Name}.link {table.Parent}.id {table.Form.Clause}");
-            var output = await lab.MergeAsync(
-                Database,
-                string.Join('\n', lines.Append(NewKeys)),
-                $"--skip {skip}"
-            );
+            var output = await lab.MergeAsync(Database, string.Join('\n', lines.Append(NewKeys)), $"--skip {skip}");
             Assert.Equal(("", before), (await ListAsync(misplaced), await ListAsync(keptRows)));
             return output;
         }

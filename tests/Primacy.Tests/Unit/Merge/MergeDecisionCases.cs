@@ -51,7 +51,9 @@ internal static class MergeDecisionCases
                     plain note.j after '"x": '
                     reference note.target ticket.id when kind = Ticket
                     plain note.target when kind = Size
-                    """, Answer = "ignore ticket", },
+                    """,
+                Answer = "ignore ticket",
+            },
             ["children_of_held_rows_are_held"] = new(
                 "CREATE TABLE person (id uuid PRIMARY KEY, mail text UNIQUE); CREATE TABLE post (id int PRIMARY KEY, j json)",
                 """

@@ -41,7 +41,8 @@ internal static class MergeRuleCases
         },
         new("long_value", Set("role = 'admin'"), Set("logins = 1"), "may have changed public.users.bio")
         {
-            Fork = "ALTER TABLE users ADD bio text; ALTER TABLE users ALTER bio SET STORAGE EXTERNAL; "
+            Fork =
+                "ALTER TABLE users ADD bio text; ALTER TABLE users ALTER bio SET STORAGE EXTERNAL; "
                 + "UPDATE users SET bio = repeat('long', 3000)",
             Answer = "ignore users.bio users.logins",
         },
