@@ -8,7 +8,8 @@ CREATE TEMP TABLE merge_parents (root regclass, col name, schema name, singular 
 CREATE FUNCTION singular(name text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
     SELECT regexp_replace(regexp_replace(regexp_replace(
                lower(regexp_replace(regexp_replace(name, '([a-z])([A-Z])', '\1_\2', 'g'), '\W+', '_', 'g')),
-               'people$', 'person'), 'ies?$', 'y'), '(?<=ss|[^ao]us|x|ch|sh)es$|(?<![su])s$|(?<=child)ren$', '')
+               'people$', 'person'), 'ies?(?![a-z])', 'y'),
+               '(?<=ss|[^ao]us|x|ch|sh)es$|(?<![su])s$|(?<=child)ren$', '')
 $$;
 
 CREATE FUNCTION is_named_as_key(name text) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
