@@ -260,7 +260,13 @@ internal sealed class WalDirectory(WalFiles files)
                 Info = server.Info with { FlushedLsn = Lsn.Min(limit, server.Info.FlushedLsn) },
             };
             var compared = await ComparedFork.FindAsync(common, kept, cancellation);
-            return compared.DiffersBy <= limit ? compared.At : limit;
+            if (compared.DiffersBy is not { } differing || differing > limit)
+                return limit;
+            return compared.At
+                ?? throw new RecoveryException(
+                    $"Its WAL differs from that of the primary before their timelines part at {limit}, as that of a "
+                        + "clone does. To see where it forked, add the earlier files with --from"
+                );
         }
         return await ComparedFork.FindAsync(server, kept, cancellation) switch
         {

@@ -14,7 +14,10 @@ namespace Primacy.Export.Decoding;
 /// <param name="IsContained">True if the primary has the last saved segment.</param>
 internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
 {
-    /// <summary>The end of the primary's first record that differs; null without a fork.</summary>
+    /// <summary>
+    /// The end of the earliest record of the primary that was seen to differ. It is also set if <see cref="At"/> is not
+    /// known, because the files before it are missing.
+    /// </summary>
     public Lsn? DiffersBy { get; private init; }
 
     /// <summary>True if the saved WAL continues that of the primary, which has written nothing else yet.</summary>
@@ -32,13 +35,17 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
         var size = saved.Info.SegmentBytes;
         var last = (long)(Lsn.Min(saved.Info.FlushedLsn, primary.Info!.FlushedLsn).Value / size);
         var search = new SegmentSearch(last, last);
+        Lsn? differsBy = null;
         while (search.Candidate is { } number && primary.Error is null)
         {
             var comparer = new WalComparer(new Lsn((ulong)number * size));
             if (!await TryCompareAsync(comparer, saved.Wal, primary, cancellation))
                 search.ExcludeRemoved();
             else if (!comparer.HasCommonPast && !(isRevert && ShowsRevert(comparer)))
+            {
+                differsBy = comparer.HasForked ? comparer.Other.Current.End : differsBy;
                 search.GoBack();
+            }
             else if (comparer.HasForked)
                 return new(comparer.To ?? comparer.From, IsContained: false) { DiffersBy = comparer.Other.Current.End };
             else if (primary.Error is null)
@@ -47,7 +54,7 @@ internal readonly record struct ComparedFork(Lsn? At, bool IsContained)
                     IsAhead = !comparer.NeedsOne,
                 };
         }
-        return default;
+        return new() { DiffersBy = differsBy };
 
         bool ShowsRevert(WalComparer comparer) =>
             comparer.HasCommonShutdown || RestartPoint.IsAtFork(comparer, saved, cancellation);

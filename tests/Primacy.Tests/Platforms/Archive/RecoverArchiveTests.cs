@@ -262,6 +262,27 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Wal_OfACloneWithoutTheFileOfItsFork_IsNotTakenForThatOfTheOldPrimary()
+    {
+        await _lab.Servers.CatchUpAsync(Lost, Kept);
+        await Servers.LoseStandbySignalAsync(Kept);
+        var forked = await RunAsync(Lost, "SELECT pg_walfile_name(pg_current_wal_lsn())");
+        await RunAsync(Lost, Switch, "INSERT INTO t VALUES (4)", Switch, Order);
+        await Servers.KillAsync(Lost, Cancellation);
+        foreach (var file in Directory.GetFiles(WalOf(Lost), "0*"))
+        {
+            if (string.CompareOrdinal(Path.GetFileName(file), forked) <= 0)
+                File.Delete(file);
+        }
+        await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", Switch, "INSERT INTO t VALUES (3)");
+        await PromoteAgainAsync();
+
+        Expect(await RecoverAsync(WalOf(Lost)), 1, "as that of a clone does");
+
+        Assert.Equal("40 kept", await ReadShopAsync());
+    }
+
+    [Fact]
     public async Task Wal_ThatForksBeforeTheTimelinesDo_IsComparedWithThePrimary()
     {
         await _lab.Servers.CatchUpAsync(Lost, Kept);
@@ -269,12 +290,7 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
         await RunAsync(Lost, Order);
         await Servers.KillAsync(Lost, Cancellation);
         await RunAsync(Kept, "INSERT INTO orders VALUES (2, 'kept')", Switch, "INSERT INTO t VALUES (3)");
-        await Servers.StopAsync(Kept, Cancellation);
-        await new RejoinedServer(Servers).ShellAsync(
-            $"touch {Servers.Instances[Kept - 1].DataDirectory}/standby.signal"
-        );
-        await Servers.StartAsync(Kept, Cancellation);
-        await Servers.PromoteAsync(Kept, Cancellation);
+        await PromoteAgainAsync();
 
         Expect(await RecoverAsync(WalOf(Lost), FirstTimeline), 3, "1 transaction is back");
 
@@ -364,6 +380,16 @@ public sealed class RecoverArchiveTests : IAsyncLifetime
 
         Expect(await _terminal.RecoverAsync([.. Options(WalOf(Lost)), "--undo", "--yes"]), 0);
         Assert.Equal("40 kept", await ReadShopAsync());
+    }
+
+    async Task PromoteAgainAsync()
+    {
+        await Servers.StopAsync(Kept, Cancellation);
+        await new RejoinedServer(Servers).ShellAsync(
+            $"touch {Servers.Instances[Kept - 1].DataDirectory}/standby.signal"
+        );
+        await Servers.StartAsync(Kept, Cancellation);
+        await Servers.PromoteAsync(Kept, Cancellation);
     }
 
     async Task ArchiveAsync(int server, string timeline, string suffix)
