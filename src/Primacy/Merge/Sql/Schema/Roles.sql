@@ -23,15 +23,18 @@ CREATE FUNCTION is_timestamp(type oid) RETURNS bool IMMUTABLE LANGUAGE sql AS $$
     SELECT type = ANY ('{timestamp,timestamptz}'::regtype[])
 $$;
 
+CREATE FUNCTION secret_words() RETURNS text IMMUTABLE LANGUAGE sql AS $$
+    SELECT '(?:pass(?:word|wd|phrase)?|pwd|salt|secret|nonce|random|credential|otp|(?:api|access|auth|refresh)?token'
+           '|(?:session|api|access|private|signing|encryption)[_-]?key)'
+$$;
+
 -- Numbers and times are never secrets: "tokens" may be an amount.
 CREATE FUNCTION hint_of(name text, type oid) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$
 BEGIN
     RETURN CASE
         WHEN name ~ '((^|_)(status|state)|Status|State)(_id|Id)?$' THEN 'status'
         WHEN NOT (is_number(type) OR is_timestamp(type) OR type = ANY ('{bool,date}'::regtype[]))
-             AND singular(name) ~ ('(^|_)(pass(word|wd|phrase)?|pwd|salt|secret|nonce|random|credential|otp'
-                                   '|(api|access|auth|refresh)?token'
-                                   '|(session|api|access|private|signing|encryption)_?key)(_|$)') THEN 'secret'
+             AND singular(name) ~ ('(^|_)' || secret_words() || '(_|$)') THEN 'secret'
         WHEN is_number(type) AND is_named_as_sum(name) THEN 'sum'
         WHEN name = 'id' THEN 'key'
         WHEN is_named_as_key(name) AND name !~* '^_|^uuid$|request|trace|correlation|event' THEN 'reference'

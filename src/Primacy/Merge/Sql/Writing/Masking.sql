@@ -4,7 +4,8 @@
 --   9f86d081884c7d659a2feaa0c55ad015            ***5e1f03aa                           it looks random
 --   https://a.org/reset/x7Kp2Qm9Zr4Tb8Wd3Yh6    https://a.org/reset/***c41d07b2       the same, within a text
 --   {"api_key": "abc"}, or ?token=abc           {"api_key": "***90b2e6f1"}            its name is that of a secret
---   abc, in the column password                 ***90b2e6f1                           the same
+--   postgres://app:abc@db/shop                  postgres://app:***90b2e6f1@db/shop    it is the password of a URL
+--   abc, in the column password                 ***90b2e6f1                           its name is that of a secret
 --   ORD-2024-000017, ann84@a.org, how-to-v2     as it is                              it consists of words and numbers
 --   a UUID, ULID or CUID                        as it is                              people search for such keys
 --   the same, in sessions.id or session_id      ***77ac19d0                           there, it may be the login
@@ -45,22 +46,37 @@ BEGIN
            AND length(rest) - length(regexp_replace(rest, change, '', 'g')) >= greatest(4, length(rest) / 8);
 END $$;
 
+-- Masks what follows the name of a secret within a text. Each form has a group for its start, and one for its content.
+CREATE FUNCTION mask_named(value text) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    named CONSTANT text := format('(?i)(%1$s"\s*(?::|=>)\s*")((?:[^"\\]|\\.)+)'  -- JSON and hstore
+                                  '|(%1$s"\s*:\s*[[{])([^]}]+)'                  -- a list or an object
+                                  '|(%1$s\\"\s*:\s*\\")([^\\]+)'                 -- JSON within a text of JSON
+                                  '|(%1$s(?:=|: ))([^&#"\s\\]+)'                 -- a parameter or a setting
+                                  '|(://[^:/@\s]+:)([^@/\s]+)(?=@)',             -- the password of a URL
+                                  '[\w-]*' || secret_words() || '[\w-]*');
+BEGIN
+    IF value !~ named THEN
+        RETURN value;
+    END IF;
+    RETURN string_agg(concat(other, parts[1], CASE
+               WHEN part[9] IS NOT NULL OR hint_of(substring(parts[1] FROM '[\w-]+'), 'text'::regtype) = 'secret'
+               THEN hash_secret(parts[2]) ELSE parts[2] END), '' ORDER BY i)
+      FROM ROWS FROM (regexp_split_to_table(value, named), regexp_matches(value, named, 'g'))
+           WITH ORDINALITY AS p (other, part, i), array_remove(part, NULL) AS parts;
+END $$;
+
 -- Masks by names first, and then by the form of each long word. An escape or the plain words before a token stay,
 -- as in \x, sk_live_ or org/reset/.
 CREATE FUNCTION mask(value text, hint text = '') RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-    named CONSTANT text := '("[\w-]+"\s*:\s*")((?:[^"\\]|\\.)+)|([?&][\w-]+=)([^&#"\s\\]+)';
     word CONSTANT text := '(\\.)?([A-Za-z0-9_+/-]{20,})';
 BEGIN
     IF hint = 'secret' AND value <> '' THEN
         RETURN hash_secret(value);
     END IF;
-    IF value ~ '["=]' THEN
-        SELECT string_agg(concat(other, name, CASE hint_of(substring(name FROM '[\w-]+'), 'text'::regtype)
-                                              WHEN 'secret' THEN hash_secret(content) ELSE content END), '' ORDER BY i)
-          INTO value FROM ROWS FROM (regexp_split_to_table(value, named), regexp_matches(value, named, 'g'))
-                          WITH ORDINALITY AS p (other, part, i),
-                          coalesce(part[1], part[3]) AS name, coalesce(part[2], part[4]) AS content;
+    IF value ~ '[=:]' THEN
+        value := mask_named(value);
     END IF;
     IF length(value) >= 20 AND value ~ word THEN
         SELECT string_agg(concat(other, part[1], CASE WHEN is_token(rest, hint) THEN plain || hash_secret(rest)
