@@ -216,11 +216,11 @@ public sealed class RepairReadinessTests : IAsyncLifetime
         await using var service = await ConfiguredRepairService.StartAsync(_lab, "mode: propose");
 
         await AssertAsync("propose", pools, 0, "under 'managers: pcp'");
-        await AssertAsync("fence", pools, 1, "under 'managers: pcp'");
+        await AssertAsync("protect", pools, 1, "under 'managers: pcp'");
         await File.WriteAllTextAsync(files["pcp"], "wrong", Cancellation);
         await AssertAsync("propose", $"{pools}, {pcp}", 1, "pcp.conf");
         await File.WriteAllTextAsync(files["pcp"], _lab.Password, Cancellation);
-        await AssertAsync("fence", $"{pools}, {pcp}", 0, "The pcp login works at every pgpool.");
+        await AssertAsync("protect", $"{pools}, {pcp}", 0, "The pcp login works at every pgpool.");
 
         Task AssertAsync(string mode, string managers, int exit, string text)
         {
