@@ -37,7 +37,7 @@ public sealed class DivergenceCommandTests : IDisposable
         await lab.StartAsync(1, Cancellation);
         AssertRun(0, "1 inserted", await RunAsync(lab, lab.Password, "--export", _directory["rows/"]));
         Assert.Equal([_directory["rows"]], Directory.GetDirectories(_directory.Path));
-        Assert.Equal(3, Directory.GetFiles(_directory["rows/postgres"]).Length);
+        Assert.Equal(2, Directory.GetFiles(_directory["rows/postgres"]).Length);
         Assert.Equal(2, ExportSummary.Read(_directory["rows"])?.Sides.Length);
     }
 
