@@ -86,7 +86,8 @@ internal sealed class RecoveryOutput(CommandCall call)
         string[] tables = [.. results.SelectMany(one => one.PartlyCompared)];
         var partly = ShowsAll || tables.Length <= 2 ? string.Join(", ", tables) : $"{tables.Length} tables";
         WriteSentence(
-            "Primacy cannot see what was only read, repeated with other content, or written and deleted since."
+            "Primacy cannot see what a transaction has only read, work that was repeated with other content, or "
+                + "newer rows that were deleted again."
                 + (tables is [] ? "" : $" It has searched only a part of {partly} for similar work.")
         );
     }

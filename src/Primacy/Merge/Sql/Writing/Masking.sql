@@ -49,19 +49,21 @@ END $$;
 -- Masks what follows the name of a secret within a text. Each form has a group for its start, and one for its content.
 CREATE FUNCTION mask_named(value text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
+    nested CONSTANT text := '(?:[^][{}]|[[{](?:[^][{}]|[[{][^][{}]*[]}])*[]}])+';
     named CONSTANT text := format('(?i)(%1$s"\s*(?::|=>)\s*")((?:[^"\\]|\\.)+)'  -- JSON and hstore
-                                  '|(%1$s"\s*:\s*[[{])([^]}]+)'                  -- a list or an object
+                                  '|(%1$s"\s*:\s*[[{])(%2$s)'                    -- a list or an object
                                   '|(%1$s\\"\s*:\s*\\")([^\\]+)'                 -- JSON within a text of JSON
-                                  '|(%1$s(?:=|: ))([^&#"\s\\]+)'                 -- a parameter or a setting
+                                  '|(%1$s *[=:] *["''])([^"'']+)'                -- a quoted setting
+                                  '|(%1$s(?: *= *|: ))([^&#"''\s\\]+)'           -- a parameter or a setting
                                   '|(://[^:/@\s]+:)([^@/\s]+)(?=@)',             -- the password of a URL
-                                  '[\w-]*' || secret_words() || '[\w-]*');
+                                  '[\w-]*' || secret_words() || '[\w-]*', nested);
 BEGIN
     IF value !~ named THEN
         RETURN value;
     END IF;
     RETURN string_agg(concat(other, parts[1], CASE
-               WHEN part[9] IS NOT NULL OR hint_of(substring(parts[1] FROM '[\w-]+'), 'text'::regtype) = 'secret'
-               THEN hash_secret(parts[2]) ELSE parts[2] END), '' ORDER BY i)
+               WHEN parts[1] LIKE '://%' OR hint_of(substring(parts[1] FROM '[\w-]+'), 'text'::regtype) = 'secret'
+               THEN hash_secret(parts[2]) ELSE mask_named(parts[2]) END), '' ORDER BY i)
       FROM ROWS FROM (regexp_split_to_table(value, named), regexp_matches(value, named, 'g'))
            WITH ORDINALITY AS p (other, part, i), array_remove(part, NULL) AS parts;
 END $$;
@@ -71,8 +73,10 @@ END $$;
 CREATE FUNCTION mask(value text, hint text = '') RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     word CONSTANT text := '(\\.)?([A-Za-z0-9_+/-]{20,})';
+    -- Binary data is compared in the format "escape", which has no long words.
+    escaped_bytes CONSTANT text := '(\\[0-3][0-7]{2}.*){4}';
 BEGIN
-    IF hint = 'secret' AND value <> '' THEN
+    IF hint = 'secret' AND value <> '' OR value ~ escaped_bytes THEN
         RETURN hash_secret(value);
     END IF;
     IF value ~ '[=:]' THEN
