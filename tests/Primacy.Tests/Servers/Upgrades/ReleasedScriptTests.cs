@@ -115,7 +115,8 @@ public sealed partial class ReleasedScriptTests : IAsyncLifetime
         foreach (var release in ReleaseSample.Named("merge"))
         {
             var released = ReleaseSample.Read(new ReleaseSample(release)["recover.json"]);
-            Assert.Empty(FindMissingFields(released, report));
+            // The upgrade page names this field, which listed the references that a merge had guessed.
+            Assert.Empty(FindMissingFields(released, report).Except(["inferences"]));
         }
     }
 
