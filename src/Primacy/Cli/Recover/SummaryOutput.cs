@@ -51,18 +51,10 @@ internal sealed partial class SummaryOutput(CommandCall call)
     void WriteWaiting(MergeResult result)
     {
         var causes = GroupByCause(result.HeldBack).OrderByDescending(one => one.Transactions.Count).ToArray();
-        var pairs = result.Questions.Where(one => one.Table is not null).Select(one => (one.Table!, one.Transactions));
-        var tables = ListLargest(pairs, (name, count) => $"{name} {count}");
-        // Pairs that only an earlier run has found are not listed by table.
-        var earlier = result
-            .Questions.Where(one => one is { IsAboutPairs: true, Table: null })
-            .Sum(one => one.Transactions);
-        if (tables is not "" && earlier > 0)
-            tables += $"; an earlier run found {earlier} more";
         foreach (var cause in causes.Take(CausesShown))
             WriteCount(
                 cause.Transactions.Count,
-                cause.ArePairs && tables is not "" ? $"{cause.Reason}: {tables}" : Shorten(cause.Reason),
+                cause.ArePairs ? DescribePairs(cause, result.Questions) : Shorten(cause.Reason),
                 CauseWidth
             );
         WriteCount(
@@ -70,6 +62,24 @@ internal sealed partial class SummaryOutput(CommandCall call)
             "for other reasons, which --show prints",
             CauseWidth
         );
+    }
+
+    /// <summary>Counts each transaction once, in the first table that asks about it.</summary>
+    static string DescribePairs(HeldTransactions cause, IEnumerable<MergeQuestion> questions)
+    {
+        var asked =
+            from question in questions
+            where question.Table is not null
+            from id in question.Items.SelectMany(item => item.Transactions)
+            select (Id: id, Table: question.Table!);
+        var found = asked.IntersectBy(cause.Transactions, one => one.Id).ToArray();
+        if (found is [])
+            return cause.Reason;
+        var counts = found.CountBy(one => one.Table).Select(one => (one.Key, (long)one.Value));
+        // Pairs that only an earlier run has found are not listed by table.
+        var earlier = cause.Transactions.Count - found.Length;
+        return $"{cause.Reason}: {ListLargest(counts, (name, count) => $"{name} {count}")}"
+            + (earlier > 0 ? $"; an earlier run found {earlier} more" : "");
     }
 
     void WriteCount(long count, string text, int width = CountWidth)
@@ -85,7 +95,7 @@ internal sealed partial class SummaryOutput(CommandCall call)
             .. tables.OrderByDescending(one => one.Count).Select(one => describe(Shorten(one.Name), one.Count)),
         ];
         return string.Join(", ", all.Take(TablesShown))
-            + (all.Length > TablesShown ? $" and {all.Length - TablesShown} more" : "");
+            + (all.Length > TablesShown ? $" and {HumanReadable.Count(all.Length - TablesShown, "more table")}" : "");
     }
 
     public static string Shorten(string names) => DefaultSchema().Replace(names, "");
