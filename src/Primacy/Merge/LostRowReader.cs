@@ -1,4 +1,3 @@
-using System.Text.Json;
 using Primacy.Postgres;
 
 namespace Primacy.Merge;
@@ -10,8 +9,8 @@ internal sealed class LostRowReader(MergeSession session)
         WITH tables AS MATERIALIZED (
             SELECT t, (SELECT jsonb_object_agg(col, hint_in(staged, col)) FROM unnest(columns) AS col) AS hints
               FROM merge_tables AS t)
-        SELECT r.id, (t).name, r.change, mask_row(r.before, hints) AS before, mask_row(r.after, hints) AS after,
-               mask_row(r.context, hints) AS context
+        SELECT r.id, (t).name, (t).staged, r.number, r.change, mask_row(r.before, hints) AS before,
+               mask_row(r.after, hints) AS after, mask_row(r.context, hints) AS context
           FROM tables, list_lost_rows(t) AS r ORDER BY (t).name, r.number
         """;
 
@@ -22,33 +21,15 @@ internal sealed class LostRowReader(MergeSession session)
          WHERE EXISTS (TABLE merge_keys)
         """;
 
-    const string ParentsSql = """
-        SELECT t.name, f.col, mask(p.key, hint_in(t.staged, f.col)) AS key, f.parent, p.texts, f.is_guess, f.kind,
-               mask(f.kind_value, hint_in(t.staged, f.kind)) AS kind_value
-          FROM merge_tables AS t, list_references(t) AS f, list_parent_rows(t, f.col, f.parent, f.parent_col) AS p
-         WHERE t.rel IS NOT NULL
-        """;
-
-    public async Task<IReadOnlyList<LostRow>> ReadAsync(bool withParents)
+    /// <param name="isForReport">Adds the rows that the lost ones refer to, and the present values.</param>
+    public async Task<IReadOnlyList<LostRow>> ReadAsync(bool isForReport)
     {
         var keys = (await session.ListAsync(KeysSql)).ToLookup(
-            CellOf,
+            row => new LostCell(row.Text("name"), row.Text("col"), row.Text("key")),
             row => new NewKey(row.Text("name"), row.Text("col"), row.Number("key"), row.Number("new"))
         );
-        var parents = (withParents ? await session.ListAsync(ParentsSql) : []).ToLookup(
-            CellOf,
-            row =>
-                (
-                    Row: new ParentRow(
-                        row.Text("parent"),
-                        row.Text("texts"),
-                        row.Text("col"),
-                        row.Text("key"),
-                        row.Flag("is_guess")
-                    ),
-                    Kind: new Cell(row.Text("name"), row.Text("kind"), row.Text("kind_value"))
-                )
-        );
+        var parents = isForReport ? await LostParents.ReadAsync(session) : null;
+        var present = isForReport ? await ReadPresentValuesAsync() : [];
         return await session.ListAsync(RowsSql, ToRow);
 
         LostRow ToRow(NamedRow row)
@@ -57,29 +38,25 @@ internal sealed class LostRowReader(MergeSession session)
             var cells = versions.SelectMany(values => ListCells(row.Text("name"), values)).Distinct().ToArray();
             return new(row.Number("id"), row.Text("name"), row.Text("change"), row.Text("before"), row.Text("after"))
             {
+                Number = row.Text("number"),
                 Context = row.Text("context"),
                 Keys = [.. cells.SelectMany(cell => keys[cell]).Distinct()],
-                Parents =
-                [
-                    .. cells
-                        .SelectMany(cell => parents[cell])
-                        .Where(one => one.Kind.Column is "" || cells.Contains(one.Kind))
-                        .Select(one => one.Row)
-                        .Distinct(),
-                ],
+                Parents = parents?.Of(cells) ?? [],
+                Present = present.GetValueOrDefault((row.Text("staged"), row.Text("number"))),
             };
         }
     }
 
-    static Cell CellOf(NamedRow row) => new(row.Text("name"), row.Text("col"), row.Text("key"));
-
-    static Cell[] ListCells(string table, string values)
+    async Task<Dictionary<(string Staged, string Number), string>> ReadPresentValuesAsync()
     {
-        if (values is "")
-            return [];
-        using var json = JsonDocument.Parse(values);
-        return [.. json.RootElement.EnumerateObject().Select(one => new Cell(table, one.Name, one.Value.GetString()))];
+        await session.RunAsync(new MergeStatement(MergeSql.Read("PresentValues")));
+        var rows = await session.ListAsync("TABLE merge_present_values");
+        return rows.ToDictionary(row => (row.Text("staged"), row.Text("r")), row => row.Text("differences"));
     }
 
-    sealed record Cell(string Table, string Column, string? Value);
+    static IEnumerable<LostCell> ListCells(string table, string values) =>
+        (LostRow.Parse(values) ?? []).Select(one => new LostCell(table, one.Key, one.Value));
 }
+
+/// <summary>A masked value of a lost row.</summary>
+internal sealed record LostCell(string Table, string Column, string? Value);

@@ -41,7 +41,16 @@ internal sealed record LostRow(long Transaction, string Table, string Change, st
     public string Context { get; init; } = "";
 
     /// <summary>The rows that it refers to, such as the customer of an order.</summary>
-    public IReadOnlyList<ParentRow> Parents { get; init; } = [];
+    public IReadOnlyList<RowReference> Parents { get; init; } = [];
+
+    /// <summary>The name of this change among those of its database.</summary>
+    public string Number { get; init; } = "";
+
+    /// <summary>
+    /// For a row that is back, the values that differ on the primary now, as a JSON object. It is empty if the row no
+    /// longer exists, and null if that is not known.
+    /// </summary>
+    public string? Present { get; init; }
 
     public MaskedRow Parse() => new(Transaction, Table, Change, Parse(Before), Parse(After), Keys);
 
@@ -61,11 +70,6 @@ internal sealed record MaskedRow(
     Dictionary<string, string?>? After,
     IReadOnlyList<NewKey> Keys
 );
-
-/// <param name="Values">Its short texts that are not secret, as a JSON object.</param>
-/// <param name="Column">The column that refers to it, with the value <paramref name="Key"/>.</param>
-/// <param name="IsGuess">True if only the name of that column points to this table.</param>
-internal sealed record ParentRow(string Table, string Values, string Column, string Key, bool IsGuess);
 
 /// <summary>What has become of a lost transaction.</summary>
 internal static class Fates

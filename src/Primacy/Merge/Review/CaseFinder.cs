@@ -67,6 +67,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
             new(ReviewCase.Conflict, first.Table, question, ids)
             {
                 Notes = rest is [] ? [] : ["The lost work also wrote other rows. If it was done again, skip it."],
+                Changes = [.. steps.Select(step => step.Number)],
                 Disputed = [.. disputed.Select(column => NameColumn($"{first.Table}.{column}"))],
             },
             first.Step,
@@ -126,7 +127,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var sums = answer.Verb is Verb.Add or Verb.Sum ? answer.Names.Select(NameColumn) : [];
         return choice with
         {
-            Result = answer.IsSchemaAnswer ? $"This answer is also kept for later losses: {lines}" : choice.Result,
+            Result = answer.IsSchemaAnswer ? "This answer is also kept for later losses." : choice.Result,
             Settles = [.. sums, .. _touches.ListSettled(answer)],
         };
     }
@@ -176,7 +177,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var answers = question.Choices.Select(choice => new ChoiceDraft(
             "answer",
             choice.Label,
-            $"This holds for all rows of this loss: {choice.Line}",
+            "This holds for all rows of this loss.",
             new() { ["line"] = choice.Line }
         )
         {

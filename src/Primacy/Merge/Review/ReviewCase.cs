@@ -27,6 +27,9 @@ internal sealed record ReviewCase(string Kind, string Table, string Question, IR
 
     public IReadOnlyList<ReviewRow> Rows { get; init; } = [];
 
+    /// <summary>The numbers of the changes that a conflict is about. Other cases are about all their rows.</summary>
+    public IReadOnlyList<string>? Changes { get; init; }
+
     /// <summary>Set for the kind <see cref="Schema"/>.</summary>
     public SchemaGuess? Column { get; init; }
 

@@ -41,13 +41,13 @@ static class ReportSamples
     static LostTransaction Transaction(int id, string fate) =>
         new(id, Start.AddSeconds(id), "", null, false, []) { Fate = fate };
 
-    static LostRow Order(int id, string note) =>
+    public static LostRow Order(int id, string note) =>
         new(id, "public.orders", "insert", "", new JsonObject { ["id"] = id, ["note"] = note }.ToJsonString())
         {
             Keys = [new("public.orders", "id", id, long.MaxValue - id)],
             Parents =
             [
-                new("public.users", $$"""{"email": "{{id}}@example.org"}""", "user_id", $"{id}", IsGuess: false),
+                new(new("public.users", [$$"""{"email": "{{id}}@example.org"}"""]), "user_id", $"{id}", IsGuess: false),
             ],
         };
 

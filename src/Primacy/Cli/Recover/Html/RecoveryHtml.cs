@@ -24,6 +24,8 @@ internal static partial class RecoveryHtml
         "search",
         "chart",
         "decisions",
+        "file",
+        "group",
         "comparison",
         "details",
         "schema",

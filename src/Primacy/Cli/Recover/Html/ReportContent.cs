@@ -71,13 +71,19 @@ internal sealed class ReportContent
         if (!source.Remaining.Remove(id, out var transaction))
             return;
         LostRow[] rows = [.. source.Rows[id]];
-        var shown = _room > 0 ? ReportRows.Describe(transaction, rows, source.Caveats[id]) : null;
+        var shown = _room > 0 ? source.Shown.Describe(transaction, rows, source.Caveats[id]) : null;
         if (shown is null || !Reserve(shown, ReportJson.Default.ReportTransaction))
         {
             _omittedTransactions++;
             return;
         }
         source.Target.Transactions.Add(shown);
+        // A transaction keeps its parents, even if they take the last room.
+        foreach (var parent in source.Shown.TakeNewParents())
+        {
+            Reserve(parent, ReportJson.Default.ReportParent);
+            source.Target.Parents.Add(parent);
+        }
         if (shown.Rows.Count < rows.Length)
             _shortenedTransactions++;
     }
@@ -101,6 +107,8 @@ internal sealed class ReportContent
                 $"[{ExportDirectory.Escape(Result.Database)}]",
                 Result is { ChangesChoice: true, SkipLine: not "" } ? [Result.SkipLine] : []
             );
+
+        public ReportRows Shown { get; } = new();
 
         public Dictionary<long, LostTransaction> Remaining { get; } =
             Result.Transactions.DistinctBy(one => one.Id).ToDictionary(one => one.Id);

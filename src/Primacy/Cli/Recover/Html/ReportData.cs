@@ -30,6 +30,9 @@ internal sealed record ReportDatabase(string Name, string Heading, IReadOnlyList
     public List<ReportTransaction> Transactions { get; } = [];
 
     public List<ReviewCase> Cases { get; } = [];
+
+    /// <summary>Each row that others refer to stands here once.</summary>
+    public List<ReportParent> Parents { get; } = [];
 }
 
 internal sealed record ReportTransaction(
@@ -43,24 +46,30 @@ internal sealed record ReportTransaction(
 );
 
 /// <summary>All values and keys are texts, because JavaScript would round large numbers.</summary>
+/// <param name="Now">The values that differ in the database; null unless the row is back, and was found.</param>
+/// <param name="IsGone">True if the row came back, and no longer exists.</param>
 internal sealed record ReportRow(
+    string Number,
     string Table,
     string Change,
     Dictionary<string, string?>? Before,
     Dictionary<string, string?>? After,
     Dictionary<string, string?>? Context,
+    Dictionary<string, string?>? Now,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsGone,
     IReadOnlyList<ReportKey> Keys,
-    IReadOnlyList<ReportParent> Parents
+    IReadOnlyList<ReportReference> Parents
 );
 
 internal sealed record ReportKey(string Column, string Old, string New);
 
+/// <param name="Place">The place of the row in <see cref="ReportDatabase.Parents"/>.</param>
+internal sealed record ReportReference(int Place, string Column, string Key, bool IsGuess);
+
 internal sealed record ReportParent(
     string Table,
-    Dictionary<string, string?>? Values,
-    string Column,
-    string Key,
-    bool IsGuess
+    IReadOnlyList<Dictionary<string, string?>?> Versions,
+    IReadOnlyList<ReportReference> Parents
 );
 
 [JsonSourceGenerationOptions(

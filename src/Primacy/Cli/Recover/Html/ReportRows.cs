@@ -3,8 +3,8 @@ using Primacy.Merge;
 
 namespace Primacy.Cli.Recover.Html;
 
-/// <summary>Prepares the rows of a transaction for the report, and cuts what is too long.</summary>
-internal static class ReportRows
+/// <summary>Prepares the rows of one database for the report, and cuts what is too long.</summary>
+internal sealed class ReportRows
 {
     public const int RowsMax = 1_000;
     const int ValueLengthMax = 2_000;
@@ -12,7 +12,10 @@ internal static class ReportRows
     /// <summary>A column of the type json may be nested more deeply than the default allows.</summary>
     static readonly JsonDocumentOptions AnyDepth = new() { MaxDepth = int.MaxValue };
 
-    public static ReportTransaction Describe(LostTransaction one, LostRow[] rows, IEnumerable<string> caveats) =>
+    readonly Dictionary<ParentRow, int> _places = [];
+    readonly Queue<ParentRow> _newParents = [];
+
+    public ReportTransaction Describe(LostTransaction one, LostRow[] rows, IEnumerable<string> caveats) =>
         new(
             one.Id,
             one.Committed,
@@ -22,6 +25,13 @@ internal static class ReportRows
             [.. ListNotes(one, rows.Length), .. caveats],
             [.. rows.Take(RowsMax).Select(Describe)]
         );
+
+    /// <summary>Returns the rows that have been referred to for the first time, in the order of their places.</summary>
+    public IEnumerable<ReportParent> TakeNewParents()
+    {
+        while (_newParents.TryDequeue(out var row))
+            yield return new(row.Table, [.. row.Versions.Select(ReadValues)], [.. row.Parents.Select(Describe)]);
+    }
 
     static IEnumerable<string> ListNotes(LostTransaction transaction, int rows)
     {
@@ -33,19 +43,26 @@ internal static class ReportRows
             yield return $"These are {RowsMax:N0} of its {rows:N0} rows. The CSV has all.";
     }
 
-    static ReportRow Describe(LostRow row) =>
+    ReportRow Describe(LostRow row) =>
         new(
+            row.Number,
             row.Table,
             row.Change,
             ReadValues(row.Before),
             ReadValues(row.After),
             ReadValues(row.Context),
+            ReadValues(row.Present ?? ""),
+            row.Present is "",
             [.. row.Keys.Select(key => new ReportKey(key.Column, $"{key.Old}", $"{key.New}"))],
-            [
-                .. from one in row.Parents
-                select new ReportParent(one.Table, ReadValues(one.Values), one.Column, one.Key, one.IsGuess),
-            ]
+            [.. row.Parents.Select(Describe)]
         );
+
+    ReportReference Describe(RowReference reference)
+    {
+        if (_places.TryAdd(reference.Row, _places.Count))
+            _newParents.Enqueue(reference.Row);
+        return new(_places[reference.Row], reference.Column, reference.Key, reference.IsGuess);
+    }
 
     static Dictionary<string, string?>? ReadValues(string json)
     {

@@ -2,7 +2,7 @@
 
 /** @param {ComparedRow} row @param {Case} one */
 function drawComparison(row, one) {
-    const parents = one.own.flatMap(transaction => transaction.rows)
+    const parents = (row === one.rows[0] ? one.lostRows : one.own.flatMap(transaction => transaction.rows))
         .filter(lost => shortName(lost.table) === shortName(row.table))
         .flatMap(lost => lost.parents);
     const drawLine = cell => element(

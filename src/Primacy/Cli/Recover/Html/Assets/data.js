@@ -2,9 +2,11 @@
 
 /**
  * @typedef {Record<string, string | null>} Values
- * @typedef {{ table: string, values?: Values, column: string, key: string, isGuess: boolean }} Parent
- * @typedef {{ table: string, change: string, before?: Values, after?: Values, context?: Values,
- *     keys: { column: string, old: string, new: string }[], parents: Parent[] }} Row
+ * @typedef {{ place: number, row: Parent, column: string, key: string, isGuess: boolean }} Reference
+ * @typedef {{ table: string, versions: Values[], parents: Reference[] }} Parent
+ * @typedef {{ number: string, table: string, change: string, before?: Values, after?: Values, context?: Values,
+ *     now?: Values, isGone?: boolean, keys: { column: string, old: string, new: string }[],
+ *     parents: Reference[] }} Row
  * @typedef {{ id: number, committed?: string, fate: string, reason?: string, decidedBy?: string, notes: string[],
  *     rows: Row[] }} StoredTransaction
  * @typedef {{ column: string, before?: string, lost?: string, now?: string, differs: boolean,
@@ -14,12 +16,13 @@
  * @typedef {{ column: string, guess: string, evidence: string, holds: number, suggestion?: string }} Guess
  * @typedef {{ kind: string, table: string, question: string, transactions: number[], dependents: number[],
  *     rows: ComparedRow[], notes: string[], choices: Choice[], openLines: string[], column?: Guess,
- *     disputed: string[] }} StoredCase
+ *     changes?: string[], disputed: string[] }} StoredCase
  * @typedef {{ name: string, heading: string, lines: string[], transactions: StoredTransaction[],
- *     cases: StoredCase[] }} Database
+ *     cases: StoredCase[], parents: Parent[] }} Database
  * @typedef {{ first?: string, last?: string, totals: Record<string, number>, bars: Record<string, number>[] }} Chart
  * @typedef {StoredTransaction & { database: Database, cases: Case[] }} Transaction
- * @typedef {StoredCase & { database: Database, committed?: string, own: Transaction[], later: Transaction[] }} Case
+ * @typedef {StoredCase & { database: Database, committed?: string, own: Transaction[], later: Transaction[],
+ *     lostRows: Row[] }} Case
  * @typedef {Transaction | Case} Item
  */
 
@@ -43,11 +46,16 @@ const cases = linked.flatMap(one => one.cases).sort((a, b) => holdsOf(b) - holds
  * @returns {{ transactions: Transaction[], cases: Case[] }}
  */
 function link(database) {
+    const rows = database.transactions.flatMap(one => one.rows);
+    for (const reference of [...rows, ...database.parents].flatMap(row => row.parents))
+        reference.row = database.parents[reference.place];
+    const byNumber = new Map(rows.map(row => [row.number, row]));
     const byId = new Map(database.transactions.map(one => [one.id, { ...one, database, cases: [] }]));
     const find = ids => ids.flatMap(id => byId.get(id) ?? []);
     const cases = database.cases.map(one => {
         const own = find(one.transactions);
-        return { ...one, database, committed: own[0]?.committed, own, later: find(one.dependents) };
+        const lostRows = one.changes?.flatMap(number => byNumber.get(number) ?? []) ?? own.flatMap(all => all.rows);
+        return { ...one, database, committed: own[0]?.committed, own, later: find(one.dependents), lostRows };
     });
     for (const one of cases) {
         for (const transaction of [...one.own, ...one.later]) transaction.cases.push(one);
@@ -82,10 +90,11 @@ function tablesOf(item) {
 
 /**
  * Returns the lost rows, the most telling first: an order precedes its items, and these precede the changed stock.
+ * A conflict has only its disputed row.
  * @param {Item} item
  */
 function lostRowsOf(item) {
-    const rows = isCase(item) ? item.own.flatMap(one => one.rows) : item.rows;
+    const rows = isCase(item) ? item.lostRows : item.rows;
     const subject = isCase(item) ? shortName(item.table) : null;
     const inserted = new Set(rows.filter(row => row.change === "insert").map(row => row.table));
     return rows.toSorted((a, b) => rank(a) - rank(b));
@@ -94,6 +103,26 @@ function lostRowsOf(item) {
     function rank(row) {
         if (shortName(row.table) === subject) return 0;
         if (row.change !== "insert") return 3;
-        return row.parents.some(parent => inserted.has(parent.table)) ? 2 : 1;
+        return row.parents.some(parent => inserted.has(parent.row.table)) ? 2 : 1;
     }
+}
+
+/**
+ * Returns the references by which a row leads to others, the nearest first. No way enters a table twice, because that
+ * would lead from one customer to another.
+ * @param {Row} row
+ * @returns {Reference[]}
+ */
+function ancestorsOf(row) {
+    const ways = row.parents.map(reference => ({ reference, tables: [row.table] }));
+    const visited = new Set(row.parents.map(reference => reference.row));
+    for (const { reference, tables } of ways) {
+        const passed = [...tables, reference.row.table];
+        for (const next of reference.row.parents) {
+            if (visited.has(next.row) || passed.includes(next.row.table)) continue;
+            visited.add(next.row);
+            ways.push({ reference: next, tables: passed });
+        }
+    }
+    return ways.map(way => way.reference);
 }

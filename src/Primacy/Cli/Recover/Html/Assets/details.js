@@ -24,9 +24,17 @@ function titleOfRow(row) {
 /** @param {Item} item */
 function drawBadge(item) {
     if (!isCase(item)) return element(`span.badge.${item.fate}`, fates[item.fate].label);
-    const choice = chosen.get(item);
-    if (choice && !isSettled(item)) return element("span.badge.decided", choice.label);
-    return isSettled(item) ? element("span.badge.decided", "Settled") : element("span.badge.open", "Open");
+    if (!isDecided(item)) return element("span.badge.open", "Open");
+    const other = isSkippedElsewhere(item) ? "Skipped in another case" : undefined;
+    return element("span.badge.decided", other ?? chosen.get(item)?.label ?? "Settled");
+}
+
+/** Says how the choices in other cases bear on this one. @param {Case} one */
+function describeSettling(one) {
+    if (isSkippedElsewhere(one)) return "Your choice in another case skips this work.";
+    if (!isSettled(one)) return "";
+    const own = chosen.has(one) ? " Your choice here still applies. Click it again to take it back." : "";
+    return `Your answer in another case decides this column.${own}`;
 }
 
 /** @param {Item} item */
@@ -35,6 +43,7 @@ function drawEntry(item) {
         element("b", marked(titleOf(item))),
         drawBadge(item),
         element("span.gist", marked(gistOf(item))),
+        search.patterns.length > 0 && element("small.gist", "Found in ", marked(describeHit(item))),
         element("small", kindOf(item)),
         item.committed && element("time", element("small", timeOfDay(item.committed))),
     ];
@@ -58,19 +67,36 @@ function drawTransaction(transaction, open) {
 /** @param {Row} row @param {string} fate */
 function drawRow(row, fate) {
     const isUpdate = row.change === "update";
-    const drawLine = ([column, value]) => element("tr",
+    const differing = Object.keys(row.now ?? {})
+        .filter(column => !row.keys.some(key => key.column === column && key.new === row.now[column]));
+    const drawLine = ([column, value]) => element(differing.includes(column) ? "tr.differs" : "tr",
         element("th", column),
         isUpdate && element("td", drawValue(row.before?.[column])),
-        element("td", drawValue(value), drawParentOf(row.parents, column, value), drawNewKey(row, column, fate)));
+        element("td", drawValue(value), drawParentOf(row.parents, column, value), drawNewKey(row, column, fate)),
+        differing.length > 0 && element("td.present-value", drawValue(column in row.now ? row.now[column] : value)));
     const rank = ([column, value]) =>
-        isUpdate && value !== row.before?.[column] ? 0 : rankColumn(column, value, row.parents);
+        (isUpdate && value !== row.before?.[column]) || differing.includes(column)
+            ? 0
+            : rankColumn(column, value, row.parents);
     const lines = drawRanked(Object.entries(row.after ?? row.before ?? {}), rank, drawLine);
     const context = withoutTimes(row.context).filter(([, value]) => !isBlank(value)).map(pair => pair.join(" "));
+    const presence = fate === "applied" && describePresence(row, differing);
     return element("div",
         element("h3", titleOfRow(row)),
         context.length > 0 && element("p.more", marked(context.join(", "))),
-        drawParents([row]),
-        table(isUpdate ? ["Column", "Before", "After"] : ["Column", "Value"], lines));
+        drawParents(row),
+        presence && element("p.notice", presence),
+        table(["Column", isUpdate && "Before", "Lost", differing.length > 0 && "In the database now"].filter(Boolean),
+            lines));
+}
+
+/** Says how a row that came back differs from the lost one. @param {Row} row @param {string[]} differing */
+function describePresence(row, differing) {
+    if (row.isGone) return "The database no longer has this row.";
+    if (row.change !== "delete" && !row.now) return "Primacy cannot check which values this row has now.";
+    return differing.length > 0
+        ? `The database has another value of ${differing.join(", ")}, by a decision or a later change.`
+        : "";
 }
 
 /** @param {Row} row @param {string} column @param {string} fate */
@@ -80,16 +106,16 @@ function drawNewKey(row, column, fate) {
     return key && [" ", element("span.badge.info", `${words} `, marked(key.new))];
 }
 
-/** @param {Row[]} rows */
-function drawParents(rows) {
-    const texts = rows
-        .flatMap(row => row.parents)
-        .filter(parent => Object.values(parent.values ?? {}).some(Boolean))
-        .map(parent => `${shortName(parent.table)}: ${Object.values(parent.values).filter(Boolean).join(", ")}`);
+/** @param {Row} row */
+function drawParents(row) {
+    const describe = parent => textsOf("", parent.versions[0]).slice(0, 4).map(one => one.text).join(", ");
+    const texts = ancestorsOf(row)
+        .filter(reference => describe(reference.row))
+        .map(reference => `${shortName(reference.row.table)}: ${describe(reference.row)}`);
     return texts.length > 0 && element("p.more", "Refers to ", marked([...new Set(texts)].slice(0, 10).join("; ")));
 }
 
-/** @param {Parent[]} parents @param {string} column @param {string | null} [value] */
+/** @param {Reference[]} parents @param {string} column @param {string | null} [value] */
 function drawParentOf(parents, column, value) {
     const parent = parents.find(one => one.column === column && one.key === value && nameOfParent(one));
     return parent && [" ", element("span.badge.info", parent.isGuess && "probably ", marked(nameOfParent(parent)))];
@@ -130,7 +156,7 @@ function drawCase(one, open, decide) {
     return [
         element("p", element("b", kindOf(one)), gistOf(one) && " \u00b7 ", marked(gistOf(one))),
         element("p", one.question),
-        isSettled(one) && element("p.notice", "Your choice in another case skips this work, or decides its column."),
+        describeSettling(one) && element("p.notice", describeSettling(one)),
         one.notes.length > 0 && element("ul.more", one.notes.map(note => element("li", note))),
         options.length > 0
             ? element("div.options", options)
@@ -147,7 +173,7 @@ function drawCase(one, open, decide) {
  * @param {Choice} choice
  */
 function describeConsequence(one, choice) {
-    const settled = cases.filter(other => other !== one && isSettledBy(other, [[one, choice]])).length;
+    const settled = cases.filter(other => isSettledBy(other, [[one, choice]])).length;
     const others = settled > 0 ? ` That settles ${count(settled, "other case")}.` : "";
     if (choice.code.startsWith("skip")) return others;
     const own = new Set(one.own.flatMap(transaction => transaction.cases));

@@ -63,7 +63,9 @@ function showDialog(title, ...children) {
     const heading = Object.assign(element("h2", title), { id: "dialog-title" });
     const close = Object.assign(button("plain", () => dialog.close(), "Close"), { autofocus: true });
     fill(dialog, heading, ...children, close);
-    dialog.showModal();
+    if (dialog.open) close.focus();
+    else dialog.showModal();
+    dialog.scrollTop = 0;
 }
 
 /**

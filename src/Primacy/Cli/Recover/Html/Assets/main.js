@@ -117,12 +117,13 @@ function drawDetail(item) {
 
 function drawNoMatch() {
     const others = transactions.filter(matches).length;
-    const isIncomplete = byId("warnings").hasChildNodes();
     return element("div.empty",
         element("p", view.showsCases && others > 0 ? "No case matches." : "No transaction in this report matches."),
         others > 0 && button("plain", () => showTab(false), `Show ${count(others, "transaction")}`),
-        others === 0 && element("p", "A row may name its user only by a number, so search for that, too."),
-        others === 0 && isIncomplete && element("p", "The notes at the top say what this report lacks."));
+        others === 0 && search.isWhole && element("p", "A whole address or number matches only itself."),
+        others === 0 && element("p", element("b", "That does not prove that nothing was lost. "),
+            "Search for the customer's ID, too, because this file lacks:"),
+        others === 0 && element("ul.more", listBlindSpots().map(text => element("li", text))));
 }
 
 function drawProgress() {
@@ -161,6 +162,7 @@ function decideGroup() {
 /** @param {number} index */
 function moveTo(index) {
     select(view.items[index] ?? view.current);
+    byId("detail").querySelector(".options")?.scrollIntoView({ block: "nearest" });
     byId("detail").firstElementChild.scrollIntoView({ block: "nearest" });
 }
 
@@ -176,12 +178,19 @@ function openItem(item) {
     moveTo(view.items.indexOf(item));
 }
 
-/** @param {number} index */
-function chooseAndMoveOn(index) {
-    const item = view.current;
-    if (!item || !isCase(item) || !item.choices[index]) return;
-    choose([item], item.choices[index].code);
-    moveBy(1);
+/**
+ * Chooses only what the reader can see, and otherwise shows it. The case stays, so that a number which was meant for
+ * the search field decides no others.
+ * @param {number} index
+ */
+function chooseByKey(index) {
+    const option = byId("detail").querySelectorAll(".option")[index];
+    if (!option) return;
+    const { top, bottom } = option.getBoundingClientRect();
+    const end = Math.min(innerHeight, byId("saving").getBoundingClientRect().top);
+    if (top < -1 || bottom > end + 1) return option.scrollIntoView({ block: "nearest" });
+    choose([view.current], view.current.choices[index].code);
+    redraw();
 }
 
 const shortcuts = {
@@ -202,9 +211,9 @@ function handleKey(event) {
         event.preventDefault();
         shortcuts[event.key]();
     } else if (/^[1-9]$/.test(event.key) && !event.repeat) {
-        // A key that is held down would decide cases that the reader has not seen.
+        // A key that is held down would decide a case that it has only just brought into view.
         event.preventDefault();
-        chooseAndMoveOn(Number(event.key) - 1);
+        chooseByKey(Number(event.key) - 1);
     }
 }
 
@@ -222,6 +231,13 @@ function listen() {
     byId("save").addEventListener("click", () => {
         saveDecisions();
         drawProgress();
+    });
+    byId("load").addEventListener("click", () => byId("file").click());
+    byId("file").addEventListener("change", async () => {
+        const text = await byId("file").files[0].text();
+        byId("file").value = "";
+        loadDecisions(text);
+        redraw();
     });
     addEventListener("keydown", handleKey);
     addEventListener("beforeunload", event => {

@@ -8,7 +8,7 @@ function drawSchema(open, done) {
         element("th", button("link", () => open(one), shortName(one.column.column))),
         element("td", one.column.guess.replace("public.", "")),
         element("td", one.column.evidence, one.column.suggestion ? ` (suggested: ${one.column.suggestion})` : ""),
-        element("td", number(one.column.holds)),
+        element("td", count(one.column.holds, "waiting transaction")),
         element("td", drawAnswers(one, questions.indexOf(one), done)));
     return [
         element("h2", "First: what are these columns?"),

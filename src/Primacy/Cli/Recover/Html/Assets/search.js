@@ -1,49 +1,110 @@
 // Finds values in the lost rows, and in the rows that they refer to.
 
-/** @type {Map<Item, string>} */
-const searchedTexts = new Map();
+/** @typedef {{ table: string, text: string }} Source The values of one row. */
 
-/** @type {{ patterns: RegExp[], isExact: boolean }} */
-let search = { patterns: [], isExact: true };
+/** @type {Map<Item, Source[]>} */
+const sourcesOfItems = new Map();
+
+/** @type {Map<Parent, Source>} */
+const sourcesOfParents = new Map();
+
+/** @type {{ patterns: RegExp[], isExact: boolean, isWhole: boolean }} */
+let search = { patterns: [], isExact: true, isWhole: false };
 
 /**
- * Prefers the text at the start of a word, so that ann@example.org does not find joann@example.org, nor 17 find 170.
+ * The texts that match only themselves, with what must not stand before and after them.
+ *
+ *   ann@example.org   is not in mary.ann@example.org, nor in ann@example.org.uk
+ *   17                is in "order 17" and 17.00, but not in 170, 17.50, -17 or 2027-01-17
+ */
+const wholeValues = [
+    {
+        form: /^[^\s@]+@[^\s@]+\.[^\s@.]+$/,
+        start: String.raw`(?<![\p{L}\p{N}_.%+-]|\p{L}')`,
+        end: String.raw`(?![\p{L}\p{N}_-]|\.[\p{L}\p{N}])`,
+    },
+    {
+        form: /^-?\d+(\.\d+)?$/,
+        start: String.raw`(?<![\p{L}\p{N}]|\d[-:.]|(?:^|[\s\0])-)`,
+        end: String.raw`(?:\.0+|(?<=\.\d+)0+)?(?![\p{L}\p{N}@]|[-:.]\d)`,
+    },
+];
+
+/**
+ * Any other text is first searched at the start of a word. If that finds nothing, its words may stand anywhere.
  * @param {string} text
  */
 function setSearch(text) {
     const words = text.match(/\S+/g)?.map(word => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")) ?? [];
-    const start = /^\s*[a-z\d]/i.test(text) ? "(?<![a-z\\d])" : "";
-    const end = /\d\s*$/.test(text) ? "(?!\\d)" : "";
-    search = { patterns: words.length > 0 ? [new RegExp(start + words.join("\\s+") + end, "i")] : [], isExact: true };
-    if (!transactions.some(isFound) && !cases.some(isFound))
-        search = { patterns: words.map(word => new RegExp(word, "i")), isExact: false };
+    const whole = wholeValues.find(one => one.form.test(text.trim()));
+    const start = whole?.start ?? (/^\s*[\p{L}\p{N}]/u.test(text) ? String.raw`(?<![\p{L}\p{N}])` : "");
+    const end = whole?.end ?? (/\d\s*$/.test(text) ? String.raw`(?!\d)` : "");
+    const patterns = words.length > 0 ? [new RegExp(start + words.join("\\s+") + end, "iu")] : [];
+    search = { patterns, isExact: true, isWhole: Boolean(whole) };
+    if (!whole && !transactions.some(isFound) && !cases.some(isFound))
+        search = { patterns: words.map(word => new RegExp(word, "iu")), isExact: false, isWhole: false };
 }
 
 /** @param {Item} item */
 function isFound(item) {
-    return search.patterns.every(pattern => pattern.test(searchedText(item)));
+    return search.patterns.every(pattern => sourcesOf(item).some(source => pattern.test(source.text)));
 }
 
-/** @param {Item} item @returns {string} */
-function searchedText(item) {
-    if (!searchedTexts.has(item)) {
-        const values = isCase(item)
-            ? [...item.own.map(searchedText), ...item.rows.flatMap(comparedValues)]
-            : [item.id, ...item.rows.map(searchedRow)];
-        searchedTexts.set(item, values.join("\0"));
+/** Returns the first value that the search has found, as in "customers: ann@example.org". @param {Item} item */
+function describeHit(item) {
+    const [pattern] = search.patterns;
+    const source = pattern && sourcesOf(item).find(one => pattern.test(one.text));
+    const value = source?.text.split("\0").find(one => pattern.test(one));
+    if (!value) return "";
+    const start = Math.max(0, value.search(pattern) - 30);
+    return `${shortName(source.table)}: ${start > 0 ? "\u2026" : ""}${value.slice(start, start + 100)}`;
+}
+
+/** A conflict is found only by its disputed row, which is the first that it compares. @param {Item} item */
+function sourcesOf(item) {
+    if (!sourcesOfItems.has(item)) {
+        const rows = isCase(item) ? item.lostRows : item.rows;
+        const compared = isCase(item) ? item.rows.slice(0, item.changes ? 1 : undefined) : [];
+        const ids = isCase(item) ? (item.changes ? [] : item.transactions) : [item.id];
+        const parents = new Set(rows.flatMap(ancestorsOf).map(reference => reference.row));
+        sourcesOfItems.set(item, [
+            ...rows.map(row => toSource(row.table, lostValues(row))),
+            ...compared.map(row => toSource(row.table, row.cells.flatMap(cell => [cell.before, cell.lost, cell.now]))),
+            ...[...parents].map(sourceOfParent),
+            toSource("transaction", ids),
+        ]);
     }
-    return searchedTexts.get(item);
-}
-
-/** @param {ComparedRow} row */
-function comparedValues(row) {
-    return row.cells.flatMap(cell => [cell.before, cell.lost, cell.now]);
+    return sourcesOfItems.get(item);
 }
 
 /** @param {Row} row */
-function searchedRow(row) {
-    const all = [row.before, row.after, row.context, ...row.parents.map(parent => parent.values)];
-    return [...all.map(values => Object.values(values ?? {}).join("\0")), ...row.keys.map(key => key.new)].join("\0");
+function lostValues(row) {
+    const versions = [row.before, row.after, row.context, row.now];
+    return [...versions.flatMap(values => Object.values(values ?? {})), ...row.keys.map(key => key.new)];
+}
+
+/** @param {Parent} parent */
+function sourceOfParent(parent) {
+    if (!sourcesOfParents.has(parent))
+        sourcesOfParents.set(parent, toSource(parent.table, parent.versions.flatMap(Object.values)));
+    return sourcesOfParents.get(parent);
+}
+
+/** @param {string} table @param {unknown[]} values @returns {Source} */
+function toSource(table, values) {
+    return { table, text: values.join("\0") };
+}
+
+/** Returns what a search cannot find, so that no result is not taken for no loss. */
+function listBlindSpots() {
+    const unread = report.databases.flatMap(one => one.parents).filter(parent => parent.versions.length === 0);
+    const tables = [...new Set(unread.map(parent => shortName(parent.table)))].sort().join(", ");
+    return [
+        "Values that were replaced after the failover, such as an earlier address. Search for the present one, too.",
+        "Masked values, the ends of long texts, and tables that no lost row refers to.",
+        unread.length > 0 && `${count(unread.length, "row")} of ${tables}, which were deleted or could not be read.`,
+        byId("warnings").hasChildNodes() && "What the notes at the top name.",
+    ].filter(Boolean);
 }
 
 /**
@@ -52,6 +113,6 @@ function searchedRow(row) {
  */
 function marked(text) {
     if (search.patterns.length === 0) return [text];
-    const any = new RegExp(`(${search.patterns.map(pattern => pattern.source).join("|")})`, "i");
+    const any = new RegExp(`(${search.patterns.map(pattern => pattern.source).join("|")})`, "iu");
     return text.split(any).map((part, index) => (index % 2 === 1 ? element("mark", part) : part));
 }

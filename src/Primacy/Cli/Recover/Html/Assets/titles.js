@@ -8,7 +8,9 @@ const technical = /^([tf]|true|false|null)$|^[\da-f-]{16,}$|^\\x|^[[{]|^[a-z]:\d
 
 /** The names of columns with telling texts, the best first. A name only orders what is shown. */
 const tellingNames = [/title|subject|summary|^name$/i, /mail|login|name/i, /content|body|text|note|comment|descr/i];
-const person = /user|author|poster|owner|customer|creator/i;
+const person = /user|author|poster|owner|customer|creator|client|member|account|buyer/i;
+const stateNames = /(status|state|type|kind|class|currency|plan|role)$/i;
+const amountNames = /amount|total|price|cents|cost|fee|balance|credit/i;
 
 /** @type {Map<string, Map<string, number>>} How often each value occurs in each column of the report. */
 const frequencies = new Map();
@@ -46,7 +48,7 @@ function textsOf(table, values = {}) {
         .filter(([, value]) => isText(value))
         .map(([column, text]) => {
             const counts = frequencies.get(`${table}.${column}`);
-            const isCommon = counts?.get(text) > 3 && counts.size < 4;
+            const isCommon = stateNames.test(column) || (counts?.get(text) > 3 && counts.size < 4);
             const named = tellingNames.findIndex(name => name.test(column) && !/type|class|^lower/i.test(column));
             const rank = (named < 0 ? tellingNames.length : named) + (isCommon ? 4 : 0) - Number(text.includes("@"));
             return { text: text.replace(/\s+/g, " ").replace(/^(.{80}).+/su, "$1\u2026"), rank };
@@ -54,9 +56,31 @@ function textsOf(table, values = {}) {
         .sort((a, b) => a.rank - b.rank);
 }
 
-/** @param {Parent} parent */
-function nameOfParent(parent) {
-    return textsOf("", parent.values)[0]?.text;
+/** @param {Row} row */
+function valuesOf(row) {
+    return { ...row.context, ...(row.after ?? row.before) };
+}
+
+/** A status is no name, so an order that has no other text has none. @param {Reference} reference */
+function namesOfParent({ row }) {
+    return textsOf("", row.versions[0]).filter(one => one.rank <= tellingNames.length).slice(0, 1);
+}
+
+/** @param {Reference} reference */
+function nameOfParent(reference) {
+    return namesOfParent(reference)[0]?.text;
+}
+
+/** Returns the nearest person that rows lead to, such as the customer of a payment's order. @param {Row[]} rows */
+function personOf(rows) {
+    return rows.flatMap(ancestorsOf).find(one => nameOfParent(one) && person.test(`${one.column} ${one.row.table}`));
+}
+
+/** Returns the first amount of some rows, as in "total 49.90". @param {Row[]} rows */
+function amountOf(rows) {
+    const isAmount = ([column, value]) =>
+        amountNames.test(column) && !/id$/i.test(column) && /^-?\$?[\d.,]+$/.test(value);
+    return rows.flatMap(row => Object.entries(valuesOf(row))).find(isAmount)?.join(" ");
 }
 
 /**
@@ -68,37 +92,39 @@ function titleOf(item) {
     const rows = lostRowsOf(item).slice(0, 20);
     const isOwn = row => row.change === "insert" || row === rows[0];
     const texts = rows.flatMap((row, place) => [
-        ...textsOf(row.table, { ...row.context, ...(row.after ?? row.before) })
+        ...textsOf(row.table, valuesOf(row))
             .map(({ text, rank }) => ({ text, rank: rank + (place === 0 ? 0 : isOwn(row) ? 2.1 : 3.1) })),
-        ...row.parents.flatMap(parent => textsOf("", parent.values).slice(0, 1))
-            .map(({ text, rank }) => ({ text, rank: rank + 3.2 })),
+        ...row.parents.flatMap(namesOfParent).map(({ text, rank }) => ({ text, rank: rank + 3.2 })),
     ]);
+    const customer = personOf(rows);
+    if (customer) texts.push({ text: nameOfParent(customer), rank: 4.3 });
     return texts.sort((a, b) => a.rank - b.rank)[0]?.text ?? kindOf(item);
 }
 
 /**
- * Returns the rows that the work refers to, as in "poster: ada", and then its further texts.
+ * Returns the amount of the work, its person and the other rows that it refers to, as in "poster: ada", and then its
+ * further texts.
  * @param {Item} item
  */
 function gistOf(item) {
     if (isCase(item) && item.column) return `Holds back ${count(item.column.holds, "transaction")}`;
     const [rows, title] = [lostRowsOf(item).slice(0, 20), titleOf(item)];
-    const parents = new Map(rows.flatMap(row => row.parents).reverse().map(parent => [nameOfParent(parent), parent]));
-    const references = rows.flatMap(row => row.parents)
-        .filter(parent => parents.get(nameOfParent(parent)) === parent)
+    const parents = [personOf(rows), ...rows.flatMap(row => row.parents)].filter(Boolean);
+    const references = parents
+        .filter(parent => parents.find(first => nameOfParent(first) === nameOfParent(parent)) === parent)
         .filter(parent => ![undefined, title].includes(nameOfParent(parent)))
-        .sort((a, b) => Number(person.test(b.column)) - Number(person.test(a.column)))
         .map(parent => `${parent.column.replace(/(?<=.)_?id$/i, "")}: ${nameOfParent(parent)}`);
-    const own = rows.slice(0, 1).flatMap(row => textsOf(row.table, { ...row.context, ...(row.after ?? row.before) }));
+    const own = rows.slice(0, 1).flatMap(row => textsOf(row.table, valuesOf(row)));
     const texts = own.map(one => one.text).filter(text => text !== title);
-    return [...new Set([...references.slice(0, 3), ...texts])].slice(0, 4).join(" \u00b7 ");
+    const all = [amountOf(rows), ...references.slice(0, 3), ...texts].filter(Boolean);
+    return [...new Set(all)].slice(0, 4).join(" \u00b7 ");
 }
 
 /**
  * Orders the columns of a row that do not differ: texts, references, other values, and blank ones.
  * @param {string} column
  * @param {string | null | undefined} value
- * @param {Parent[]} parents
+ * @param {Reference[]} parents
  */
 function rankColumn(column, value, parents) {
     if (isBlank(value)) return blankRank;
