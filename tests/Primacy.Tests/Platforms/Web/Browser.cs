@@ -6,18 +6,18 @@ using Xunit.Sdk;
 namespace Primacy.Tests.Web;
 
 /// <summary>Debian's Chromium without its user interface, started once for all tests of a class.</summary>
-public sealed class Browser : IAsyncLifetime
+public class Browser : IAsyncLifetime
 {
     const string PythonModules = "/usr/lib/python3/dist-packages";
 
     /// <summary>On a busy machine, Playwright's default of five seconds is too short.</summary>
-    const float PatienceMilliseconds = 60_000;
+    protected const float PatienceMilliseconds = 60_000;
 
     IPlaywright? _playwright;
     IBrowser? _browser;
     ITest? _test;
 
-    static bool IsInstalled =>
+    protected virtual bool IsInstalled =>
         File.Exists("/usr/bin/chromium-headless-shell")
         && Directory.Exists(PythonModules)
         && Directory.EnumerateFiles(PythonModules, "seccomp.*").Any();
@@ -28,7 +28,11 @@ public sealed class Browser : IAsyncLifetime
             return;
         Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
         _playwright = await Playwright.CreateAsync();
-        _browser = await _playwright.Chromium.LaunchAsync(
+        _browser = await LaunchAsync(_playwright);
+    }
+
+    protected virtual Task<IBrowser> LaunchAsync(IPlaywright playwright) =>
+        playwright.Chromium.LaunchAsync(
             new BrowserTypeLaunchOptions
             {
                 ExecutablePath = Path.Combine(Repository.Root, "eng", "testing", "chromium"),
@@ -46,13 +50,13 @@ public sealed class Browser : IAsyncLifetime
                 ],
             }
         );
-    }
 
-    public async ValueTask DisposeAsync()
+    public virtual async ValueTask DisposeAsync()
     {
         if (_browser is not null)
             await _browser.DisposeAsync();
         _playwright?.Dispose();
+        GC.SuppressFinalize(this);
     }
 
     /// <summary>Submits the sign-in page.</summary>
@@ -62,13 +66,20 @@ public sealed class Browser : IAsyncLifetime
         await page.GetByRole(AriaRole.Button, new() { Name = "Sign in" }).ClickAsync();
     }
 
+    /// <summary>Returns the text of the file that an action on a page downloads.</summary>
+    public virtual async Task<string> DownloadAsync(IPage page, Func<Task> action)
+    {
+        var download = await page.RunAndWaitForDownloadAsync(action);
+        return await File.ReadAllTextAsync(await download.PathAsync(), TestContext.Current.CancellationToken);
+    }
+
     /// <summary>Opens a page with a new profile. Without a browser the test is skipped.</summary>
     /// <param name="url">The address.</param>
     /// <param name="javaScript">Whether scripts run.</param>
     /// <param name="scheme">The preferred colour scheme.</param>
     public async Task<IPage> Open(string url, bool javaScript = true, ColorScheme scheme = ColorScheme.Light)
     {
-        Assert.SkipWhen(_browser is null, "Debian's chromium-headless-shell or python3-seccomp is not installed");
+        Assert.SkipWhen(_browser is null, "The browser is not installed; see eng/install/test-programs");
         // The pages of the previous test would go on updating themselves.
         if (_test != TestContext.Current.Test)
             await Task.WhenAll(_browser.Contexts.Select(previous => previous.CloseAsync()));

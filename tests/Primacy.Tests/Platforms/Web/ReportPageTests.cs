@@ -6,14 +6,22 @@ using static Primacy.Tests.Merge.ReportSamples;
 
 namespace Primacy.Tests.Web;
 
+public sealed class ChromiumReportPageTests(Browser browser) : ReportPageTests(browser), IClassFixture<Browser>;
+
+public sealed class FirefoxReportPageTests(Firefox browser) : ReportPageTests(browser), IClassFixture<Firefox>;
+
 /// <summary>The file of <c>primacy recover --output html</c> in a browser.</summary>
-public sealed class ReportPageTests(Browser browser) : IClassFixture<Browser>, IDisposable
+public abstract class ReportPageTests(Browser browser) : IDisposable
 {
     readonly TemporaryDirectory _directory = new();
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public void Dispose() => _directory.Dispose();
+    public void Dispose()
+    {
+        _directory.Dispose();
+        GC.SuppressFinalize(this);
+    }
 
     [Fact]
     public async Task Search_Among5000Transactions_FindsACustomersOrderWithItsNewKey()
@@ -40,15 +48,65 @@ public sealed class ReportPageTests(Browser browser) : IClassFixture<Browser>, I
         var page = await OpenAsync(Orders(6, 6));
         await Expect(page.Locator("#save")).ToBeDisabledAsync();
 
-        await page.Keyboard.TypeAsync("j21u");
+        await page.Keyboard.TypeAsync("j2j1u");
         await ClickAsync(page, "Decide a group");
         await ClickAsync(page, "orders 2 open cases");
         await ClickAsync(page, "Same 2 cases");
+        await ClickAsync(page, "Decide 2 cases");
 
         Assert.False(await page.EvaluateAsync<bool>(MayClose));
         Assert.Equal(["[shop]", "other 2", "same 4", "same 6"], await SaveAsync(page));
         Assert.True(await page.EvaluateAsync<bool>(MayClose));
         await Expect(page.Locator("dialog")).ToContainTextAsync("primacy recover shop --decisions decisions-shop.txt");
+    }
+
+    [Theory]
+    [InlineData("ann@example.org", "to Ann@example.org.|<ann@example.org>", "mary.ann@example.org|ann@example.org.uk")]
+    [InlineData("ann@example.org", "", "joann@example.org|o'ann@example.org|x+ann@example.org|ann@example.organic")]
+    [InlineData("170", "170|order 170|INV-170|170.00", "1700|170.50|0.170|-170|2027-170|a170")]
+    [InlineData("170", "", "1700|2170")]
+    public async Task WholeAddressOrNumber_MatchesOnlyItself(string text, string equal, string others)
+    {
+        string[] found = equal.Split('|', StringSplitOptions.RemoveEmptyEntries);
+        string[] notes = [.. found, .. others.Split('|')];
+        var rows = notes.Select((note, index) => Order(index + 1, note));
+        var page = await OpenAsync(Orders(notes.Length, 0) with { LostRows = [.. rows] });
+
+        await page.GetByRole(AriaRole.Searchbox).FillAsync(text);
+
+        await Expect(page.Locator("#show-transactions")).ToContainTextAsync($"({found.Length} of {notes.Length})");
+        await Expect(page.Locator(".entry mark").First).ToHaveCountAsync(Math.Min(1, found.Length));
+    }
+
+    [Fact]
+    public async Task Digits_DecideOnlyTheCaseThatIsVisible()
+    {
+        var page = await OpenAsync(Orders(6, 6));
+        await page.SetViewportSizeAsync(1280, 320);
+
+        await page.Keyboard.PressAsync("1");
+        await Expect(page.Locator("#choice-same")).ToBeInViewportAsync();
+        await Expect(page.Locator("#progress")).ToHaveTextAsync("0 of 6 decided");
+
+        await page.EvaluateAsync("scrollTo(0, 0)");
+        await page.Keyboard.TypeAsync("j1211");
+        Assert.Equal(["[shop]", "same 2"], await SaveAsync(page));
+    }
+
+    [Fact]
+    public async Task LoadedFile_AddsItsChoices_AndNamesThoseThatDoNotFit()
+    {
+        var page = await OpenAsync(Orders(3, 3));
+        await page.Locator("#choice-same").ClickAsync();
+        const string Lines = "\ufeff# Mine\r\n[shop]\r\nother 1\r\nother 2\r\nsame 9\r\n[forum]\r\nsame 3\r\n";
+        await File.WriteAllTextAsync(_directory["theirs.txt"], Lines, Cancellation);
+
+        await page.Locator("#file").SetInputFilesAsync(_directory["theirs.txt"]);
+
+        await Expect(page.Locator("dialog")).ToContainTextAsync("The file decides 1 case otherwise");
+        await Expect(page.Locator("dialog")).ToContainTextAsync("Not loaded: 2 lines");
+        await ClickAsync(page, "Close");
+        Assert.Equal(["[shop]", "same 1", "other 2"], await SaveAsync(page));
     }
 
     [Fact]
@@ -61,7 +119,7 @@ public sealed class ReportPageTests(Browser browser) : IClassFixture<Browser>, I
         await Expect(page.Locator(".lost-value")).ToHaveTextAsync($"red {Text}\ufffd");
         await Expect(page.Locator("img")).ToHaveCountAsync(0);
         Assert.False(await page.EvaluateAsync<bool>("fetch('data:,').then(() => true, () => false)"));
-        await page.Keyboard.PressAsync("1");
+        await page.Locator("#choice-same").ClickAsync();
         Assert.Equal(["[a%5D%0Ab]", "same 1"], await SaveAsync(page));
     }
 
@@ -86,10 +144,9 @@ public sealed class ReportPageTests(Browser browser) : IClassFixture<Browser>, I
         page.GetByRole(AriaRole.Button, new() { Name = name }).ClickAsync();
 
     /// <summary>Returns the saved lines without comments.</summary>
-    static async Task<IEnumerable<string>> SaveAsync(IPage page)
+    async Task<IEnumerable<string>> SaveAsync(IPage page)
     {
-        var download = await page.RunAndWaitForDownloadAsync(() => page.Keyboard.PressAsync("s"));
-        var lines = await File.ReadAllLinesAsync(await download.PathAsync(), Cancellation);
+        var lines = (await browser.DownloadAsync(page, () => page.Keyboard.PressAsync("s"))).Split('\n');
         return lines.Where(line => line is [not '#', ..]);
     }
 
