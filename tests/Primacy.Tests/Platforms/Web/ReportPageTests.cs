@@ -64,7 +64,9 @@ public abstract class ReportPageTests(Browser browser) : IDisposable
     [InlineData("ann@example.org", "to Ann@example.org.|<ann@example.org>", "mary.ann@example.org|ann@example.org.uk")]
     [InlineData("ann@example.org", "", "joann@example.org|o'ann@example.org|x+ann@example.org|ann@example.organic")]
     [InlineData("170", "170|order 170|INV-170|170.00", "1700|170.50|0.170|-170|2027-170|a170")]
-    [InlineData("170", "", "1700|2170")]
+    [InlineData("170", "", "1700|2170|ann_170_x|$1,170.00")]
+    [InlineData("49.90", "49.9|49.90", "49.95|149.9|49")]
+    [InlineData("ann@example.org gold", "gold for ann@example.org", "gold for mary.ann@example.org")]
     public async Task WholeAddressOrNumber_MatchesOnlyItself(string text, string equal, string others)
     {
         string[] found = equal.Split('|', StringSplitOptions.RemoveEmptyEntries);
@@ -103,7 +105,7 @@ public abstract class ReportPageTests(Browser browser) : IDisposable
 
         await page.Locator("#file").SetInputFilesAsync(_directory["theirs.txt"]);
 
-        await Expect(page.Locator("dialog")).ToContainTextAsync("The file decides 1 case otherwise");
+        await Expect(page.Locator("dialog")).ToContainTextAsync("The file contradicts your choices in 1 case");
         await Expect(page.Locator("dialog")).ToContainTextAsync("Not loaded: 2 lines");
         await ClickAsync(page, "Close");
         Assert.Equal(["[shop]", "same 1", "other 2"], await SaveAsync(page));

@@ -45,6 +45,12 @@ public abstract class ReportRowsTests(Browser browser, ReportRowsTests.Shop shop
     {
         ["filtered"] = Balances,
         ["settled"] = Balances,
+        ["shared"] = Balances,
+        ["constrained"] = (
+            $"{Schema}; ALTER TABLE invoices ADD FOREIGN KEY (order_id) REFERENCES orders",
+            $"{Pay} (701, 49.90) | {Pay} (704, 12)",
+            "SELECT"
+        ),
         ["payments"] = (
             Schema,
             $"{Pay} (701, 49.90) | {Pay} (704, 12) | UPDATE customers SET email = 'dora@example.org' WHERE id = 4",
@@ -122,6 +128,35 @@ public abstract class ReportRowsTests(Browser browser, ReportRowsTests.Shop shop
         await page.GetByRole(AriaRole.Searchbox).FillAsync("user5@example.org");
         await Expect(page.Locator("#detail")).ToContainTextAsync("That does not prove that nothing was lost");
         await ShowAsync(page, "report-nothing");
+    }
+
+    [Fact]
+    public async Task Search_FollowsTheForeignKeysOfTablesWithoutLostRows()
+    {
+        var page = await OpenAsync("constrained");
+
+        await page.GetByRole(AriaRole.Searchbox).FillAsync("user4@example.org");
+
+        await Expect(page.Locator(".entry")).ToHaveCountAsync(1);
+        await Expect(page.Locator(".entry")).ToContainTextAsync("amount 12.00");
+        await Expect(page.Locator(".entry")).ToContainTextAsync("Found in customers.email");
+    }
+
+    [Fact]
+    public async Task LoadedSkip_DoesNotOverrideAChoiceInAnotherCaseOfItsTransaction()
+    {
+        var page = await OpenAsync("shared");
+        await page.Locator(".entry").Nth(1).ClickAsync();
+        await page.Locator("#choice-skip").ClickAsync();
+        await File.WriteAllTextAsync(shop.Split.Files["skip.txt"], await SaveAsync(page), Cancellation);
+        await ClickAsync(page, "Undo");
+        await page.Locator(".entry").Nth(2).ClickAsync();
+        await page.Locator("#choice-loser").ClickAsync();
+
+        await page.Locator("#file").SetInputFilesAsync(shop.Split.Files["skip.txt"]);
+
+        await Expect(page.Locator("dialog")).ToContainTextAsync("The file contradicts your choices in 1 case");
+        await Expect(page.Locator(".entry .badge").Nth(2)).ToHaveTextAsync("Take the lost value");
     }
 
     [Fact]

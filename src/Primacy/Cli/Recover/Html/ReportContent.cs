@@ -108,7 +108,7 @@ internal sealed class ReportContent
                 Result is { ChangesChoice: true, SkipLine: not "" } ? [Result.SkipLine] : []
             );
 
-        public ReportRows Shown { get; } = new();
+        public ReportRows Shown { get; } = new([.. Result.Cases.SelectMany(one => one.Changes ?? [])]);
 
         public Dictionary<long, LostTransaction> Remaining { get; } =
             Result.Transactions.DistinctBy(one => one.Id).ToDictionary(one => one.Id);

@@ -42,7 +42,8 @@ internal sealed record ReportTransaction(
     string? Reason,
     string? DecidedBy,
     IReadOnlyList<string> Notes,
-    IReadOnlyList<ReportRow> Rows
+    IReadOnlyList<ReportRow> Rows,
+    int RowCount
 );
 
 /// <summary>All values and keys are texts, because JavaScript would round large numbers.</summary>

@@ -4,7 +4,8 @@ using Primacy.Merge;
 namespace Primacy.Cli.Recover.Html;
 
 /// <summary>Prepares the rows of one database for the report, and cuts what is too long.</summary>
-internal sealed class ReportRows
+/// <param name="disputed">The numbers of the rows that conflicts are about. They are never left out.</param>
+internal sealed class ReportRows(HashSet<string> disputed)
 {
     public const int RowsMax = 1_000;
     const int ValueLengthMax = 2_000;
@@ -15,16 +16,23 @@ internal sealed class ReportRows
     readonly Dictionary<ParentRow, int> _places = [];
     readonly Queue<ParentRow> _newParents = [];
 
-    public ReportTransaction Describe(LostTransaction one, LostRow[] rows, IEnumerable<string> caveats) =>
-        new(
+    public ReportTransaction Describe(LostTransaction one, LostRow[] rows, IEnumerable<string> caveats)
+    {
+        ReportRow[] shown =
+        [
+            .. rows.Where((row, index) => index < RowsMax || disputed.Contains(row.Number)).Select(Describe),
+        ];
+        return new(
             one.Id,
             one.Committed,
             one.Fate,
             one.Reason,
             one.DecidedBy,
-            [.. ListNotes(one, rows.Length), .. caveats],
-            [.. rows.Take(RowsMax).Select(Describe)]
+            [.. ListNotes(one, shown.Length, rows.Length), .. caveats],
+            shown,
+            rows.Length
         );
+    }
 
     /// <summary>Returns the rows that have been referred to for the first time, in the order of their places.</summary>
     public IEnumerable<ReportParent> TakeNewParents()
@@ -33,14 +41,14 @@ internal sealed class ReportRows
             yield return new(row.Table, [.. row.Versions.Select(ReadValues)], [.. row.Parents.Select(Describe)]);
     }
 
-    static IEnumerable<string> ListNotes(LostTransaction transaction, int rows)
+    static IEnumerable<string> ListNotes(LostTransaction transaction, int shown, int rows)
     {
         if (transaction.ChangesDefinitions)
             yield return "It has also changed a definition or emptied a table, which is not shown here.";
         if (transaction.LacksRows)
             yield return "The saved copy lacks rows of this transaction.";
-        if (rows > RowsMax)
-            yield return $"These are {RowsMax:N0} of its {rows:N0} rows. The CSV has all.";
+        if (rows > shown)
+            yield return $"These are {shown:N0} of its {rows:N0} rows. The CSV has all.";
     }
 
     ReportRow Describe(LostRow row) =>

@@ -14,12 +14,16 @@ CREATE TEMP TABLE merge_pointing_columns AS
 SELECT rel, col FROM merge_named_columns WHERE key_pattern IS NULL AND kind IS NULL;
 
 -- The columns by which the rows of tables refer to others: by a foreign key, by a decision, or only by their name.
--- A decision may hold only for the rows in which the column "kind" has one value.
+-- A decision may hold only for the rows in which the column "kind" has one value. A foreign key of several columns
+-- counts if one of them identifies the parent alone.
 CREATE FUNCTION list_references(rels regclass[])
 RETURNS TABLE (col name, parent regclass, parent_col name, kind name, kind_value text, is_guess bool)
 LANGUAGE sql AS $$
-    SELECT child_columns[1], parent, parent_columns[1], NULL::name, NULL, false FROM merge_foreign_keys
-     WHERE child = ANY (rels) AND cardinality(child_columns) = 1 AND parent = root_of(parent)
+    SELECT c.attname, root_of(confrelid), p.attname, NULL::name, NULL, false
+      FROM pg_constraint, unnest(conkey, confkey) AS k (own, other), pg_attribute AS c, pg_attribute AS p
+     WHERE conrelid = ANY (rels::oid[]) AND contype = 'f' AND conparentid = 0
+       AND (c.attrelid, c.attnum, p.attrelid, p.attnum) = (conrelid, own, confrelid, other)
+       AND (cardinality(conkey) = 1 OR (root_of(confrelid), p.attname) IN (SELECT root, col FROM merge_parents))
     UNION
     SELECT col, parent, parent_col, kind, kind_value, false FROM merge_decisions
      WHERE verb = 'reference' AND root = ANY (rels) AND prefix IS NULL
@@ -43,25 +47,26 @@ WITH used AS MATERIALIZED (
 SELECT (t).staged, (t).name, col, parent, parent_col, kind, kind_value, is_guess, key
   FROM used, list_lost_values(t, col) AS key;
 
--- Reads the versions of some rows. If the loss has inserted or deleted a row, this server may have given its key to
--- another one, which is left out.
+-- Reads the versions of some rows. If the loss has inserted a row, this server may have given its key to another one,
+-- which is left out. So is the key itself, because only the column that refers to it shows whether it is a secret.
 CREATE FUNCTION read_parent_rows(parent regclass, parent_col name, keys text[]) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     shown name[] := ARRAY(
         SELECT attname FROM pg_attribute, base_type(atttypid, -1) AS b
-         WHERE attrelid = parent AND attnum > 0 AND NOT attisdropped AND hint_of(attname, atttypid) <> 'secret'
-           AND NOT is_timestamp(b.type) AND b.type <> ALL ('{bool,bytea,tsvector}'::regtype[]) ORDER BY attnum);
+         WHERE attrelid = parent AND attnum > 0 AND NOT attisdropped AND attname <> parent_col
+           AND hint_of(attname, atttypid) <> 'secret' AND NOT is_timestamp(b.type)
+           AND b.type <> ALL ('{bool,bytea,tsvector}'::regtype[]) ORDER BY attnum);
     form record;
     lost text;
 BEGIN
     SELECT wide, pattern INTO form FROM pg_attribute, base_type(atttypid, -1) AS b, key_form(b.type)
      WHERE (attrelid, attname) = (parent, parent_col);
-    IF NOT FOUND OR shown = '{}' THEN
+    IF NOT FOUND THEN
         RETURN;
     END IF;
     SELECT string_agg(format($query$
                UNION ALL
-               SELECT "#key", json_object($4, ARRAY[%1$s]::text[]), CASE WHEN "#change" IN ('i', 'd') THEN 1 ELSE 3 END
+               SELECT "#key", json_object($4, ARRAY[%1$s]::text[]), CASE WHEN "#change" = 'i' THEN 1 ELSE 3 END
                  FROM %2$I AS a JOIN (SELECT DISTINCT "#row", %3$I FROM %2$I WHERE %3$I IN (SELECT unnest($3))
                                      ) AS k ("#row", "#key") USING ("#row")
                $query$, (SELECT string_agg(CASE WHEN col = ANY (p.columns) THEN format('left(a.%I, 1000)', col)
@@ -78,7 +83,7 @@ BEGIN
          WHERE (p.root, p.col, p.key) = ($1, $2, known.key)
         $query$, lost)
       USING parent, parent_col, keys, shown::text[], format($query$
-        SELECT json_build_array(%1$I::text, json_object(%2$L::text[], ARRAY[%3$s])) FROM %4$s
+        SELECT json_build_array(%1$I::text, json_object(%2$L::text[], ARRAY[%3$s]::text[])) FROM %4$s
          WHERE %1$I = ANY (%5$L::%6$s[])
         $query$, parent_col, shown, list('nullif(left(concat(%I), 1000), '''')', shown), whole(parent),
         -- Without a foreign key, a value need not fit the type of the key.
@@ -103,9 +108,10 @@ BEGIN
                    list_references(ARRAY[root]) AS f WHERE parent <> root),
         links AS (
             INSERT INTO merge_parent_links
-            SELECT DISTINCT id, f.col, version ->> f.col, parent, parent_col, is_guess
-              FROM merge_parent_rows JOIN further AS f USING (root), unnest(versions) AS version
-             WHERE depth = level AND version ->> f.col IS NOT NULL
+            SELECT DISTINCT id, f.col, value, parent, parent_col, is_guess
+              FROM merge_parent_rows AS p JOIN further AS f USING (root), unnest(versions) AS version,
+                   LATERAL (SELECT CASE f.col WHEN p.col THEN p.key ELSE version ->> f.col END) AS v (value)
+             WHERE depth = level AND value IS NOT NULL
                AND (kind IS NULL OR coalesce(version ->> kind, '') = kind_value) RETURNING *)
         INSERT INTO merge_parent_rows SELECT DISTINCT parent, parent_col, key, level + 1 FROM links
             ON CONFLICT DO NOTHING;

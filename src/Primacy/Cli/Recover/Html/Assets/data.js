@@ -8,7 +8,7 @@
  *     now?: Values, isGone?: boolean, keys: { column: string, old: string, new: string }[],
  *     parents: Reference[] }} Row
  * @typedef {{ id: number, committed?: string, fate: string, reason?: string, decidedBy?: string, notes: string[],
- *     rows: Row[] }} StoredTransaction
+ *     rows: Row[], rowCount: number }} StoredTransaction
  * @typedef {{ column: string, before?: string, lost?: string, now?: string, differs: boolean,
  *     isIncidental: boolean }} Cell
  * @typedef {{ table: string, hasBefore: boolean, hasLost: boolean, hasNow: boolean, cells: Cell[] }} ComparedRow

@@ -173,13 +173,14 @@ function drawCase(one, open, decide) {
  * @param {Choice} choice
  */
 function describeConsequence(one, choice) {
-    const settled = cases.filter(other => isSettledBy(other, [[one, choice]])).length;
+    const index = indexSettling([[one, choice]]);
+    const settled = cases.filter(other => isSettledBy(other, index)).length;
     const others = settled > 0 ? ` That settles ${count(settled, "other case")}.` : "";
     if (choice.code.startsWith("skip")) return others;
     const own = new Set(one.own.flatMap(transaction => transaction.cases));
     const open = [...own]
         .filter(other => other !== one && !other.column)
-        .filter(other => !isDecided(other) && !isSettledBy(other, [[one, choice]]));
+        .filter(other => !isDecided(other) && !isSettledBy(other, index));
     const freed = one.dependents.length;
     const later = freed > 0 ? ` That frees up to ${count(freed, "later transaction")}.` : "";
     const waits = open.length > 0 && choice.code !== "same" && one.kind !== "schema";

@@ -64,8 +64,17 @@ function loadDecisions(text) {
         .filter(choice => choice.lines.every(line => isIn(one.database, line)))
         .slice(0, 1)
         .map(choice => [one, choice]));
-    const added = found.filter(([one]) => !chosen.has(one));
-    const differing = found.filter(([one, choice]) => chosen.has(one) && chosen.get(one) !== choice);
+    const inFile = new Map(found);
+    // A skip would take precedence over the reader's choice in another case of the same work.
+    const wanted = new Set([...chosen]
+        .filter(([one, choice]) => !one.column && !isSkip(choice.code) && !isSkippedElsewhere(one))
+        .filter(([one, choice]) => inFile.get(one) !== choice)
+        .flatMap(([one]) => one.own));
+    const differs = ([one, choice]) => chosen.has(one)
+        ? chosen.get(one) !== choice
+        : listSkipped(one, choice).some(work => wanted.has(work));
+    const differing = found.filter(differs);
+    const added = found.filter(pair => !chosen.has(pair[0]) && !differs(pair));
     const wasEmpty = chosen.size === 0;
     if (added.length > 0) chooseAll(added);
     if (wasEmpty) savedText = decisionText();
@@ -79,13 +88,12 @@ function loadDecisions(text) {
         for (const line of lines) sections.get(database.heading)?.delete(asLine(line));
     }
     const unknown = [...sections.values()].reduce((sum, lines) => sum + lines.size, 0);
-    const drawDifference = ([one, choice]) =>
-        element("li", `${titleOf(one)}: "${chosen.get(one).label}" here, and "${choice.label}" in the file`);
+    const drawDifference = ([one, choice]) => element("li", `${titleOf(one)}: "${choice.label}" in the file`);
     showDialog(
         `Loaded ${count(added.length, "decision")}`,
         element("p", `The next file that you save contains all ${count(chosen.size, "decision")} of this page.`),
         differing.length > 0 && element("p.notice",
-            `The file decides ${count(differing.length, "case")} otherwise. Your choices on this page stay:`),
+            `The file contradicts your choices in ${count(differing.length, "case")}. Your choices stay.`),
         differing.length > 0 && element("ul.more", paged(differing, drawDifference)),
         unknown > 0 && element("p.notice",
             `Not loaded: ${count(unknown, "line")}. Such a line is from another report, or was written by hand.`));

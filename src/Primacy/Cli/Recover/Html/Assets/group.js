@@ -33,7 +33,8 @@ function confirmGroup(group, code, done) {
     };
     const drawChange = one => element("li",
         element("b", titleOf(one)), gistOf(one) && ` \u00b7 ${gistOf(one)}`,
-        element("div.more", describeDispute(one), choiceOf(one, code).result));
+        element("div.more", describeDispute(one), choiceOf(one, code).result),
+        search.patterns.length > 0 && element("div.more", "Found in ", marked(describeHit(one))));
     showDialog(
         `${choiceOf(group[0], code).label}: ${count(group.length, "case")}`,
         listFurtherEffects(group, code).map(text => element("p.notice", text)),
@@ -44,7 +45,7 @@ function confirmGroup(group, code, done) {
 
 /** Returns the disputed values of a conflict, or the number of rows of another case. @param {Case} one */
 function describeDispute(one) {
-    if (!one.changes) return `${count(one.lostRows.length, "lost row")}. `;
+    if (!one.changes) return `${count(countRows(one.own), "lost row")}. `;
     const cells = one.rows[0].cells.filter(cell => cell.differs && !cell.isIncidental);
     const describe = ({ column, lost, now }) => `${column}: lost ${lost ?? "no value"}, now ${now ?? "no value"}. `;
     return cells.map(describe).join("");
@@ -57,12 +58,10 @@ function describeDispute(one) {
  */
 function listFurtherEffects(group, code) {
     const listed = new Set(group);
-    const skippedWith = one => one.later.filter(later => choiceOf(one, code).settles.includes(`${later.id}`));
-    const work = [...new Set(group.flatMap(one => [...one.own, ...skippedWith(one)]))];
-    const rows = work.reduce((sum, one) => sum + one.rows.length, 0);
+    const work = [...new Set(group.flatMap(one => [...one.own, ...listSkipped(one, choiceOf(one, code))]))];
     const others = [...new Set(work.flatMap(one => one.cases))].filter(one => !listed.has(one) && !one.column);
-    const all = `${count(work.length, "transaction")} with ${count(rows, "row")}`;
-    if (code.startsWith("skip") || code === "same") {
+    const all = `${count(work.length, "transaction")} with ${count(countRows(work), "row")}`;
+    if (isSkip(code)) {
         const further = `That includes the rows of ${count(others.length, "case")} outside of this list.`;
         return [`This skips ${all}. ${others.length > 0 ? further : ""}`];
     }
@@ -71,4 +70,9 @@ function listFurtherEffects(group, code) {
         `These cases belong to ${all}. A transaction comes back with all its rows.`,
         open > 0 && `Some of this work goes on waiting for ${count(open, "open case")} outside of this list.`,
     ].filter(Boolean);
+}
+
+/** @param {Transaction[]} work */
+function countRows(work) {
+    return work.reduce((sum, one) => sum + one.rowCount, 0);
 }
