@@ -36,7 +36,9 @@ internal static class WebServices
         services.AddSingleton<IAuthenticationMethod>(provider => provider.GetRequiredService<LocalToken>());
         services.AddSingleton<IAuthenticationMethod, BearerTokenAuthentication>();
         services.AddSingleton<IAuthenticationMethod, BasicTokenAuthentication>();
-        services.AddSingleton<IAuthenticationMethod, SessionAuthentication>();
+        services.AddSingleton<IAuthenticationMethod>(provider => provider.GetRequiredService<SessionAuthentication>());
+        services.AddSingleton<SessionAuthentication>();
+        services.AddSingleton<SignOuts>();
         services.AddSingleton<LocalToken>();
         services.AddSingleton<Authenticator>();
         services.AddSingleton<Authorization>();

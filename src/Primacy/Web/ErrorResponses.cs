@@ -58,6 +58,9 @@ internal sealed class RequestException(int status, params IReadOnlyList<string> 
 
     /// <summary>The reasons, one sentence each.</summary>
     public IReadOnlyList<string> Errors { get; } = errors;
+
+    /// <summary>The page on which a rejected form can be filled in again; null for other errors.</summary>
+    public string? FormPage { get; init; }
 }
 
 /// <summary>An error response. See https://www.rfc-editor.org/rfc/rfc9457.</summary>

@@ -7,7 +7,7 @@ namespace Primacy.Web.Access;
 
 /// <summary>
 /// Creates tokens for forms that other sites cannot guess. A token is valid for one user and until the process ends, so
-/// that nothing has to be stored.
+/// that nothing has to be stored. Each is unique, which tells a form that is sent twice from one that is opened twice.
 /// </summary>
 internal sealed class AntiforgeryTokens
 {
@@ -16,13 +16,19 @@ internal sealed class AntiforgeryTokens
 
     readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
 
-    public string Create(Actor actor) =>
-        Base64Url.EncodeToString(
-            HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{actor.AuthenticatedBy}\n{actor.Name}"))
-        );
+    public string Create(Actor actor) => Signed(actor, RandomNumberGenerator.GetHexString(32));
 
     public bool IsValid(Actor actor, string seal) =>
-        CryptographicOperations.FixedTimeEquals(Encoding.ASCII.GetBytes(Create(actor)), Encoding.UTF8.GetBytes(seal));
+        CryptographicOperations.FixedTimeEquals(
+            Encoding.UTF8.GetBytes(Signed(actor, seal.Split('.')[0])),
+            Encoding.UTF8.GetBytes(seal)
+        );
+
+    string Signed(Actor actor, string id)
+    {
+        var text = Encoding.UTF8.GetBytes($"{id}.{actor.AuthenticatedBy}\n{actor.Name}");
+        return $"{id}.{Base64Url.EncodeToString(HMACSHA256.HashData(_key, text))}";
+    }
 }
 
 /// <summary>

@@ -42,6 +42,20 @@ internal sealed class Authorization(
         };
     }
 
+    /// <summary>Returns true if the request may read the pages.</summary>
+    public bool MayRead(HttpContext context) =>
+        !authenticator.Options.IsLoginRequiredToRead || FindUser(context) is not null;
+
+    /// <summary>Returns a check of whether a lasting request still has the access with which it began.</summary>
+    public Func<bool> WatchAccess(HttpContext context)
+    {
+        var user = FindUser(context);
+        return () =>
+            FindUser(context) == user
+            && MayRead(context)
+            && context.Features.Get<ListenerIdentity>()?.IsStillValid() is not false;
+    }
+
     /// <summary>Returns the user of a request that the rule allows, or ends the request.</summary>
     public Actor Require(HttpContext context, AccessRule rule)
     {
@@ -115,8 +129,9 @@ internal sealed class Authorization(
     public RequestException Challenge(HttpContext context, string why)
     {
         // A browser would cover the sign-in page with its own dialog for basic authentication.
+        var isBrowser = context.WantsPage() || context.Request.Headers.XRequestedWith == "XMLHttpRequest";
         if (authenticator.HasTokens)
-            context.Response.Headers.WWWAuthenticate = context.WantsPage() ? s_challenges[1..] : s_challenges;
+            context.Response.Headers.WWWAuthenticate = isBrowser ? s_challenges[1..] : s_challenges;
         denied.Add(context.Connection.RemoteIpAddress, context.Request.Path, why);
         return new RequestException(401, $"{why} {HowTo}");
     }

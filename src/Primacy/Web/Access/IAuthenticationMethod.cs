@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Security.Cryptography;
 using System.Text;
 
 namespace Primacy.Web.Access;
@@ -77,38 +75,6 @@ internal sealed class BearerTokenAuthentication : IAuthenticationMethod
     }
 }
 
-/// <summary>
-/// The cookie of the sign-in page: its end, signed with the digest of a token. So nothing is stored, every replica
-/// accepts it, and it ends with the token.
-/// </summary>
-internal sealed class SessionAuthentication(TimeProvider time) : IAuthenticationMethod
-{
-    public const string Cookie = "primacy-session";
-
-    static readonly TimeSpan Lifetime = TimeSpan.FromHours(12);
-
-    public string Create(AccessToken token) => Signed(token, (time.GetUtcNow() + Lifetime).ToUnixTimeSeconds());
-
-    public AuthenticationResult Authenticate(HttpContext context, AccessOptions options)
-    {
-        var cookie = context.Request.Cookies[Cookie] ?? "";
-        return
-            long.TryParse(cookie.Split('.')[0], CultureInfo.InvariantCulture, out var end)
-            && end > time.GetUtcNow().ToUnixTimeSeconds()
-            && options.Tokens.FirstOrDefault(one =>
-                CryptographicOperations.FixedTimeEquals(Bytes(Signed(one, end)), Bytes(cookie))
-            )
-                is { } token
-            ? new AuthenticationResult.Succeeded(token.ToUser("token"))
-            : AuthenticationResult.None;
-    }
-
-    static string Signed(AccessToken token, long end) =>
-        $"{end}.{Convert.ToHexString(HMACSHA256.HashData(Bytes(token.Digest), Bytes($"session {end}")))}";
-
-    static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
-}
-
 /// <summary>Users that the listener has already authenticated.</summary>
 internal sealed class ListenerAuthentication : IAuthenticationMethod
 {
@@ -122,7 +88,11 @@ internal sealed class ListenerAuthentication : IAuthenticationMethod
 /// A user that the listener has authenticated by a password or certificate, stored as a feature of the request.
 /// </summary>
 /// <param name="Method">The method: "basic" or "certificate".</param>
-internal sealed record ListenerIdentity(string Name, string Method);
+internal sealed record ListenerIdentity(string Name, string Method)
+{
+    /// <summary>Returns false once the listener would no longer accept these credentials.</summary>
+    public Func<bool> IsStillValid { get; init; } = () => true;
+}
 
 /// <summary>The user name that a trusted proxy sends in a header.</summary>
 internal sealed class ProxyAuthentication : IAuthenticationMethod

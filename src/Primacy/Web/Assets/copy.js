@@ -9,6 +9,8 @@ document.addEventListener("click", async ({ target }) => {
         // Browsers offer that interface only over TLS and on localhost.
         getSelection().selectAllChildren(code);
         if (!document.execCommand("copy")) return;
+        // A live page does not update selected text.
+        getSelection().removeAllRanges();
     }
     target.dataset.copied = "";
     setTimeout(() => delete target.dataset.copied, 1500);

@@ -1,22 +1,18 @@
-// Applies changes to an open page, updates ages, and shows when the connection is lost.
-// Without JavaScript, the page reloads itself every few seconds.
+// Applies the event stream to the overview or a cluster's page, and updates the ages on it.
 
-const silentAfterMilliseconds = 5000;
+import { apply, clock, dataAt, isSelected, pause, request, restart, start, update, write } from "./live.js";
+
+const ageMaxMilliseconds = 5000;
+const delayMaxMilliseconds = 2000;
 const main = document.querySelector("[data-live]");
-const lost = document.getElementById("lost");
-const live = document.getElementById("live");
 const news = document.getElementById("news");
 const search = document.getElementById("search");
 
-// Ages are based on the server's clock, which may differ from the client's, and on a monotonic clock here.
+// The server's clock when it made the data. Ages are based on it, because the client's clock may differ.
 let serverTime = Number(main.dataset.now);
-let heardAt = performance.now();
 let title = document.title;
-let source;
-// The first event of a stream contains the whole page, possibly for another search than before.
-let isFirst = true;
 
-const now = () => serverTime + (performance.now() - heardAt);
+const now = () => serverTime + (clock() - dataAt);
 
 // The same format as on the server.
 function elapsed(milliseconds) {
@@ -25,66 +21,6 @@ function elapsed(milliseconds) {
     if (seconds < 120) return `${seconds.toFixed(0)} s`;
     if (seconds < 7200) return `${(seconds / 60).toFixed(0)} min`;
     return `${(seconds / 3600).toFixed(0)} h`;
-}
-
-function received(message) {
-    serverTime = message.now;
-    heardAt = performance.now();
-    return message;
-}
-
-// Read once before each update: the browser lays out a changed page to answer a question about the selection.
-let hasSelection = false;
-const isSelected = node => hasSelection && getSelection().containsNode(node, true);
-const keyOf = node => `${node.nodeName} ${node.dataset?.keep ?? node.classList?.[0] ?? ""}`;
-
-// The newest content of fragments that could not be applied fully, because their text is selected.
-const postponed = new Map();
-
-// Changes only the nodes that differ, so that the focus, selections, scroll positions and expanded details stay. A new
-// state (data-of) overrules the reader. Returns false if selected text was left as it is.
-function patch(before, next, isNewState = false) {
-    if (before.nodeType !== Node.ELEMENT_NODE) {
-        if (before.data === next.data) return true;
-        if (!isNewState && isSelected(before)) return false;
-        before.data = next.data;
-        return true;
-    }
-    isNewState ||= before.dataset.of !== next.dataset.of;
-    for (const name of new Set([...before.getAttributeNames(), ...next.getAttributeNames()])) {
-        const value = next.getAttribute(name);
-        if (name === "data-copied" || (name === "open" && !isNewState) || value === before.getAttribute(name)) continue;
-        if (value === null) before.removeAttribute(name);
-        else before.setAttribute(name, value);
-    }
-    if (before.hasAttribute("data-at")) return true;
-    let [place, isComplete] = [before.firstChild, true];
-    for (const child of next.childNodes) {
-        let same = place;
-        while (same && keyOf(same) !== keyOf(child)) same = child.nodeType === Node.ELEMENT_NODE && same.nextSibling;
-        if (!same) {
-            before.insertBefore(child.cloneNode(true), place);
-            continue;
-        }
-        removeFrom(place, same);
-        isComplete = patch(same, child, isNewState) && isComplete;
-        place = same.nextSibling;
-    }
-    removeFrom(place, null);
-    return isComplete;
-}
-
-function removeFrom(node, end) {
-    while (node !== end) {
-        const gone = node;
-        node = node.nextSibling;
-        gone.remove();
-    }
-}
-
-function update(before, next) {
-    if (patch(before, next)) postponed.delete(before);
-    else postponed.set(before, next);
 }
 
 function parse(html) {
@@ -130,67 +66,66 @@ function announce(before, isFiltered) {
     if (changes.length > 0) news.textContent = changes.slice(0, 3).join(" ");
 }
 
-// Nothing moves between the press of a button and its click. A press whose end is missed delays changes only briefly.
-const pressMaxMilliseconds = 3000;
-const waiting = [];
-let pressedAt = -Infinity;
-addEventListener("pointerdown", () => { pressedAt = performance.now(); });
-for (const end of ["pointerup", "pointercancel"])
-    addEventListener(end, () => { pressedAt = performance.now() - pressMaxMilliseconds + 100; });
-
-function refresh() {
-    if (performance.now() - pressedAt < pressMaxMilliseconds) return;
-    hasSelection = !getSelection().isCollapsed;
-    waiting.splice(0).forEach(change);
-    postponed.forEach((next, before) => update(before, next));
-    count();
-}
-
-function change(message) {
+// The first event of a stream contains the whole page, possibly for another search than before.
+function change(message, isFirst) {
+    serverTime = message.now;
+    if (!message.regions) return;
     const before = new Map([...verdicts()].map(([cluster, card]) => [cluster, card.dataset.verdict]));
     message.regions.forEach(take);
     title = message.title;
     announce(before, isFirst);
-    isFirst = false;
 }
 
-// Assigning the same text would draw the page again.
-function write(element, text) {
-    if (element.textContent !== text) element.textContent = text;
-}
-
-function count() {
-    const silent = performance.now() - heardAt;
-    const isLost = silent > silentAfterMilliseconds || source.readyState === EventSource.CLOSED
-        || (source.readyState === EventSource.CONNECTING && silent > 1500);
-    document.body.classList.toggle("lost", isLost);
-    live.classList.toggle("on", !isLost);
-    write(live, isLost ? "" : "live");
+function count(isLost) {
+    let isPaused = false;
     document.title = isLost ? "(?) Primacy" : title;
-    if (isLost && lost.hidden) {
-        const since = new Date(Date.now() - silent).toLocaleTimeString();
-        lost.textContent = `Not live since ${since}: Primacy does not respond. The data below is from that time.`;
+    for (const age of document.querySelectorAll("[data-at]")) {
+        if (age.textContent && isSelected(age)) isPaused = true;
+        else write(age, elapsed(now() - Number(age.dataset.at)));
     }
-    lost.hidden = !isLost;
-    for (const age of document.querySelectorAll("[data-at]"))
-        if (!age.textContent || !isSelected(age)) write(age, elapsed(now() - Number(age.dataset.at)));
     for (const card of document.querySelectorAll("[data-looked]:not([data-looked=''])"))
         card.classList.toggle("old", now() - Number(card.dataset.looked) > Number(card.dataset.oldAfter));
+    return isPaused;
 }
 
-// EventSource stops after an error response, such as from a proxy whose server is gone.
-function connect() {
-    source?.close();
-    isFirst = true;
-    source = new EventSource(main.dataset.live);
-    source.addEventListener("change", event => { waiting.push(received(JSON.parse(event.data))); refresh(); });
-    source.addEventListener("tick", event => { received(JSON.parse(event.data)); refresh(); });
+let stream;
+let isSlow = false;
+
+// Reads one stream until it ends. If events queue up on their way, a new stream skips them.
+function read() {
+    const url = new URL(main.dataset.live, location.href);
+    if (isSlow) url.searchParams.set("slow", "1");
+    let [openedAt, firstAt, rest] = [clock(), null, ""];
+    stream = new AbortController();
+    return request(url, text => {
+        const lines = (rest + text).split("\n");
+        rest = lines.pop();
+        for (const line of lines.filter(one => one.startsWith("data:"))) {
+            const message = JSON.parse(line.slice("data:".length));
+            // Over days, the server's clock may run ahead, which would hide a delay.
+            openedAt = Math.min(openedAt, clock() - message.elapsed);
+            const [at, isFirst] = [openedAt + message.elapsed, firstAt === null];
+            firstAt ??= clock();
+            apply(at, () => change(message, isFirst));
+            // Events that have waited behind the first one would do so in a new stream, too.
+            if (at > firstAt && clock() - at > delayMaxMilliseconds) {
+                // A link that has kept up for a minute was only interrupted.
+                isSlow = message.elapsed < 60_000;
+                stream.abort(restart);
+            }
+        }
+    }, stream);
 }
 
-lost.hidden = true;
-connect();
-setInterval(() => { if (source.readyState === EventSource.CLOSED) connect(); }, 2000);
-setInterval(refresh, 250);
+async function follow() {
+    for (;;) {
+        await read();
+        if (stream.signal.reason !== restart) await pause(1000);
+    }
+}
+
+start(ageMaxMilliseconds, count);
+follow();
 
 // Filters the overview while the user types. The address is the same as that of the form.
 let typing;
@@ -200,6 +135,6 @@ search?.addEventListener("input", () => {
         const query = search.value.trim() === "" ? "" : `?${new URLSearchParams({ q: search.value.trim() })}`;
         history.replaceState(null, "", `/${query}`);
         main.dataset.live = `/events${query}`;
-        connect();
+        stream.abort(restart);
     }, 150);
 });

@@ -30,10 +30,12 @@ internal sealed class ClusterPageFactory(
     /// <summary>Mutes and notifications change without a new observation.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(1);
 
+    public bool Exists(string cluster) => clusters.Find(cluster) is not null || clusters.OptionsOf(cluster) is not null;
+
     /// <summary>Returns the renderer of a cluster's page, or null if there is no such cluster.</summary>
     public PageRenderer? CreateRenderer(string cluster, int hours)
     {
-        if (clusters.Find(cluster) is null && clusters.OptionsOf(cluster) is null)
+        if (!Exists(cluster))
             return null;
         (ClusterSnapshot? Snapshot, Mutes Mutes, long At, PageContent Page)? last = null;
         return isLive =>

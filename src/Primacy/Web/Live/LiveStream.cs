@@ -9,12 +9,15 @@ namespace Primacy.Web.Live;
 
 /// <summary>
 /// The events for one open page: everything at first, then what has changed. The newest state is read when the client
-/// is ready for more, so that a slow client skips intermediate states and neither delays monitoring nor fills the
-/// memory.
+/// is ready for more, so that a slow client neither delays monitoring nor fills the memory. The buffers of the network
+/// still hold minutes of events for a slow link, so the page measures their delay, and then opens a slow stream.
 /// </summary>
-internal sealed class LiveStream(PageRenderer show, TimeProvider time)
+/// <param name="mayContinue">Checked before each event; the stream ends if it returns false.</param>
+internal sealed class LiveStream(PageRenderer show, Func<bool> mayContinue, bool isSlow, TimeProvider time)
 {
     static readonly TimeSpan Spacing = TimeSpan.FromMilliseconds(200);
+
+    static readonly TimeSpan SlowSpacing = TimeSpan.FromSeconds(2);
 
     /// <summary>The page reports a lost connection after missing a few of these.</summary>
     static readonly TimeSpan TickEvery = TimeSpan.FromSeconds(1);
@@ -23,10 +26,14 @@ internal sealed class LiveStream(PageRenderer show, TimeProvider time)
 
     public async IAsyncEnumerable<SseItem<string>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
     {
-        using var timer = new PeriodicTimer(Spacing, time);
-        var lastSentAt = long.MinValue;
+        using var timer = new PeriodicTimer(isSlow ? SlowSpacing : Spacing, time);
+        var (openedAt, lastSentAt) = (time.GetTimestamp(), long.MinValue);
         do
         {
+            if (!mayContinue())
+                yield break;
+            var now = time.GetUtcNow().ToUnixTimeMilliseconds();
+            var elapsed = (long)time.GetElapsedTime(openedAt).TotalMilliseconds;
             var page = show(isLive: true);
             var changes = new List<RegionChange>();
             foreach (var region in page.Regions)
@@ -40,13 +47,13 @@ internal sealed class LiveStream(PageRenderer show, TimeProvider time)
             yield return changes.Count > 0
                 ? new SseItem<string>(
                     JsonSerializer.Serialize(
-                        new ChangeMessage(Now(), page.Title, changes),
+                        new ChangeMessage(now, elapsed, page.Title, changes),
                         LiveJson.Compact.ChangeMessage
                     ),
                     "change"
                 )
                 : new SseItem<string>(
-                    JsonSerializer.Serialize(new TickMessage(Now()), LiveJson.Compact.TickMessage),
+                    JsonSerializer.Serialize(new TickMessage(now, elapsed), LiveJson.Compact.TickMessage),
                     "tick"
                 );
         } while (await timer.WaitForNextTickAsync(stop));
@@ -81,15 +88,14 @@ internal sealed class LiveStream(PageRenderer show, TimeProvider time)
             );
     }
 
-    long Now() => time.GetUtcNow().ToUnixTimeMilliseconds();
-
     sealed record SentRegion(PageRegion Region, Dictionary<string, string> Html);
 }
 
 /// <summary>An event with the changed parts of a page.</summary>
 /// <param name="Now">The server's clock in milliseconds since 1970, from which the page calculates ages.</param>
+/// <param name="Elapsed">The milliseconds since the stream began, from which the page calculates the delay.</param>
 /// <param name="Title">The title of the browser tab.</param>
-internal sealed record ChangeMessage(long Now, string Title, IReadOnlyList<RegionChange> Regions);
+internal sealed record ChangeMessage(long Now, long Elapsed, string Title, IReadOnlyList<RegionChange> Regions);
 
 /// <summary>JSON of the events that the page's script receives.</summary>
 [JsonSerializable(typeof(ChangeMessage))]
@@ -121,4 +127,5 @@ internal sealed record RegionChange(
 
 /// <summary>An event that shows that the connection is alive.</summary>
 /// <param name="Now">The server's clock in milliseconds since 1970.</param>
-internal sealed record TickMessage(long Now);
+/// <param name="Elapsed">The milliseconds since the stream began.</param>
+internal sealed record TickMessage(long Now, long Elapsed);

@@ -45,7 +45,11 @@ internal sealed class PageEndpoints(
     {
         var name = context.Route("name");
         var show = clusters.CreateRenderer(name, HoursOf(context));
-        return StreamAsync(context, show ?? throw new RequestException(404, $"There is no cluster '{name}'."));
+        return StreamAsync(
+            context,
+            show ?? throw new RequestException(404, $"Primacy does not monitor a cluster '{name}'."),
+            () => clusters.Exists(name)
+        );
     }
 
     /// <summary>Only the offered periods are accepted; a longer one would read the journal for years.</summary>
@@ -56,14 +60,16 @@ internal sealed class PageEndpoints(
             : RoleTimeline.HoursDefault;
 
     Task EventsAsync(HttpContext context) =>
-        StreamAsync(context, overviews.CreateRenderer(OverviewQuery.Of(context.Request)));
+        StreamAsync(context, overviews.CreateRenderer(OverviewQuery.Of(context.Request)), () => true);
 
-    async Task StreamAsync(HttpContext context, PageRenderer show)
+    async Task StreamAsync(HttpContext context, PageRenderer show, Func<bool> exists)
     {
         using var permit =
             _streams.TryOpen(authorization.DescribeReader(context))
             ?? throw new RequestException(503, "Too many pages are open; close some and reload.");
-        var stream = new LiveStream(show, time);
+        // The page then opens another stream, and learns the reason from the response.
+        var hasAccess = authorization.WatchAccess(context);
+        var stream = new LiveStream(show, () => hasAccess() && exists(), context.Query("slow") is not null, time);
         // Without the second token, an open page would delay the shutdown of the process.
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(
             context.RequestAborted,

@@ -33,7 +33,7 @@ internal sealed class AcknowledgePages(
         var (key, why, until) = (form["incident"], form["why"], time.GetUtcNow().AddHours(form.Hours));
         var errors = await Forms.TryAsync(() => mutes.Acknowledge(key, until, why, form.Actor).OrThrow());
         if (errors.Count == 0)
-            return Forms.SeeOther(form.Context, incidents(key) is { } known ? Links.ToCluster(known.Cluster) : "/");
+            return Forms.SeeOther(incidents(key) is { } known ? Links.ToCluster(known.Cluster) : "/");
         var incident = incidents(key) ?? throw new RequestException(404, errors);
         return Templates.Of(new AcknowledgePage(forms.For(form.Actor), incident, why, form.Hours, errors));
     }

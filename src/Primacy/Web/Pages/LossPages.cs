@@ -35,7 +35,7 @@ internal sealed class LossPages(Forms forms, Authorization authorization, Incide
         var shown = long.TryParse(form["transactions"], CultureInfo.InvariantCulture, out var count) ? count : 0;
         var errors = await Forms.TryAsync(() => losses.Dismiss(new(loss.Incident.Key, why, shown), form.Actor));
         return errors is []
-            ? Forms.SeeOther(form.Context, Links.ToCluster(loss.Incident.Cluster))
+            ? Forms.SeeOther(Links.ToCluster(loss.Incident.Cluster))
             : Templates.Dismiss(new(forms.For(form.Actor), loss, why, errors));
     }
 

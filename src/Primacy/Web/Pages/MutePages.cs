@@ -24,9 +24,9 @@ internal sealed class MutePages(
         var rule = new AccessRule(Permission.Mute);
         app.MapRead(Path, context => Templates.Of(Silences(context)));
         forms.MapPost(app, Path, rule, SilenceAsync);
-        forms.MapPost(app, "/maintenance", rule, ScheduleAsync);
-        forms.MapPost(app, "/silences/end", rule, EndAsync);
-        forms.MapPost(app, "/receivers/test", rule, TestReceiversAsync);
+        forms.MapPost(app, "/maintenance", rule, ScheduleAsync, Path);
+        forms.MapPost(app, "/silences/end", rule, EndAsync, Path);
+        forms.MapPost(app, "/receivers/test", rule, TestReceiversAsync, Path);
     }
 
     Task<IResult> SilenceAsync(PostedForm form)
@@ -103,7 +103,9 @@ internal sealed class MutePages(
         var errors = await Forms.TryAsync(async () =>
             results = await receivers.TestAsync(form.Optional("receiver"), form.Actor)
         );
-        return Templates.Of(Silences(form.Context) with { TestResults = results, Errors = errors });
+        return errors.Count == 0
+            ? new FormOutcome(context => Templates.Of(Silences(context) with { TestResults = results }))
+            : Templates.Of(Silences(form.Context) with { Errors = errors });
     }
 
     /// <summary>Performs an action; if it fails, shows the page with the errors and what the user has typed.</summary>
@@ -111,7 +113,7 @@ internal sealed class MutePages(
     {
         var errors = await Forms.TryAsync(act);
         return errors.Count == 0
-            ? Forms.SeeOther(form.Context, Path)
+            ? Forms.SeeOther(Path)
             : Templates.Of(withInput(Silences(form.Context)) with { Errors = errors });
     }
 

@@ -41,7 +41,7 @@ internal sealed class PlanPages(
             "The plan was not started, because the journal cannot be written"
         );
         return errors.Count == 0
-            ? Forms.SeeOther(form.Context, Links.ToCluster(approval.Cluster))
+            ? Forms.SeeOther(Links.ToCluster(approval.Cluster))
             : await ShowAsync(form.Context, approval, errors);
     }
 

@@ -34,9 +34,7 @@ internal sealed class RepairControlPages(Forms forms, Authorization authorizatio
             async () => (await controls.ApplyAsync(request)).OrThrow(),
             "The journal cannot be written"
         );
-        return errors.Count == 0
-            ? Forms.SeeOther(form.Context, Links.ToCluster(request.Cluster))
-            : Show(request, errors);
+        return errors.Count == 0 ? Forms.SeeOther(Links.ToCluster(request.Cluster)) : Show(request, errors);
     }
 
     RazorSlice Show(RepairControlRequest request, IReadOnlyList<string> errors)

@@ -3,8 +3,11 @@ using Primacy.Web.Access;
 namespace Primacy.Web.Pages;
 
 /// <summary>Signs browsers in and out. The form is the page of every response with status 401.</summary>
-internal sealed class SignInPages(Authorization authorization, Authenticator authenticator, TimeProvider time)
-    : IEndpoints
+internal sealed class SignInPages(
+    Authorization authorization,
+    Authenticator authenticator,
+    SessionAuthentication sessions
+) : IEndpoints
 {
     public void Map(IEndpointRouteBuilder app)
     {
@@ -37,16 +40,17 @@ internal sealed class SignInPages(Authorization authorization, Authenticator aut
         if (typed.Length == 0)
             cookies.Delete(SessionAuthentication.Cookie, options);
         else if (authenticator.Options.FindToken(typed) is { } token)
-            cookies.Append(SessionAuthentication.Cookie, new SessionAuthentication(time).Create(token), options);
+            cookies.Append(SessionAuthentication.Cookie, sessions.Create(token), options);
         else
             throw authorization.Challenge(context, "Unknown token.");
+        // Also after a sign-in, because the browser could never sign out of the session that it has replaced.
+        sessions.End(context, authenticator.Options);
         return Return(context);
     }
 
     /// <summary>Only paths of this service are allowed; an open redirect would abuse the users' trust.</summary>
-    static IResult Return(HttpContext context) =>
+    static FormOutcome Return(HttpContext context) =>
         Forms.SeeOther(
-            context,
             context.Query("to") is ['/', not ('/' or '\\'), ..] to && to.All(c => c is > ' ' and <= '~') ? to : "/"
         );
 }

@@ -56,7 +56,12 @@ internal sealed class WebConfigMiddleware(WebConfigFile rules, PasswordVerifier 
             return BearerTokenAuthentication.IsAuthenticated(context) ? PasswordCheck.Accepted : PasswordCheck.Rejected;
         var check = await passwords.VerifyAsync(options.Users, name, password, context.RequestAborted);
         if (check is PasswordCheck.Accepted)
-            context.Features.Set(new ListenerIdentity(name, "basic"));
+        {
+            var user = options.Users.First(one => one.Name == name);
+            context.Features.Set(
+                new ListenerIdentity(name, "basic") { IsStillValid = () => rules.GetOptions().Users.Contains(user) }
+            );
+        }
         return check;
     }
 

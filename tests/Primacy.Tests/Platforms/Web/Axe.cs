@@ -17,6 +17,16 @@ static class Axe
         );
     }
 
+    /// <summary>Saves screenshots in two widths if PRIMACY_TEST_PICTURES names a directory.</summary>
+    public static async Task ShowOnPhoneAndDesktop(IPage page, string name)
+    {
+        foreach (var width in (int[])[390, 1280])
+        {
+            await page.SetViewportSizeAsync(width, 844);
+            await Show(page, $"{name}-{width}");
+        }
+    }
+
     /// <summary>Saves a screenshot if PRIMACY_TEST_PICTURES names a directory.</summary>
     public static async Task Show(IPage page, string name)
     {

@@ -174,7 +174,7 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
     }
 
     [Fact]
-    public async Task ClusterPage_ClusterNotCheckedYet_ShowsThat()
+    public async Task ClusterPage_ClusterNotCheckedYetOrRemoved_ShowsThat()
     {
         await using var server = await WebServer.Start(Clock, "later");
         var page = await browser.Open($"{server.Url}clusters/later");
@@ -183,6 +183,15 @@ public sealed class ClusterPageTests(Browser browser) : IClassFixture<Browser>
         await Axe.Accept(page);
         server.Feed.Publish(Snapshots.Healthy("later", Now));
         await Expect(page.Locator(".badge.now")).ToContainTextAsync("Healthy");
+
+        server.Watched.Clear();
+        server.Feed.Remove("later");
+        await Expect(page.Locator("#lost")).ToContainTextAsync("Primacy does not monitor a cluster 'later'.");
+        await Expect(page.Locator(".badge.then")).ToHaveTextAsync("? Unknown now; was: Healthy");
+        await Axe.ShowOnPhoneAndDesktop(page, "cluster-removed");
+
+        server.Feed.Publish(Snapshots.Healthy("later", Now));
+        await Expect(page.Locator("#live")).ToHaveTextAsync("live");
     }
 
     static Task<string[]> FragmentKeys(IPage page) =>

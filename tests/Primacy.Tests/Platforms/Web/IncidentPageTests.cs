@@ -84,9 +84,26 @@ public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
         await Expect(page.Locator("#live")).ToHaveTextAsync("live");
         await Expect(page.Locator(".badge")).ToContainTextAsync("firing, partition");
 
+        await page.Locator(".copy").First.ClickAsync();
+        time.SetUtcNow(JournaledSplitBrain.Start.AddSeconds(45));
+        night.Deliver();
+        await Expect(page.Locator("td.good").First).ToHaveTextAsync("delivered");
+        await Expect(page.Locator(".copy").First).ToBeFocusedAsync();
+
+        await page.Locator("#story-page").EvaluateAsync("all => getSelection().selectAllChildren(all)");
+        var selected = await page.Locator("#story-page").TextContentAsync();
+        night.Flap(50);
+        await Expect(page.Locator("#live")).ToHaveTextAsync("paused by selection");
+        Assert.Equal(selected, await page.Locator("#story-page").TextContentAsync());
+        await Axe.ShowOnPhoneAndDesktop(page, "story-paused");
+
         night.EndSplit();
         await Expect(page.Locator(".badge")).ToContainTextAsync("resolved, partition");
         await Expect(page.Locator("#story-page")).ToContainTextAsync("Resolved.");
+        await Expect(page.Locator("#live")).ToBeEmptyAsync();
+        var shown = await page.Locator("#story-page").TextContentAsync();
+        await page.ReloadAsync();
+        Assert.Equal(await page.Locator("#story-page").TextContentAsync(), shown);
 
         var other = new JournaledSplitBrain(server.Journal, time, "stock");
         other.BeginSplit();

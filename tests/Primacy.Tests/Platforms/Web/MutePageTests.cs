@@ -4,6 +4,7 @@ using Microsoft.Playwright;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Tests.Notifications.Contract;
+using Primacy.Web.Access;
 using Xunit;
 using static Microsoft.Playwright.Assertions;
 
@@ -25,12 +26,17 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         await Expect(page.GetByLabel("Cluster", new() { Exact = true })).ToHaveValueAsync("orders");
         await page.GetByLabel("Verdict").SelectOptionAsync("multiple-primaries");
         await page.GetByLabel("Reason (signed in as anna)").FillAsync("the <b>switch</b> is replaced");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Silence" }).ClickAsync();
+        await Expect(page.Locator("#new ~ .notice").First).ToContainTextAsync("suspends automatic repairs");
+        var button = page.GetByRole(AriaRole.Button, new() { Name = "Silence" });
+        await (javaScript ? DoubleTap.SubmitAsync(button) : button.ClickAsync());
 
         var row = page.Locator("tbody tr");
         await Expect(row).ToContainTextAsync("cluster=\"orders\" verdict=\"multiple-primaries\"");
         await Expect(row).ToContainTextAsync("the <b>switch</b> is replaced");
-        await Show(page, $"silences-{javaScript}");
+        await Axe.ShowOnPhoneAndDesktop(page, $"silences-{javaScript}");
+        await page.SetViewportSizeAsync(390, 844);
+        await Expect(page.GetByRole(AriaRole.Button, new() { Name = "End this silence" }))
+            .ToBeInViewportAsync(new() { Ratio = 1 });
         await page.GotoAsync(server.Url);
         await Expect(page.Locator("article .muted")).ToContainTextAsync("silence by anna until");
 
@@ -55,7 +61,8 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         await Expect(page.Locator(".verdict")).ToContainTextAsync("Two primaries.");
         await page.GetByLabel("What are you doing about it?").FillAsync("I shut db1 down");
         await page.GetByLabel("Duration").SelectOptionAsync("2");
-        await Show(page, $"acknowledge-{javaScript}");
+        await Expect(page.Locator(".notice")).ToContainTextAsync("suspends automatic repairs");
+        await Axe.ShowOnPhoneAndDesktop(page, $"acknowledge-{javaScript}");
         await page.GetByRole(AriaRole.Button, new() { Name = "Acknowledge" }).ClickAsync();
 
         await Expect(page.Locator("article .muted")).ToContainTextAsync("acknowledgement by anna until");
@@ -86,6 +93,27 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         await page.GetByLabel("Reason", new() { Exact = true }).FillAsync("it is done");
         await page.GetByRole(AriaRole.Button, new() { Name = "End this maintenance" }).ClickAsync();
         await Expect(page.Locator(".empty")).ToHaveTextAsync("No notifications are muted.");
+    }
+
+    [Fact]
+    public async Task Form_FromBeforeARestart_LeadsToANewOne()
+    {
+        await using var server = await Start();
+        var page = await SignIn(server);
+        await page.GetByRole(AriaRole.Link, new() { Name = "Acknowledge Multiple primaries of orders" }).ClickAsync();
+        var (reason, submit) = (page.GetByLabel("What are you doing"), page.Locator("main button"));
+        await reason.FillAsync("I shut db1 down");
+        var former = new AntiforgeryTokens().Create(new("anna", "token", "127.0.0.1"));
+        await page.Locator("[name=seal]").EvaluateAsync("(field, value) => field.value = value", former);
+        await submit.ClickAsync();
+        await Expect(page.Locator("h1")).ToHaveTextAsync("Form expired");
+        await Axe.ShowOnPhoneAndDesktop(page, "form-expired");
+
+        await page.GetByRole(AriaRole.Link, new() { Name = "Open the form again" }).ClickAsync();
+        await reason.FillAsync("I shut db1 down");
+        await submit.ClickAsync();
+
+        await Expect(page.Locator("article .muted")).ToContainTextAsync("acknowledgement by anna until");
     }
 
     [Fact]
@@ -129,7 +157,7 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         server.Receivers = [new Receiver("on-call", pager.Options(TimeSpan.FromSeconds(20)))];
         var page = await SignIn(server, javaScript: true);
         await page.GotoAsync($"{server.Url}silences");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Send test" }).ClickAsync();
+        await DoubleTap.SubmitAsync(page.GetByRole(AriaRole.Button, new() { Name = "Send test" }));
 
         var results = page.GetByRole(AriaRole.Region, new() { Name = "Responses to the test" });
         await Expect(results.GetByText("accepted")).ToHaveCountAsync(2);
@@ -222,12 +250,5 @@ public sealed class MutePageTests(Browser browser) : IClassFixture<Browser>
         await Browser.SignInAsync(page, WebServer.Token);
         await Expect(page).ToHaveURLAsync(server.Url);
         return page;
-    }
-
-    /// <summary>Saves a screenshot if PRIMACY_TEST_PICTURES names a directory.</summary>
-    static async Task Show(IPage page, string name)
-    {
-        if (Environment.GetEnvironmentVariable("PRIMACY_TEST_PICTURES") is { } directory)
-            await page.ScreenshotAsync(new() { Path = Path.Combine(directory, $"{name}.png"), FullPage = true });
     }
 }

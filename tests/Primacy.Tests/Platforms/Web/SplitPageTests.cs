@@ -88,14 +88,64 @@ public sealed class SplitPageTests(Browser browser) : IClassFixture<Browser>, IA
         await Expect(changed).Not.ToHaveTextAsync((await changed.TextContentAsync())!);
         Assert.Contains("past the fork", selected, StringComparison.Ordinal);
         Assert.Equal(selected, await page.EvaluateAsync<string>("getSelection().toString()"));
+        await Expect(page.Locator("#live")).ToHaveTextAsync("paused by selection");
         await page.EvaluateAsync("getSelection().empty()");
         await Expect(kept).Not.ToHaveTextAsync(selected);
+        await Expect(page.Locator("#live")).ToHaveTextAsync("live");
 
         await page.Locator("article .copy").ClickAsync();
         await Eventually.Holds(
             async () => await page.EvaluateAsync<string>("navigator.clipboard.readText()") == "primacy plan orders",
             "the command is in the clipboard"
         );
+    }
+
+    [Fact]
+    public async Task Page_OnASlowLink_ShowsTheTrueAgeAndCatchesUp()
+    {
+        var page = await OpenAsync();
+        var session = await page.Context.NewCDPSessionAsync(page);
+        await session.SendAsync("Network.enable");
+        await session.SendAsync(
+            "Network.emulateNetworkConditions",
+            new()
+            {
+                ["offline"] = false,
+                ["latency"] = 50,
+                ["downloadThroughput"] = 100_000 / 8,
+                ["uploadThroughput"] = 100_000 / 8,
+            }
+        );
+        // The server runs on the same host, so the browser's clock gives the true age.
+        await page.EvaluateAsync(
+            """
+            const [start, age] = [Date.now(), document.querySelector(".looked span")];
+            window.ageError = 0;
+            new MutationObserver(() => {
+                const [at, shown] = [Number(age.dataset.at), parseFloat(age.textContent) * 1000];
+                window.ageError = Math.max(window.ageError, Date.now() - at - shown);
+                const isLive = document.getElementById("live").textContent === "live";
+                window.hasCaughtUp ||= isLive && at > start + 10_000 && Date.now() - at < 2000;
+            }).observe(age, { childList: true })
+            """
+        );
+
+        await Eventually.Holds(() => page.EvaluateAsync<bool>("!!window.hasCaughtUp"), "the page is current");
+
+        Assert.InRange(await page.EvaluateAsync<int>("Math.round(window.ageError)"), 0, 2000);
+    }
+
+    [Fact]
+    public async Task Plan_DoubleTap_IsApprovedOnceAndShowsTheCluster()
+    {
+        var page = await browser.Open($"{_server.Url}plan?cluster=orders");
+        await Browser.SignInAsync(page, WebServer.Token);
+        await page.GetByLabel("Reason").FillAsync("db1 came back");
+
+        await DoubleTap.SubmitAsync(page.GetByRole(AriaRole.Button, new() { Name = "Fence db1, keep db2" }));
+
+        await Expect(page).ToHaveURLAsync($"{_server.Url}clusters/orders");
+        Assert.Single(_server.Acts.ReadAudit(null, 99), entry => entry.Action == "repair.approve");
     }
 
     [Fact]

@@ -342,6 +342,17 @@ public sealed class AccessTests
     }
 
     [Fact]
+    public async Task Challenge_ForAPagesScript_OpensNoPasswordDialog()
+    {
+        await using var server = await WebServer.Start();
+        server.Access = WebServer.Tokens with { IsLoginRequiredToRead = true };
+
+        var (_, _, answer) = await server.Send(HttpMethod.Get, "/events", null, "X-Requested-With: XMLHttpRequest");
+
+        Assert.Equal("Bearer", Assert.Single(answer.Headers.WwwAuthenticate).Scheme);
+    }
+
+    [Fact]
     public void AccessOptions_ToString_OmitsTokenDigests() =>
         Assert.DoesNotContain(
             AccessToken.DigestOf(WebServer.Token),

@@ -114,9 +114,11 @@ public sealed class SecuredServiceTests
     public async Task WebConfigFile_Changed_UpdatesUsersUnlessInvalid()
     {
         using var service = await SecuredService.StartAsync(SecuredService.Users);
-        Assert.Equal(HttpStatusCode.OK, await service.AskAsync("alice:geheim"));
+        using var alice = service.Client("alice:geheim");
+        await using var events = await alice.GetStreamAsync(new Uri("/events", UriKind.Relative), Cancellation);
 
         service.Write(SecuredService.Users.Replace("alice", "bob", StringComparison.Ordinal));
+        await events.CopyToAsync(Stream.Null, Cancellation).WaitAsync(TimeSpan.FromMinutes(1), Cancellation);
         Assert.Equal(HttpStatusCode.Unauthorized, await service.AskAsync("alice:geheim"));
         Assert.Equal(HttpStatusCode.OK, await service.AskAsync("bob:geheim"));
 
