@@ -116,21 +116,26 @@ public sealed class SplitPageTests(Browser browser) : IClassFixture<Browser>, IA
                 ["uploadThroughput"] = 100_000 / 8,
             }
         );
+        // The limit applies only to new requests.
+        await page.ReloadAsync();
+        var fallsBehind = page.WaitForRequestAsync("**/events*slow*");
         // The server runs on the same host, so the browser's clock gives the true age.
         await page.EvaluateAsync(
             """
-            const [start, age] = [Date.now(), document.querySelector(".looked span")];
+            const age = document.querySelector(".looked span");
             window.ageError = 0;
             new MutationObserver(() => {
                 const [at, shown] = [Number(age.dataset.at), parseFloat(age.textContent) * 1000];
                 window.ageError = Math.max(window.ageError, Date.now() - at - shown);
                 const isLive = document.getElementById("live").textContent === "live";
-                window.hasCaughtUp ||= isLive && at > start + 10_000 && Date.now() - at < 2000;
+                window.hasCaughtUp ||= isLive && Date.now() - at < 2000;
             }).observe(age, { childList: true })
             """
         );
 
-        await Eventually.Holds(() => page.EvaluateAsync<bool>("!!window.hasCaughtUp"), "the page is current");
+        await fallsBehind;
+        await page.EvaluateAsync("window.hasCaughtUp = false");
+        await Eventually.Holds(() => page.EvaluateAsync<bool>("window.hasCaughtUp"), "the page is current");
 
         Assert.InRange(await page.EvaluateAsync<int>("Math.round(window.ageError)"), 0, 2000);
     }
