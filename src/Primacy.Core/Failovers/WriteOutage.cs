@@ -29,7 +29,7 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
         var measured = parts.Where(one => one.Bound is not OutageBound.AtLeast).SelectMany(one => one.Periods).ToList();
         foreach (var outage in group.Outages)
         {
-            var period = new Period(outage.Since, FindEnd(outage, now));
+            var period = EndAtFirstCommit(new(outage.Since, FindEnd(outage, now)), observed);
             if (!measured.Exists(one => Includes(one, period, outage)))
                 parts.Add(AtLeast(period, observed));
         }
@@ -50,6 +50,22 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
             _ => now,
         };
 
+    /// <summary>
+    /// Primacy sees the end of an outage late if it was down, or could not reach the new primary. A commit of a client
+    /// before its first answer shows the real end.
+    /// </summary>
+    static Period EndAtFirstCommit(Period period, EventObservations observed) =>
+        observed
+            .Promotions.Where(one => one.FirstCommit < one.SeenAt && period.Until <= one.SeenAt + Delay)
+            .Where(one => period.From <= one.FirstCommit && one.FirstCommit < period.Until)
+            .Min(one => one.FirstCommit)
+            is { } first
+            ? period with
+            {
+                Until = first,
+            }
+            : period;
+
     /// <summary>A primary that Primacy cannot reach may serve clients. A commit that waits is in the WAL.</summary>
     static bool Includes(Period measured, Period alert, Incident outage) =>
         measured.Overlaps(alert)
@@ -60,6 +76,7 @@ internal sealed record WriteOutage(IReadOnlyList<Period> Periods, OutageBound Bo
     {
         var promotion = observed.Find(failover);
         var roles = new Period(failover.Since, Later(failover.Since, promotion?.Time.From ?? failover.LastSeen));
+        roles = EndAtFirstCommit(roles, observed);
         var isWatched = !observed.Unwatched.Any(roles.Overlaps);
         if (promotion is not null && FindStart(failover, group, promotion, isWatched) is var (start, bound))
         {

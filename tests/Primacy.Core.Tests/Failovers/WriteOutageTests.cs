@@ -107,6 +107,12 @@ public sealed class WriteOutageTests
         Assert.Equal((12, "Exact"), Measure(Observed(103, 115) with { Unwatched = unwatched }));
     }
 
+    [Theory]
+    [InlineData(103, 12, "Exact")]
+    [InlineData(null, 15, "UpTo")]
+    public void OutageWhoseEndPrimacySeesLate_EndsWithTheFirstCommit(int? last, int seconds, string bound) =>
+        Assert.Equal((seconds, bound), Measure(Observed(last, 115), Of(VerdictCode.NoPrimary, 104, 130)));
+
     static EventObservations Observed(int? last, int? first) =>
         new(
             [
