@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Incidents;
 using Primacy.Monitoring;
 using Primacy.Repair;
 using Primacy.Web.Pages;
@@ -64,18 +65,35 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
         {
             var before = _entries.GetValueOrDefault(name);
             var protection = newest.GetValueOrDefault(name)?.Protection?.Level;
+            var risk = RiskOf(newest.GetValueOrDefault(name));
             var isStill =
                 before?.IsUnchanged(known, severity, isOld, awaitedSince is not null) == true
-                && before.Protection == protection;
+                && (before.Protection, before.Risk) == (protection, risk);
             isSame &= isStill;
             entries.Add(
                 name,
                 isStill
                     ? before!
-                    : new OverviewEntry(name, known, severity, isOld, awaitedSince) { Protection = protection }
+                    : new OverviewEntry(name, known, severity, isOld, awaitedSince)
+                    {
+                        Protection = protection,
+                        Risk = risk,
+                    }
             );
         }
     }
+
+    static DataRisk RiskOf(ClusterSnapshot? snapshot) =>
+        snapshot?.Assessment.Headline switch
+        {
+            null => DataRisk.None,
+            { Code: VerdictCode.MultiplePrimaries } split => IncidentStatus.Of(snapshot.Cluster, split).IsContained
+                ? DataRisk.Lost
+                : DataRisk.Losing,
+            { Code: VerdictCode.OutdatedPrimary } => DataRisk.Losing,
+            { Code: VerdictCode.StandbyOnLosingBranch } => DataRisk.Lost,
+            _ => snapshot.ShownLosses.Count > 0 || snapshot.FindSplit() is not null ? DataRisk.Lost : DataRisk.None,
+        };
 
     static OverviewState Sorted(OverviewEntry[] entries) =>
         new(
@@ -83,6 +101,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
                 .. entries
                     .Where(entry => entry.IsUnhealthy)
                     .OrderByDescending(entry => entry.EffectiveSeverity)
+                    .ThenByDescending(entry => entry.Risk)
                     .ThenBy(entry => entry.Name, StringComparer.Ordinal),
             ],
             [
@@ -97,7 +116,7 @@ internal sealed class Overview(SnapshotFeed feed, WatchedClusters watched, TimeP
 }
 
 /// <summary>All clusters in the order of the overview. The object stays the same until one changes its place.</summary>
-/// <param name="Unhealthy">Clusters that need attention, most severe first.</param>
+/// <param name="Unhealthy">Clusters that need attention, by severity and then by their risk.</param>
 /// <param name="Healthy">All others: those without a first check, the partly protected ones, and the rest.</param>
 internal sealed record OverviewState(
     IReadOnlyList<OverviewEntry> Unhealthy,

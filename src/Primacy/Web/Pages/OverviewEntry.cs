@@ -24,6 +24,8 @@ internal sealed class OverviewEntry(
 
     public Severity Severity => severity;
 
+    public DataRisk Risk { get; init; }
+
     /// <summary>True if the newest check is too old to describe the current state.</summary>
     public bool IsStale => isOld;
 
@@ -56,4 +58,16 @@ internal sealed class OverviewEntry(
     static bool IsIn(ClusterLabel label, string word) =>
         label.Value.Contains(word, StringComparison.OrdinalIgnoreCase)
         || $"{label.Name}={label.Value}".Contains(word, StringComparison.OrdinalIgnoreCase);
+}
+
+/// <summary>The danger to the commits of a cluster, which orders the clusters of one severity.</summary>
+internal enum DataRisk
+{
+    None,
+
+    /// <summary>Commits are missing on the primary, or are behind a fence.</summary>
+    Lost,
+
+    /// <summary>Clients can commit on a primary that may not be kept.</summary>
+    Losing,
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using Primacy.Analysis;
 using Primacy.Monitoring;
 using Primacy.Muting;
 using Primacy.Notifications.Muting;
@@ -47,6 +48,30 @@ public sealed class PageSizeTests
         Assert.Equal(32, html.Split("<article").Length - 1);
         Assert.Contains("68 more unhealthy clusters are not shown", html, StringComparison.Ordinal);
         Assert.Contains("100 of 100 clusters not healthy", html, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Overview_SplitAmongManyOutages_ComesFirstWithItsButton()
+    {
+        await using var server = await WebServer.Start();
+        ManyClusters.Fill(server, 29);
+        var refused = Snapshots.Failed(ProbeFailure.Refused);
+        foreach (var cluster in server.Watched)
+            server.Feed.Publish(
+                Snapshots.From(
+                    cluster.Name,
+                    Now,
+                    ("db1", refused),
+                    ("db2", Snapshots.Answered(Snapshots.Standby("db1") with { Upstream = null }))
+                )
+            );
+        Assert.Equal(Severity.Critical, server.Feed.Newest["cluster-0000"].Assessment.Headline.Severity);
+        server.Feed.Publish(Proofs.Split("cluster-0028", Now));
+
+        var first = (await server.Client.GetStringAsync("/", Cancellation)).Split("<article")[1];
+
+        Assert.StartsWith(" id=\"cluster-0028\"", first, StringComparison.Ordinal);
+        Assert.Contains(">Fence db1</a>", first, StringComparison.Ordinal);
     }
 
     [Fact]
