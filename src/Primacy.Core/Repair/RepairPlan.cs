@@ -12,10 +12,6 @@ internal sealed record RepairPlan
 
     public required EquatableArray<PlanStep> Steps { get; init; }
 
-    /// <summary>The steps that are not done, with the numbers that they have in a run.</summary>
-    public IEnumerable<(int Number, PlanStep Step)> OpenSteps =>
-        Steps.Index().Where(one => !one.Item.IsDone).Select(one => (one.Index + 1, one.Item));
-
     public bool Rejoins => Steps.Any(step => step.Kind is PlanStepKind.Rejoin);
 
     /// <summary>Data that exists only on the losing primary, in sentences.</summary>

@@ -259,8 +259,9 @@ internal static class PlanOutput
             [
                 .. (plan?.Steps ?? [])
                     .Index()
-                    .Where(one => !one.Item.Done)
-                    .Select(one => $"{one.Index + 1}. {one.Item.Title()}: {one.Item.Action}"),
+                    .Select(one =>
+                        $"{one.Index + 1}. {one.Item.Title()}{(one.Item.Done ? "" : $": {one.Item.Action}")}"
+                    ),
             ]
         );
         screen.Section("Manual steps", plan?.Remains ?? []);

@@ -81,7 +81,7 @@ internal sealed class RepairCoordinator(
         if (hash != approval.Hash)
             return Reject([
                 $"The plan has changed, its hash is now {hash}: review it and approve it again.",
-                .. _recentPlans.DescribeChanges(approval.Hash, plan.Basis),
+                .. _recentPlans.DescribeChanges(approval.Hash, plan),
             ]);
         return Start(plan, approval with { Veto = WatchForVeto(plan.Case) });
     }
@@ -325,7 +325,7 @@ internal sealed class RepairCoordinator(
             proposal = new PlanResult.Ready(ready.Plan.AfterSaving());
         var status = new RepairStatus(snapshot.Cluster, snapshot.View.At, proposal, mode, objection, run);
         if (status is { Plan: { } plan, Hash: { } hash })
-            _recentPlans.Add(hash, plan.Basis);
+            _recentPlans.Add(hash, plan);
         return status;
     }
 

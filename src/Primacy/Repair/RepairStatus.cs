@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Primacy.Topology;
 
 namespace Primacy.Repair;
 
@@ -38,14 +39,14 @@ internal sealed class RecentPlans
     const int KeptMax = 256;
 
     readonly Lock _gate = new();
-    readonly Dictionary<string, EquatableArray<string>> _basis = [];
+    readonly Dictionary<string, (InstanceId Keep, EquatableArray<string> Basis)> _basis = [];
     readonly Queue<string> _order = [];
 
-    public void Add(string hash, EquatableArray<string> basis)
+    public void Add(string hash, RepairPlan plan)
     {
         lock (_gate)
         {
-            if (!_basis.TryAdd(hash, basis))
+            if (!_basis.TryAdd(hash, (plan.Case.Keep.Instance, plan.Basis)))
                 return;
             _order.Enqueue(hash);
             if (_order.Count > KeptMax)
@@ -56,18 +57,21 @@ internal sealed class RecentPlans
     /// <summary>
     /// Returns the differences between the current facts and those of an earlier plan, a sentence each.
     /// </summary>
-    public EquatableArray<string> DescribeChanges(string hash, EquatableArray<string> now)
+    public EquatableArray<string> DescribeChanges(string hash, RepairPlan plan)
     {
-        EquatableArray<string> then;
+        (InstanceId Keep, EquatableArray<string> Basis) then;
         lock (_gate)
         {
             if (!_basis.TryGetValue(hash, out then))
                 return [$"No plan with the hash {hash} is known."];
         }
+        var keep = plan.Case.Keep.Instance;
+        string[] switched = keep == then.Keep ? [] : [$"The server to keep has switched from {then.Keep} to {keep}."];
         return
         [
-            .. then.Except(now).Select(line => $"Before: {line}"),
-            .. now.Except(then).Select(line => $"Now: {line}"),
+            .. switched,
+            .. then.Basis.Except(plan.Basis).Select(line => $"Before: {line}"),
+            .. plan.Basis.Except(then.Basis).Select(line => $"Now: {line}"),
         ];
     }
 }

@@ -151,7 +151,11 @@ internal sealed record PlanStepReport(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Done { get; init; }
 
-    public string Title() => Method is null ? Kind : $"{Kind} ({Method})";
+    /// <summary>A step that is done stays in a list, so that the numbers are those of a run, and have no gap.</summary>
+    public string Title() =>
+        Done ? $"{Kind} (already done)"
+        : Method is null ? Kind
+        : $"{Kind} ({Method})";
 
     public static PlanStepReport From(PlanStep step) =>
         new(step.Slug, step.Method, step.Precondition, step.Action, step.Effect) { Done = step.IsDone };

@@ -148,6 +148,7 @@ public sealed class PlanEndpointTests : IAsyncLifetime
         );
         Assert.StartsWith("The plan has changed", kept.Error(), StringComparison.Ordinal);
         var changes = kept.GetProperty("errors").EnumerateArray().Select(one => one.GetString()!).ToArray();
+        Assert.Equal("The server to keep has switched from db2 to db1.", changes[1]);
         Assert.Contains(changes, line => line.StartsWith("Before: keep db2 at db2:5432", StringComparison.Ordinal));
         Assert.Contains(changes, line => line.StartsWith("Now: keep db1 at db1:5432", StringComparison.Ordinal));
 
