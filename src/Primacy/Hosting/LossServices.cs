@@ -3,6 +3,7 @@ using Primacy.Incidents;
 using Primacy.Losses;
 using Primacy.Merge.Decisions;
 using Primacy.Monitoring;
+using Primacy.Notifications.Muting;
 using Primacy.Repair;
 using Primacy.Saving;
 using Primacy.Saving.CatchUp;
@@ -60,6 +61,7 @@ internal static class LossServices
         services.AddSingleton<RevertVerifier>();
         services.AddSingleton<RestartInspector>();
         services.AddSingleton<EarlierCopySearch>();
+        services.AddSingleton(CreateFetchAudit);
         services.AddSingleton<WalFetcher>();
         services.AddSingleton<StandbyCopier>();
         services.AddSingleton<RecordingSteps>();
@@ -80,6 +82,16 @@ internal static class LossServices
         services.AddSingleton<CatchUpListenerState>();
         services.AddSingleton<CatchUpListener>();
         services.AddLoop<CatchUpListener>((listener, stop) => listener.RunAsync(stop));
+    }
+
+    static AuditFetch CreateFetchAudit(IServiceProvider provider)
+    {
+        var (store, time) = (provider.GetRequiredService<IRepairStore>(), provider.GetRequiredService<TimeProvider>());
+        return (incident, text) =>
+            store.Save(
+                new AuditEntry(time.GetUtcNow(), RepairRun.Automation, AuditEntry.FetchAction, incident, text),
+                null
+            );
     }
 
     /// <summary>A primary may lack the commits of another site.</summary>

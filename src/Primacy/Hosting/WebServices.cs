@@ -11,6 +11,7 @@ using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 using Primacy.Postgres;
 using Primacy.Repair.Automation;
+using Primacy.Saving;
 using Primacy.Timelines;
 using Primacy.Web;
 using Primacy.Web.Access;
@@ -65,6 +66,7 @@ internal static class WebServices
         services.AddSingleton<DeliveryCache>();
         services.AddSingleton<FailoverFragment>();
         services.AddSingleton<RepairFragments>();
+        services.AddSingleton<ShownIncidents>();
         services.AddSingleton<LossFragments>();
         services.AddSingleton<ClusterPageFactory>();
         services.AddSingleton<TimelineBuilder>();

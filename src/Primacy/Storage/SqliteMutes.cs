@@ -155,8 +155,9 @@ internal static class AuditRows
         );
 
     /// <summary>
-    /// Returns the actions on an incident and the configuration reloads while it was open, in order. Repairs may end
-    /// after the incident, because they are verified afterwards, and an undo follows the end of a loss.
+    /// Returns the actions on an incident and the reloads and the reports of hooks while it was open, in order.
+    /// Repairs may end after the incident, because they are verified afterwards, and an undo follows the end of a
+    /// loss.
     /// </summary>
     public static IReadOnlyList<AuditEntry> ForIncident(SqliteConnection connection, Incident incident, int limit) =>
         connection.Query(
@@ -165,7 +166,9 @@ internal static class AuditRows
             WHERE at >= {incident.Since}
                 AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB 'repair.*'
                     OR act GLOB 'merge.*' OR act GLOB 'loss.*')
-                AND (target = {incident.Key} OR act = 'configuration.reload')
+                AND (target = {incident.Key} OR act = 'configuration.reload'
+                    OR (target = {incident.Cluster} AND act IN ({AuditEntry.RescueAction}, {AuditEntry.CatchUpAction})
+                        AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt})))
             ORDER BY id LIMIT {limit}
             """,
             Read

@@ -7,16 +7,20 @@ namespace Primacy.Timelines;
 /// <summary>Finds the best cause that the alerts of an event have named. Their last state often has lost it.</summary>
 internal static class EventCause
 {
-    /// <summary>Returns the cause of the first outage of each kind, and that of a split.</summary>
-    public static IEnumerable<string> Describe(IncidentGroup group, IEnumerable<IncidentEvent> events)
+    /// <summary>Returns the cause of the first outage of each kind in one line, and that of a split.</summary>
+    public static IEnumerable<SummaryLine> Describe(IncidentGroup group, IEnumerable<IncidentEvent> events)
     {
         var outages = group.Outages.Where(one => !IncidentGroup.IsWithdrawn(one)).DistinctBy(one => one.Code).ToList();
-        foreach (var outage in outages)
-            yield return DescribeOutage(outage, events);
-        if (outages is [] && group.FailoversWithoutSplit.Select(FindFailure).FirstOrDefault() is { } failure)
-            yield return failure;
+        var cause = outages is []
+            ? group.FailoversWithoutSplit.Select(FindFailure).FirstOrDefault()
+            : string.Join(' ', outages.Select(one => DescribeOutage(one, events)));
+        if (cause is not null)
+            yield return new("Cause", cause);
         if (group.Splits.LastOrDefault() is { } split && FindBest(split, events) is { Split: { } details } verdict)
-            yield return $"{(details.IsProven ? "" : "Not proven: ")}{DescribeSplit(verdict)}";
+            yield return new(
+                cause is null ? "Cause" : "Cause of the split",
+                $"{(details.IsProven ? "" : "Not proven: ")}{DescribeSplit(verdict)}"
+            );
     }
 
     /// <summary>Returns the verdict of a split that explains it best.</summary>
@@ -27,10 +31,10 @@ internal static class EventCause
             .Last();
 
     /// <summary>Returns the kind of a split with its explanation.</summary>
-    public static string DescribeKind(Verdict split, string separator) =>
+    public static string DescribeKind(Verdict split) =>
         IsOfPatroni(split)
             ? DescribeSplit(split)
-            : $"{(split.Split!.IsProven ? "" : "perhaps ")}{split.SubKind?.Slug}{separator}{split.Split.Reason}";
+            : $"{(split.Split!.IsProven ? "" : "perhaps ")}{split.SubKind?.Slug}. {split.Split.Reason}";
 
     /// <summary>Returns the first sentence of an alert, which has its finding and no advice.</summary>
     public static string FindingOf(Verdict verdict) => $"{verdict.Summary.Split(". ", 2)[0].TrimEnd('.')}.";

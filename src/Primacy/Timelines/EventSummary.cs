@@ -3,6 +3,7 @@ using Primacy.Analysis.Detectors;
 using Primacy.Failovers;
 using Primacy.Incidents;
 using Primacy.Kubernetes;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Notifications.Messages;
 
@@ -17,6 +18,7 @@ internal static class EventSummary
     /// <summary>Returns nothing for an incident that is only a warning.</summary>
     public static IReadOnlyList<SummaryLine> Of(
         IncidentGroup group,
+        IReadOnlyList<ShownLoss> losses,
         IReadOnlyList<IncidentEvent> events,
         EventObservations observed,
         DateTimeOffset now
@@ -28,11 +30,11 @@ internal static class EventSummary
         SummaryLine[] lines =
         [
             new("Writes failed", DescribeOutage(outage, now) + DescribeOpenSessions(group)),
-            .. EventCause.Describe(group, events).Select(cause => new SummaryLine("Cause", cause)),
+            .. EventCause.Describe(group, events),
             .. group.Failovers.TakeLast(IncidentsMax).Select(one => DescribeFailover(one, group, observed)),
             .. group.Splits.TakeLast(IncidentsMax).Select(split => DescribeSplit(split, now)),
             .. DescribeFences(group, events),
-            .. group.Losses.SelectMany(DescribeLoss).DefaultIfEmpty(DescribeUnrecordedLoss(group)),
+            .. DescribeLosses(group, losses),
             .. DescribeUnwatched(group, observed, now),
         ];
         return
@@ -41,12 +43,14 @@ internal static class EventSummary
         ];
     }
 
-    /// <summary>Returns the command that lists each lost row; null if this service has had no copy of them.</summary>
+    /// <summary>Returns the command that lists each lost row; null unless it can run at this service now.</summary>
     /// <param name="namesLoss">True if the command must still mean this loss after later ones.</param>
-    public static string? FindReportCommand(Incident incident, bool namesLoss)
+    public static string? FindReportCommand(ShownLoss shown, bool namesLoss)
     {
+        var incident = shown.Incident;
         if (
-            incident.Loss is not { Outcome: null or { Kind: LossEnding.Merged or LossEnding.Accepted } } loss
+            shown.Precondition is not null
+            || incident.Loss is not { Outcome: null or { Kind: LossEnding.Merged or LossEnding.Accepted } } loss
             || (loss.LocalExport is null && loss.FindSource() is not LossSource.Service)
         )
             return null;
@@ -151,11 +155,27 @@ internal static class EventSummary
             .Select(one => new SummaryLine("Fence", $"{one.Server} was fenced{one.Time}."));
     }
 
+    /// <summary>Until the loser of an open split has an entry with its count, the split has the newer facts.</summary>
+    static IEnumerable<SummaryLine> DescribeLosses(IncidentGroup group, IReadOnlyList<ShownLoss> losses)
+    {
+        var settled = losses.Where(one => !one.IsDisputed).Select(one => one.Incident).ToList();
+        if (
+            group.Splits.LastOrDefault() is not { ResolvedAt: null } split
+            || settled.Exists(one => one.Loss!.Branch.Split == split.Key)
+        )
+            return settled.SelectMany(DescribeLoss).DefaultIfEmpty(DescribeUnrecordedLoss(group));
+        return settled
+            .Where(one => one.Loss is { Outcome: null } or { IsCounted: true })
+            .SelectMany(DescribeLoss)
+            .Append(DescribeUnrecordedLoss(group));
+    }
+
     static SummaryLine DescribeUnrecordedLoss(IncidentGroup group) =>
         new(
             "Lost",
             group.Splits.LastOrDefault() switch
             {
+                null when group.Losses.Any() => "Not known until the split is decided.",
                 null => "No loss is recorded.",
                 { ResolvedAt: null, Verdict: { Recommendation: PrimaryRecommendation.Keep keep } verdict }
                     when SplitLoss.Of(verdict, keep.Instance) is { Count: > 0 } loss =>

@@ -35,9 +35,10 @@ internal static class EvidenceChanges
         before.Evidence.WalComparisons.LastOrDefault(one => (one.One, one.Other) == (comparison.One, comparison.Other));
 
     static ManagerReport? Previous(ClusterView before, ManagerReport report) =>
-        before.Evidence.ManagerReports.FirstOrDefault(one =>
-            (one.Manager, one.Source) == (report.Manager, report.Source)
-        );
+        before.Evidence.ManagerReports.FirstOrDefault(one => IdentityOf(one) == IdentityOf(report));
+
+    /// <summary>A manager with a quorum has one report, whose source is the member that has answered.</summary>
+    static string IdentityOf(ManagerReport report) => report.CanHaveQuorum ? report.Manager : NameOf(report);
 
     static ObservedChange? Of(WalComparison? before, WalComparison comparison) =>
         (before?.Relation, before?.Fork) == (comparison.Relation, comparison.Fork)
@@ -62,11 +63,17 @@ internal static class EvidenceChanges
 
     static ObservedChange? Of(ManagerReport? before, ManagerReport report)
     {
+        var name = IdentityOf(report);
         if (report.Error is { } error)
-            return before?.Error == error ? null : new($"{NameOf(report)} {error}.", ExplanationMark.Doubtful);
+            return before?.Error == error
+                ? null
+                : new($"{name} {error}.", ExplanationMark.Doubtful)
+                {
+                    Topic = $"{name} fails {report.DcsError is null}",
+                };
         if (before is { Error: null } && Describe(before) == Describe(report))
             return null;
-        return new($"{NameOf(report)} {Describe(report)}.");
+        return new($"{NameOf(report)} {Describe(report)}.") { Topic = $"{name} {Describe(report)}" };
     }
 
     static string NameOf(ManagerReport report) => $"{report.Manager} at {report.Source}";

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Explaining;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Notifications;
 using Primacy.Notifications.Muting;
 
@@ -13,6 +14,9 @@ internal sealed record IncidentTimeline
     public required Incident Incident { get; init; }
 
     public required IncidentGroup Group { get; init; }
+
+    /// <summary>The newest incident of each loss of the group.</summary>
+    public required IReadOnlyList<ShownLoss> Losses { get; init; }
 
     /// <summary>The incidents of the group that have entries, oldest first.</summary>
     public required IReadOnlyList<Incident> Incidents { get; init; }
@@ -47,7 +51,10 @@ internal sealed record IncidentTimeline
     public IncidentStatus Status =>
         Incident switch
         {
-            { ResolvedAt: null } or { Loss: not null } => IncidentStatus.Of(Incident),
+            { ResolvedAt: null } or { Loss: not null } => Losses
+                .FirstOrDefault(one => one.Incident.Key == Incident.Key)
+                ?.Status
+                ?? IncidentStatus.Of(Incident),
             { Code: VerdictCode.MultiplePrimaries } => StatusAfterSplit(),
             { Code: VerdictCode.Failover } => new(EventCause.FindingOf(Incident.Verdict), NextAction.None),
             { ResolvedAt: { } end } => new(
@@ -61,7 +68,7 @@ internal sealed record IncidentTimeline
 
     /// <summary>The commands that list the rows of each loss.</summary>
     public IReadOnlyList<string> ReportCommands =>
-        [.. Group.Losses.Select(one => EventSummary.FindReportCommand(one, namesLoss: true)).OfType<string>()];
+        [.. Losses.Select(one => EventSummary.FindReportCommand(one, namesLoss: true)).OfType<string>()];
 
     /// <summary>Returns the event of a notification, with its alert if there are several.</summary>
     public string EventOf(DeliveryRecord delivery)
@@ -86,8 +93,11 @@ internal sealed record IncidentTimeline
             yield return ("Rows", rows);
         if (Actions.LastOrDefault(one => one.Action is "repair.end")?.Reason is { } outcome)
             yield return ("Repair", outcome);
-        if (EventCause.FindBest(Lead, Events) is { SubKind: not null, Split: not null } explained)
-            yield return ("Cause", EventCause.DescribeKind(explained, ": "));
+        if (
+            EventCause.FindBest(Lead, Events) is { SubKind: { } kind, Split: { } split } explained
+            && !EventCause.IsOfPatroni(explained)
+        )
+            yield return ("Kind of split", $"{(split.IsProven ? "" : "perhaps ")}{kind.Slug}");
         if (verdict.Recommendation is { } recommendation)
             yield return (
                 Lead.ResolvedAt is null ? "Advice" : "Advice at the time",
@@ -100,17 +110,16 @@ internal sealed record IncidentTimeline
             yield return ("Resolved", HumanReadable.Utc(end));
     }
 
-    /// <summary>The count of a split is from its end. Its losses also have the later merges.</summary>
+    /// <summary>The count of a split is from its end. Its losses have the later merges, and the next step.</summary>
     IncidentStatus StatusAfterSplit()
     {
         var status = IncidentStatus.Of(Incident);
         if (status.Action is not NextAction.Recover || Incident.Kept is null)
             return status;
-        var loss = Group.Losses.OrderBy(one => one.ResolvedAt is null).LastOrDefault();
-        if (loss is null or { ResolvedAt: null, Loss.Merges: [] })
+        if (Losses.OrderBy(one => one.Incident.ResolvedAt is null).LastOrDefault() is not { Status: var current } loss)
             return status;
-        var current = IncidentStatus.Of(loss);
-        return current with { Headline = $"One primary again. {current.Headline}" };
+        var isUnmerged = loss.Incident is { ResolvedAt: null, Loss.Merges: [] };
+        return current with { Headline = isUnmerged ? status.Headline : $"One primary again. {current.Headline}" };
     }
 
     public bool IsOver => Incident.Phase is IncidentPhase.Resolved;
@@ -127,6 +136,9 @@ internal sealed record TimelineEntry(DateTimeOffset At, TimelineEntryKind Kind, 
 
     /// <summary>Details, a sentence each.</summary>
     public EquatableArray<string> Details { get; init; }
+
+    /// <summary>Identifies its repetitions if their texts differ, as in a position; otherwise null.</summary>
+    public string? Topic { get; init; }
 }
 
 /// <summary>Kinds of timeline entries, in the order in which entries of the same time are listed.</summary>

@@ -35,7 +35,10 @@ internal static class MemberChanges
                 $"{member.Id} answers: {As(now, state)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}"
                     + $"{Was(former.LastKnown?.Role, state.Role)}.",
                 MarkOf(now, state)
-            ),
+            )
+            {
+                Topic = $"{member.Id} answers {former.LastKnown?.Role} {state.Role} {state.System} {state.Timeline}",
+            },
             ({ } old, { } state) => OfAnswers(old, now, member, state)
                 ?? OfUpstream(before.Replication.UpstreamOf(former), now.Replication.UpstreamOf(member), member),
         };
@@ -61,7 +64,10 @@ internal static class MemberChanges
             return new(
                 $"{member.Id} restarted: {As(now, state)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}.",
                 ExplanationMark.Doubtful
-            );
+            )
+            {
+                Topic = $"{member.Id} restarted {state.Role} {state.System} {state.Timeline}",
+            };
         return old.Timeline is { } from && state.Timeline is { } to && from != to
             ? new($"{member.Id} switched from timeline {from} to {to}.")
             : null;

@@ -21,6 +21,7 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
     const int EntriesMax = 5000;
 
     readonly List<TimelineEntry> _all = [];
+    readonly List<(DateTimeOffset, InstanceId, TimelineId)> _streamStarts = [];
     readonly VerdictChanges _verdicts = new(incident.Code);
     ClusterView? _previous;
     bool _hasStarted;
@@ -29,6 +30,9 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
     public string Incident => incident.Key;
 
     public IReadOnlyList<TimelineEntry> All => _all;
+
+    /// <summary>The moments at which a standby was first seen to stream a timeline.</summary>
+    public IReadOnlyList<(DateTimeOffset At, InstanceId Standby, TimelineId Timeline)> StreamStarts => _streamStarts;
 
     /// <summary>Extent of the observations read so far.</summary>
     public ObservationRange Range { get; private set; }
@@ -67,6 +71,11 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
         {
             Add(view, MemberChanges.Between(previous, view));
             Add(view, EvidenceChanges.Between(previous, view));
+            foreach (var member in view.Members)
+            {
+                if (FindStreamed(member) is { } timeline && timeline != FindStreamed(previous[member.Id]))
+                    _streamStarts.Add((view.At, member.Id, timeline));
+            }
         }
         if (!_hasStarted && view.At >= incident.Since)
         {
@@ -83,13 +92,23 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
         _previous = view;
     }
 
+    static TimelineId? FindStreamed(Member? member) =>
+        member?.State is { Role: ServerRole.Standby, Upstream.IsStreaming: true } state ? state.Timeline : null;
+
     void Add(ClusterView view, IEnumerable<ObservedChange> changes)
     {
         foreach (var change in changes)
         {
             var text = TextSanitizer.ToSingleLine(change.Text, TextMax);
             var details = change.Details.Select(detail => TextSanitizer.ToSingleLine(detail, TextMax));
-            _all.Add(new(view.At, change.Kind, text) { Mark = change.Mark, Details = details.ToEquatableArray() });
+            _all.Add(
+                new(view.At, change.Kind, text)
+                {
+                    Mark = change.Mark,
+                    Details = details.ToEquatableArray(),
+                    Topic = change.Topic,
+                }
+            );
         }
     }
 
@@ -113,4 +132,7 @@ internal sealed record ObservedChange(string Text, ExplanationMark Mark = Explan
     public TimelineEntryKind Kind { get; init; } = TimelineEntryKind.Observation;
 
     public EquatableArray<string> Details { get; init; }
+
+    /// <inheritdoc cref="TimelineEntry.Topic"/>
+    public string? Topic { get; init; }
 }

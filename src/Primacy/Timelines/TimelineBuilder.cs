@@ -1,7 +1,11 @@
 using Primacy.Analysis;
 using Primacy.Failovers;
 using Primacy.Incidents;
+using Primacy.Ledger;
+using Primacy.Losses;
+using Primacy.Notifications.Messages;
 using Primacy.Notifications.Muting;
+using Primacy.Saving;
 using Primacy.Topology;
 
 namespace Primacy.Timelines;
@@ -10,7 +14,12 @@ namespace Primacy.Timelines;
 /// Builds the timeline of an incident's event from the journal: observations, state changes, actions of users and
 /// notifications. Builds one at a time, because a long timeline takes a second of processor time.
 /// </summary>
-internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mutes, TimeProvider time) : IDisposable
+internal sealed class TimelineBuilder(
+    IIncidentHistory history,
+    ActiveMutes mutes,
+    TimeProvider time,
+    ShownIncidents? shown = null
+) : IDisposable
 {
     /// <summary>Period before the incident to include, for the events that led to it.</summary>
     static readonly TimeSpan Before = TimeSpan.FromSeconds(30);
@@ -55,6 +64,10 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
     {
         var (incident, now) = (requested.Incident, time.GetUtcNow());
         var group = history.FindGroup(incident);
+        var current = group.Members.Select(Show).ToList();
+        var losses = group.Losses.Select(loss => current.First(one => one.Incident.Key == loss.Key)).ToList();
+        group = group with { Members = current.ConvertAll(one => one.Incident) };
+        incident = group.Members.First(one => one.Key == incident.Key);
         var others = group.Members.Where(one => one.Key != incident.Key && HasEntries(one)).ToList();
         var records = others
             .OrderBy(one => (one.Since - incident.Since).Duration())
@@ -69,10 +82,11 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
             .Where(one => one == lead || !group.IsReopened(one.Incident))
             .Select(one => Observe(one, group, policy, isLead: one == lead, now))
             .ToList();
-        var actions = records.SelectMany(one => one.AuditEntries).Distinct().OrderBy(one => one.Id).ToList();
+        var actions = ListActions(records, group);
         TimelineEntry[] entries =
         [
             .. readers.SelectMany(one => one.All).Distinct(),
+            .. group.Losses.SelectMany(one => ListRewind(one.Loss!, readers)),
             .. records.SelectMany(one => RecordedEntries.Of(one, namesAlert: records.Count > 1)),
             .. actions.Select(RecordedEntries.Of),
             .. records
@@ -87,17 +101,51 @@ internal sealed class TimelineBuilder(IIncidentHistory history, ActiveMutes mute
         {
             Incident = incident,
             Group = group,
+            Losses = losses,
             Incidents = records.ConvertAll(one => one.Incident),
             Events = events,
-            Summary = EventSummary.Of(group, events, WithLateCommits(observed, group, now), now),
+            Summary = EventSummary.Of(group, losses, events, WithLateCommits(observed, group, now), now),
             Until = EndOf(incident, now),
             // The sort is stable: entries of the same time and kind keep their order.
-            Entries = [.. entries.OrderBy(one => one.At).ThenBy(one => one.Kind)],
+            Entries = RepeatedEntries.Join([.. entries.OrderBy(one => one.At).ThenBy(one => one.Kind)]),
             Deliveries = [.. records.SelectMany(one => one.Deliveries).OrderBy(one => one.Id)],
             Actions = actions,
             Gaps = [.. Gaps(records, range, others.Count + 1 - records.Count, now)],
         };
     }
+
+    ShownLoss Show(Incident incident) => shown?.OfLoss(shown.OfSplit(incident)) ?? new(incident);
+
+    /// <summary>The reports of hooks name only their cluster, and a loss may stay open during later events.</summary>
+    static List<AuditEntry> ListActions(List<IncidentRecord> records, IncidentGroup group) =>
+        [
+            .. records
+                .SelectMany(record =>
+                    record.AuditEntries.Where(entry =>
+                        !entry.IsOfHook
+                        || !group.Neighbours.Any(one => one.Since > record.Incident.Since && one.Since <= entry.At)
+                    )
+                )
+                .Distinct()
+                .OrderBy(one => one.Id),
+        ];
+
+    /// <summary>A server with lost commits can follow the new timeline only after a rewind or a new clone.</summary>
+    static IEnumerable<TimelineEntry> ListRewind(Loss loss, List<ObservedEntries> readers) =>
+        (
+            from start in readers.SelectMany(one => one.StreamStarts)
+            where (loss.IsCounted || loss.HasUncountedCommit) && loss.Outcome?.Kind is not LossEnding.Restored
+            where start.Standby == loss.Instance && start.Timeline != loss.Timeline && start.At > loss.Branch.SeenAt
+            orderby start.At
+            select new TimelineEntry(
+                start.At,
+                TimelineEntryKind.Observation,
+                TextSanitizer.ToSingleLine(
+                    $"{loss.Instance} was rewound or cloned again, and its tables no longer have the lost commits.",
+                    ObservedEntries.TextMax
+                )
+            )
+        ).Take(1);
 
     /// <summary>The first commit on a new primary may come long after the timeline. Each later view has it.</summary>
     EventObservations WithLateCommits(EventObservations observed, IncidentGroup group, DateTimeOffset now)

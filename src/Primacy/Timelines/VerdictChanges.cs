@@ -52,16 +52,25 @@ internal sealed class VerdictChanges(VerdictCode code)
         switch (detection)
         {
             case Detection.Undetermined { Reason: var reason }:
-                yield return new($"{code.Slug} is undetermined: {reason}.", ExplanationMark.Doubtful);
+                yield return new($"{code.Slug} is undetermined: {reason}.", ExplanationMark.Doubtful)
+                {
+                    Topic = $"{code.Slug} undetermined",
+                };
                 break;
             case Detection.Absent:
                 yield return new(
                     $"{code.Slug} is no longer detected. Current finding: {assessment.Headline.Summary}",
                     ExplanationMark.Good
-                );
+                )
+                {
+                    Topic = $"{code.Slug} absent",
+                };
                 break;
             case Detection.Present { Verdict: var verdict } when _previous is not null:
-                yield return new($"{code.Slug} is detected again: {verdict.Summary}", ExplanationMark.Doubtful);
+                yield return new($"{code.Slug} is detected again: {verdict.Summary}", ExplanationMark.Doubtful)
+                {
+                    Topic = $"{code.Slug} present",
+                };
                 break;
         }
     }
@@ -72,26 +81,26 @@ internal sealed class VerdictChanges(VerdictCode code)
             yield break;
         var cause = (kind, split.IsProven, EventCause.IsOfPatroni(verdict));
         if (cause != _cause)
-            yield return new($"Cause: {EventCause.DescribeKind(verdict, ". ").TrimEnd('.')}.");
+            yield return new($"Cause: {EventCause.DescribeKind(verdict).TrimEnd('.')}.");
         _cause = cause;
     }
 
     /// <summary>Returns all votes in one entry at first, and then an entry for each vote that changes.</summary>
-    IEnumerable<ObservedChange> Votes(Verdict verdict)
+    List<ObservedChange> Votes(Verdict verdict)
     {
         var isFirst = _votes.Count == 0;
-        var changed = new List<string>();
+        var changed = new List<ObservedChange>();
         foreach (var vote in verdict.Split?.Votes ?? [])
         {
             var choice = vote.For?.Name ?? "";
             if (_votes.TryGetValue(vote.Voter, out var previous) && previous == choice)
                 continue;
             _votes[vote.Voter] = choice;
-            changed.Add(vote.Sentence);
+            changed.Add(new(vote.Sentence) { Topic = $"vote {vote.Voter} {choice}" });
         }
-        return changed.Count == 0 ? []
-            : isFirst ? [new("Votes for the primary to keep:") { Details = changed.ToEquatableArray() }]
-            : changed.Select(sentence => new ObservedChange(sentence));
+        return isFirst && changed.Count > 0
+            ? [new("Votes for the primary to keep:") { Details = [.. changed.Select(one => one.Text)] }]
+            : changed;
     }
 
     IEnumerable<ObservedChange> Recommendations(Verdict verdict)

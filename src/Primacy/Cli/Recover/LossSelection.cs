@@ -12,6 +12,8 @@ internal sealed class LossSelection(CommandCall call, RecoveryService service)
 
     public async Task<LossReport> FindAsync(string key)
     {
+        // The loss of a fenced primary gets its count with this request.
+        await service.ListLossesAsync();
         var all = await service.ListAllLossesAsync();
         if (all.FirstOrDefault(one => one.Key == key) is { } named)
             return named;

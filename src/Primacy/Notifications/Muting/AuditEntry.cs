@@ -14,6 +14,16 @@ internal sealed record AuditEntry(DateTimeOffset At, Actor Actor, string Action,
 
     public const string UndoAction = "merge.undo";
 
+    /// <summary>The action whose reason names what the service has fetched from a member after its rewind.</summary>
+    public const string FetchAction = "loss.fetch";
+
+    public const string RescueAction = "loss.rescue";
+
+    public const string CatchUpAction = "catch-up.result";
+
+    /// <summary>True for the report of a hook. It may precede any incident, so its target is the cluster.</summary>
+    public bool IsOfHook => Action is RescueAction or CatchUpAction;
+
     /// <summary>Sequence number; 0 until the entry is stored.</summary>
     public long Id { get; init; }
 }

@@ -39,6 +39,9 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
                 : null
         );
 
+    /// <summary>Checks whether a directory of <see cref="ListKeptAsync"/> is that of the hook.</summary>
+    public static bool IsOfHook(string place) => place.StartsWith(".rescue/", StringComparison.Ordinal);
+
     /// <summary>Returns the directories of WAL that a hook, a rescue or a rejoin may have kept.</summary>
     public async Task<List<string>> ListKeptAsync() =>
         [

@@ -9,6 +9,9 @@ using Primacy.Wal;
 
 namespace Primacy.Saving.Fetching;
 
+/// <summary>Writes a sentence about a loss to the audit log. Throws <see cref="JournalException"/>.</summary>
+internal delegate void AuditFetch(string incident, string text);
+
 /// <summary>
 /// Fetches abandoned WAL from the members that answer, and stores it like a recording, beside the rows that
 /// their hooks have exported.
@@ -19,6 +22,7 @@ internal sealed partial class WalFetcher(
     SplitStore store,
     CopyCatalog catalog,
     FindSavingPolicy saving,
+    AuditFetch audit,
     TimeProvider time,
     ILogger<WalFetcher> logger
 )
@@ -105,6 +109,7 @@ internal sealed partial class WalFetcher(
                 return null;
             await best.SaveAsync(request.Loss, end, store, directory, inPods);
             LogFetchedRows(request.Cluster, request.Member, directory);
+            Audit(request, $"the rows that the hook on {request.Member} had exported");
             return null;
         }
         catch (Exception fault) when (fault is BranchStorageException or IOException or UnauthorizedAccessException)
@@ -189,6 +194,12 @@ internal sealed partial class WalFetcher(
                 }
             );
             LogFetched(request.Cluster, request.Member, request.Fork, saved.End, branch.Place, directory);
+            Audit(
+                request,
+                MemberFiles.IsOfHook(branch.Place)
+                    ? $"the WAL that the hook on {request.Member} had saved"
+                    : $"the WAL that was left on {request.Member}"
+            );
             return obstacle;
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
@@ -199,6 +210,17 @@ internal sealed partial class WalFetcher(
         {
             SplitStore.TryDelete(partial);
         }
+    }
+
+    void Audit(Request request, string copy)
+    {
+        try
+        {
+            if (losses.LedgerOf(request.Cluster).Find(request.Loss) is { } incident)
+                audit(incident.Key, $"Primacy fetched {copy}.");
+        }
+        // The copy is saved and logged, and the errors of the journal are reported elsewhere.
+        catch (JournalException) { }
     }
 
     BranchManifest Describe(Request request, FoundWal saved, Lsn from, ulong segmentBytes, string? obstacle)

@@ -133,7 +133,12 @@ internal sealed partial class CatchUpRoutes(
         if (body.Transactions > 0)
             losses.AddReceipt(session.Cluster, new(session.Standby, end, body.Transactions));
         var received = $"received {HumanReadable.Count(body.Transactions, "transaction")}, up to {end}";
-        Audit(request, session, "catch-up.result", body.Refused ? $"{received}, and refuses its promotion" : received);
+        Audit(
+            request,
+            session,
+            AuditEntry.CatchUpAction,
+            body.Refused ? $"{received}, and refuses its promotion" : received
+        );
         return body;
     }
 

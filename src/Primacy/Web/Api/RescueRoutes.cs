@@ -54,7 +54,10 @@ internal sealed class RescueRoutes(
             view.Cluster,
             ledger => ledger.AddRescue(rescue with { Branch = rescue.Branch with { System = view.System } }, view)
         );
-        audit.Save(new AuditEntry(time.GetUtcNow(), request.Actor, "loss.rescue", view.Cluster, result), null);
+        audit.Save(
+            new AuditEntry(time.GetUtcNow(), request.Actor, AuditEntry.RescueAction, view.Cluster, result),
+            null
+        );
         return LossReport.Of(losses.Of(view.Cluster).Where(one => one.ResolvedAt is null));
     }
 

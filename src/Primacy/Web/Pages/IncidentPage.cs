@@ -36,9 +36,9 @@ internal sealed record IncidentPage(IncidentTimeline Timeline, int RequestedPart
 
     /// <summary>The cards of the event's losses. The summary suffices for a branch that has lost nothing.</summary>
     public IEnumerable<LossSection> Losses =>
-        from incident in Timeline.Group.Losses
-        where incident.Key == Key || incident.Loss is { Outcome: null } or { IsCounted: true }
-        select new LossSection(incident, incident.Loss!) { IsOnIncidentPage = true };
+        from loss in Timeline.Losses
+        where loss.Incident.Key == Key || loss.Incident.Loss is { Outcome: null } or { IsCounted: true }
+        select new LossSection(loss) { IsOnIncidentPage = true };
 
     public IReadOnlyList<Incident> Others => [.. Timeline.Incidents.Where(one => one.Key != Key)];
 

@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Notifications.Muting;
+using Primacy.Saving;
 using Primacy.Web.Api;
 
 namespace Primacy.Web.Pages;
@@ -10,6 +11,7 @@ internal sealed class IncidentPages(
     PostmortemRoutes postmortems,
     ClusterRoutes observations,
     ClusterLookup clusters,
+    ShownIncidents current,
     ActiveMutes mutes,
     TimeProvider time
 ) : IEndpoints
@@ -29,7 +31,7 @@ internal sealed class IncidentPages(
         var (cluster, after, now) = (context.Query("cluster"), context.Query("after"), time.GetUtcNow());
         var state = IncidentRoutes.ParseState(context.Query("state") ?? "all");
         var part = history(new(state, cluster), PageSize + 1, after);
-        var shown = part.Take(PageSize).ToArray();
+        var shown = part.Take(PageSize).Select(one => current.OfLoss(current.OfSplit(one)).Incident).ToArray();
         IncidentListEntry[] entries =
         [
             .. shown.Select(one => new IncidentListEntry(one, mutes.FindMute(one, now), now)),

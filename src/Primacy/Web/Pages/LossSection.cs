@@ -1,5 +1,6 @@
 using Primacy.Analysis;
 using Primacy.Incidents;
+using Primacy.Ledger;
 using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Repair;
@@ -8,10 +9,14 @@ using Primacy.Timelines;
 namespace Primacy.Web.Pages;
 
 /// <summary>A loss from its start to its end: what is missing, what is saved, and what merges have put back.</summary>
-internal sealed record LossSection(Incident Incident, Loss Loss)
+internal sealed record LossSection(ShownLoss Shown)
 {
     const int RowsMax = 12;
     const int GapsMax = 3;
+
+    public Incident Incident => Shown.Incident;
+
+    public Loss Loss => Incident.Loss!;
 
     /// <summary>True on the incident's own page, which has the state and the command above it.</summary>
     public bool IsOnIncidentPage { get; init; }
@@ -19,7 +24,7 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     /// <summary>The mute that holds back notifications; null if there is none.</summary>
     public string? Muted { get; init; }
 
-    public IncidentStatus Status { get; } = IncidentStatus.Of(Incident);
+    public IncidentStatus Status { get; } = Shown.Status;
 
     public string Primary => LossDescription.PrimaryOf(Loss);
 
@@ -59,10 +64,14 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     public bool OffersDownload =>
         IsOpen && !Loss.IsMerged && (Loss.LocalExport is not null || Loss.FindSource() is LossSource.Service);
 
-    public string? ReportCommand => EventSummary.FindReportCommand(Incident, namesLoss: IsOnIncidentPage);
+    public string? ReportCommand => EventSummary.FindReportCommand(Shown, namesLoss: IsOnIncidentPage);
 
     /// <summary>True if no copy has anything to merge.</summary>
-    public bool OffersDismissal => IsOpen && (Loss.IsMerged || LossDescription.StepOf(Loss) is LossStep.Dismiss);
+    public bool OffersDismissal =>
+        IsOpen
+        && !Shown.IsDisputed
+        && Loss.Outcome is null
+        && (Loss.IsMerged || LossDescription.StepOf(Loss) is LossStep.Dismiss);
 
     public IEnumerable<(string Name, RepairStepState State)> Stages =>
         [("detected", RepairStepState.Done), ("rows saved", StateOfExport), ("merged", StateOfMerge)];
@@ -87,5 +96,5 @@ internal sealed record LossSection(Incident Incident, Loss Loss)
     public static LossSection? FindLeading(ClusterSnapshot? snapshot) => Of(snapshot?.LeadingLoss);
 
     /// <summary>Returns null if the incident is not a loss.</summary>
-    public static LossSection? Of(Incident? incident) => incident?.Loss is { } loss ? new(incident, loss) : null;
+    public static LossSection? Of(Incident? incident) => incident?.Loss is null ? null : new(new ShownLoss(incident));
 }

@@ -153,8 +153,9 @@ public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
         await using var server = await WebServer.Start(time, "orders");
         var night = new JournaledSplitBrain(server.Journal, time);
         night.BeginSplit();
-        for (var second = 41; second < 700; second++)
-            night.Flap(second);
+        // A timeline joins repetitions, so each entry differs.
+        for (var number = 0; number < 400; number++)
+            server.Journal.Mutes.Save(JournaledSplitBrain.Acknowledged(night.Key) with { Reason = $"Note {number}" });
         var page = await browser.Open($"{server.Url}incidents/{night.Key}", javaScript: false);
 
         var parts = 1;

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Data.Sqlite;
 using Primacy.Lab;
 using Primacy.Storage;
+using Primacy.Tests.Cli;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Repair;
 using Primacy.Web.Api;
@@ -24,6 +25,7 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         var directory = Path.GetDirectoryName(service.ConfigFile);
         var terminal = new Terminal(new() { ["PGPASSWORD"] = Lab.Password, ["SUDO_USER"] = "carla" });
         string[] orders = ["orders", "--url", $"{service.Address}", "--token-file", $"{directory}/token"];
+        await AssertOneStoryAsync(service, options => terminal.RecoverAsync([.. orders, .. options]));
         string[] merge = [.. orders, "--yes", "--decisions", $"{directory}/answers"];
         const string Answers = "add stock.amount # for ann@example.com\nsequence users.id default";
         await File.WriteAllTextAsync(merge[^1], $"{Answers}\nrepeated users.email", Cancellation);
@@ -33,6 +35,7 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         await Lab.RejoinAsync(1, 2, Cancellation);
         await service.NotifiedAsync("One primary again");
         var split = (await ListAsync(service, "incidents?all=true")).Single(key => key.Contains("multiple-primaries"));
+        await service.PageShowsAsync($"/incidents/{split}", "node-1 was rewound");
 
         await Lab.StopAsync(2, Cancellation);
         await Lab.PromoteAsync(1, Cancellation);
@@ -56,6 +59,8 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         Assert.Matches("merge.apply.*merge.undo.*merge.apply", audit);
         Assert.DoesNotContain("example.com", audit, StringComparison.Ordinal);
         var options = Assert.Single(report.ReportCommands!).Split(' ')[3..^2];
+        Assert.Single(report.Moments, one => one.Text.StartsWith("node-1 was rewound", StringComparison.Ordinal));
+        Assert.Distinct(report.Summary!.Select(one => one.Name));
         // The sign-up that a person has called a repetition stays skipped after the undo.
         Expect(await terminal.RecoverAsync([.. orders, .. options]), 2, "1  will be skipped", "bob@example.com");
 
@@ -64,6 +69,32 @@ public sealed class PostmortemTests(ServiceLab servers) : IClassFixture<ServiceL
         journal.Execute($"CREATE TRIGGER refuse BEFORE INSERT ON audit BEGIN SELECT raise(ABORT, 'refused'); END");
         Expect(await terminal.RecoverAsync([.. orders, "--yes", "--undo"]), 0, "not in the audit log");
         Assert.Equal(35, await Lab.QueryScalarAsync<int>(1, "SELECT amount FROM stock", Cancellation));
+    }
+
+    /// <summary>Checks the fenced split before any <c>recover</c>, which would bring the ledger up to date.</summary>
+    static async Task AssertOneStoryAsync(ConfiguredRepairService service, Func<string[], Task<CliRun>> recover)
+    {
+        var keys = await ListAsync(service, "incidents?all=true");
+        var (split, loss) = (
+            keys.Single(key => key.Contains("multiple-primaries")),
+            (await ListAsync(service, "losses")).Single()
+        );
+        foreach (var key in (string[])[split, loss])
+        {
+            await service.PageShowsAsync($"/incidents/{key}", "<li class=\"done\">rows saved");
+            var story = (await service.GetAsync($"/incidents/{key}")).Split("id=\"story\"")[0];
+            Assert.Contains("3 transactions of node-1 are missing on node-2", story, StringComparison.Ordinal);
+            Assert.DoesNotMatch("loss is unknown|primacy rescue|primacy dismiss|>Dismiss<|last copy", story);
+            Assert.Single(story.Split("<dt>Cause</dt>")[1..]);
+        }
+        Assert.Matches(@"3\s+transactions\s+did\s+not", (await service.RunAsync(["status"])).Out);
+        Assert.Matches(@"1\. keep-branch[\s\S]*2\. fence \(already done\)\s+3\. ", (await service.PlanAsync()).Out);
+        var report = JsonSerializer.Deserialize(
+            await ShowAsync(service, loss, "json"),
+            ApiJson.Compact.IncidentTimelineReport
+        )!;
+        var listed = await recover(Assert.Single(report.ReportCommands!).Split(' ')[3..^2]);
+        Assert.True(listed.Out.Contains("bob@example.com", StringComparison.Ordinal), listed.Error);
     }
 
     static void AssertWholeEvent(string report)

@@ -347,10 +347,9 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         await AssertRecoversAsync();
         Assert.Equal("[]", await Service.GetAsync(Losses));
-        var fetched = Assert.Single(
-            Service.Services.GetRequiredService<SplitStore>().Entries,
-            entry => entry.Contains("-fetched-", StringComparison.Ordinal)
-        );
+        Assert.Contains("the hook on node-1 had saved", (await Service.RunAsync(["incidents", "show", "orders"])).Out);
+        var entries = Service.Services.GetRequiredService<SplitStore>().Entries;
+        var fetched = Assert.Single(entries, entry => entry.Contains("-fetched-", StringComparison.Ordinal));
         Assert.Equal($"{ReadFork().SegmentStart(1 << 20)}", BranchDirectory.ReadManifest(fetched)?.From);
         Assert.DoesNotContain("Not a directory", File.ReadAllText(_lab.Instances[0].LogFile), StringComparison.Ordinal);
     }

@@ -90,7 +90,7 @@ sealed class JournaledSplitBrain(SqliteJournal journal, FakeTimeProvider time, s
             Standby("db2", timeline: 2)
         );
 
-    static AuditEntry Acknowledged(string key) =>
+    public static AuditEntry Acknowledged(string key) =>
         new(Start.AddSeconds(50), new Actor("anna", "token", "10.1.2.3"), "incident.acknowledge", key, "I stop db1");
 
     static ProbeOutcome Promoted =>
@@ -119,6 +119,19 @@ sealed class JournaledSplitBrain(SqliteJournal journal, FakeTimeProvider time, s
             Written($"0/{3_100_000 + second:X}"),
             Promoted,
             second % 2 == 0 ? Standby("db2", timeline: 2) : Snapshots.Failed(ProbeFailure.TimedOut)
+        );
+
+    /// <summary>Writes a second of the split in which only the report of an HA manager changes.</summary>
+    public void Report(int second, ManagerReport report) =>
+        Look(
+            second,
+            Proofs.Known(Start.AddSeconds(3)) with
+            {
+                ManagerReports = [report],
+            },
+            Written("0/3004548"),
+            Promoted,
+            Standby("db2", timeline: 2)
         );
 
     public void Look(int second, SupplementaryEvidence testimony, ProbeOutcome db1, ProbeOutcome db2, ProbeOutcome db3)

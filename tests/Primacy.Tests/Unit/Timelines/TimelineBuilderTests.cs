@@ -185,8 +185,83 @@ public sealed class TimelineBuilderTests : IDisposable
             story!.Gaps,
             gap => gap.Contains("observations in the middle are omitted", StringComparison.Ordinal)
         );
-        Assert.InRange(story.Entries.Count, 1000, 6000);
+        Assert.InRange(story.Entries.Count, 20, 100);
         Assert.True(story.Entries[^1].At > JournaledSplitBrain.Start.AddSeconds(2_190));
+    }
+
+    [Fact]
+    public async Task Manager_that_keeps_timing_out_has_its_first_and_last_entries()
+    {
+        var night = new JournaledSplitBrain(_journal, _time);
+        night.BeginSplit();
+        var known = Proofs.Known(JournaledSplitBrain.Start).ManagerReports[0] with { CanHaveQuorum = true };
+        for (var second = 41; second <= 152; second++)
+        {
+            var report = known with { At = JournaledSplitBrain.Start.AddSeconds(second) };
+            var failure = report with { Source = "u1, u2, u3", Error = $"at u{second % 3 + 1} did not answer" };
+            night.Report(second, second % 2 == 1 ? failure : report);
+        }
+
+        var entries = (await TellAsync(night.Key))!.Entries.Where(one => one.At >= known.At.AddSeconds(42)).ToList();
+        var failures = (await TellAsync(night.Key))!
+            .Entries.Where(one => one.Text.StartsWith("Patroni at u", StringComparison.Ordinal))
+            .ToList();
+
+        Assert.InRange(entries.Count, 2, 16);
+        Assert.Equal(
+            ["Patroni at u3 did not answer.", "Patroni at u2 did not answer."],
+            failures.Select(one => one.Text)
+        );
+        Assert.StartsWith(
+            "This happened 56 times until 2026-03-01 03:02:31 UTC.",
+            Assert.Single(failures[0].Details),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "reports db2 as primary",
+            entries.Last(one => one.Text.StartsWith("Patroni at", StringComparison.Ordinal)).Text,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData(3, 1, 3)]
+    [InlineData(9, 1, 2)]
+    [InlineData(9, 11, 9)]
+    public void Repetitions_are_joined_unless_they_are_few_or_far_apart(int count, int minutes, int expected)
+    {
+        var entries = Enumerable
+            .Range(0, count)
+            .Select(n => new TimelineEntry(JournaledSplitBrain.Start.AddMinutes(n * minutes), default, "db1 is down."));
+
+        Assert.Equal(expected, RepeatedEntries.Join([.. entries]).Count);
+    }
+
+    [Fact]
+    public async Task Timeline_contains_the_reports_of_hooks_during_its_incident()
+    {
+        var night = new JournaledSplitBrain(_journal, _time).WriteAll();
+        Report(60, "orders", "Commits after the fork on db1: 2.");
+        Report(61, "stock", "Commits after the fork on db7: 1.");
+        Report(900, "orders", "Commits after the fork on db2: 1.");
+
+        var entries = (await TellAsync(night.Key))!.Entries;
+
+        Assert.Equal(
+            "The hook or 'primacy rescue' reported: Commits after the fork on db1: 2.",
+            Assert.Single(entries, one => one.Text.Contains("hook", StringComparison.Ordinal)).Text
+        );
+
+        void Report(int second, string cluster, string text) =>
+            _journal.Mutes.Save(
+                new AuditEntry(
+                    JournaledSplitBrain.Start.AddSeconds(second),
+                    RepairRun.Automation,
+                    AuditEntry.RescueAction,
+                    cluster,
+                    text
+                )
+            );
     }
 
     [Fact]
