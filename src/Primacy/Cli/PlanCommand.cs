@@ -254,16 +254,7 @@ internal static class PlanOutput
             $"Changed rows, as of {report.Divergence?.At:HH:mm:ss} UTC",
             DivergenceSummary.Describe(report.Divergence)
         );
-        screen.Section(
-            "Steps",
-            [
-                .. (plan?.Steps ?? [])
-                    .Index()
-                    .Select(one =>
-                        $"{one.Index + 1}. {one.Item.Title()}{(one.Item.Done ? "" : $": {one.Item.Action}")}"
-                    ),
-            ]
-        );
+        screen.Section("Steps", [.. (plan?.Steps ?? []).Select(DescribeStep)]);
         screen.Section("Manual steps", plan?.Remains ?? []);
         if (report.Automation is { } automation)
             screen.Section($"Automation: {automation.State}", [automation.Summary]);
@@ -295,6 +286,9 @@ internal static class PlanOutput
                     + $" --execute {report.Hash} --reason TEXT"
             );
     }
+
+    static string DescribeStep(PlanStepReport step, int index) =>
+        $"{index + 1}. {step.Title()}{(step.Done ? "" : $": {step.Action}")}";
 }
 
 /// <summary>Prints the progress of a repair run, each event once.</summary>

@@ -68,7 +68,7 @@ internal static class RecordedEntries
                 "loss.undo-dismissal" => $"{user} took the dismissal back.",
                 "loss.dismiss" => $"{user} dismissed the loss: {entry.Reason}",
                 AuditEntry.FetchAction => $"{entry.Reason}",
-                AuditEntry.RescueAction => $"The hook or 'primacy rescue' reported: {entry.Reason}",
+                AuditEntry.RescueAction => $"The hook or a rescue reported: {entry.Reason}",
                 AuditEntry.CatchUpAction => $"The catch-up hook reported: {entry.Reason}",
                 "repair.approve" => $"{user} approved a {entry.Reason}",
                 var action when action.StartsWith("repair.", StringComparison.Ordinal) => $"Repair: {entry.Reason}",

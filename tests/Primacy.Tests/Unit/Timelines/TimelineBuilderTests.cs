@@ -248,7 +248,7 @@ public sealed class TimelineBuilderTests : IDisposable
         var entries = (await TellAsync(night.Key))!.Entries;
 
         Assert.Equal(
-            "The hook or 'primacy rescue' reported: Commits after the fork on db1: 2.",
+            "The hook or a rescue reported: Commits after the fork on db1: 2.",
             Assert.Single(entries, one => one.Text.Contains("hook", StringComparison.Ordinal)).Text
         );
 
