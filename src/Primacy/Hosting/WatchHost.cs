@@ -74,8 +74,7 @@ internal sealed partial class WatchHost : IAsyncDisposable
             if (journal.File.Warning is { } warning)
                 LogJournalFault(host.Logger<WatchHost>(), warning);
             host.Restore(app.Services.GetRequiredService<MuteService>().Load);
-            if (!journal.File.HasHung)
-                app.Services.GetRequiredService<SignOuts>().Load(options.StateDirectory);
+            app.Services.GetRequiredService<SignOuts>().Load(journal.File.HasHung ? null : options.StateDirectory);
             host.Apply(options);
             // After the receivers are known, which are notified, and before requests are served.
             host.Restore(app.Services.GetRequiredService<RepairCoordinator>().RestoreRuns);

@@ -53,7 +53,7 @@ internal sealed class Authorization(
         return () =>
             FindUser(context) == user
             && MayRead(context)
-            && context.Features.Get<ListenerIdentity>()?.IsStillValid() is not false;
+            && context.Features.Get<ListenerAdmission>()?.IsStillValid() is not false;
     }
 
     /// <summary>Returns the user of a request that the rule allows, or ends the request.</summary>

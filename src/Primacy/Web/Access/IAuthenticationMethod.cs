@@ -88,11 +88,10 @@ internal sealed class ListenerAuthentication : IAuthenticationMethod
 /// A user that the listener has authenticated by a password or certificate, stored as a feature of the request.
 /// </summary>
 /// <param name="Method">The method: "basic" or "certificate".</param>
-internal sealed record ListenerIdentity(string Name, string Method)
-{
-    /// <summary>Returns false once the listener would no longer accept these credentials.</summary>
-    public Func<bool> IsStillValid { get; init; } = () => true;
-}
+internal sealed record ListenerIdentity(string Name, string Method);
+
+/// <param name="IsStillValid">Returns false once the listener would no longer admit the request.</param>
+internal sealed record ListenerAdmission(Func<bool> IsStillValid);
 
 /// <summary>The user name that a trusted proxy sends in a header.</summary>
 internal sealed class ProxyAuthentication : IAuthenticationMethod

@@ -14,7 +14,7 @@ internal sealed class SessionAuthentication(SignOuts signOuts, TimeProvider time
 {
     public const string Cookie = "primacy-session";
 
-    static readonly TimeSpan Lifetime = TimeSpan.FromHours(12);
+    public static readonly TimeSpan Lifetime = TimeSpan.FromHours(12);
 
     public string Create(AccessToken token) =>
         Signed(token, $"{(time.GetUtcNow() + Lifetime).ToUnixTimeSeconds()}.{RandomNumberGenerator.GetHexString(32)}");
@@ -31,17 +31,17 @@ internal sealed class SessionAuthentication(SignOuts signOuts, TimeProvider time
             ? new AuthenticationResult.Succeeded(token.ToUser("token"))
             : AuthenticationResult.None;
 
-    /// <summary>Returns true if a session, END.ID, has not reached its end.</summary>
-    public static bool Lasts(string session, TimeProvider time) =>
+    /// <summary>Returns true if a session, END.ID, ends after a time.</summary>
+    public static bool Outlasts(string session, DateTimeOffset time) =>
         long.TryParse(session.Split('.')[0], CultureInfo.InvariantCulture, out var end)
-        && end > time.GetUtcNow().ToUnixTimeSeconds();
+        && end > time.ToUnixTimeSeconds();
 
     (string Session, AccessToken Token)? Find(HttpContext context, AccessOptions options)
     {
         var cookie = context.Request.Cookies[Cookie] ?? "";
         var session = cookie[..Math.Max(0, cookie.LastIndexOf('.'))];
         return
-            Lasts(session, time)
+            Outlasts(session, time.GetUtcNow())
             && !signOuts.Contains(session)
             && options.Tokens.FirstOrDefault(one =>
                 CryptographicOperations.FixedTimeEquals(Bytes(Signed(one, session)), Bytes(cookie))
@@ -69,27 +69,46 @@ internal sealed partial class SignOuts(TimeProvider time, ILogger<SignOuts> logg
     const int CountMax = 10_000;
 
     readonly Lock _gate = new();
-    volatile ImmutableHashSet<string> _sessions = [];
+    ImmutableHashSet<string> _sessions = [];
     string? _path;
 
-    public bool Contains(string session) => _sessions.Contains(session);
+    /// <summary>The last end of the sessions whose sign-outs are not known.</summary>
+    DateTimeOffset _unknownUntil = DateTimeOffset.UnixEpoch;
 
-    /// <summary>Reads the sessions of earlier runs, and stores later ones in the same directory.</summary>
-    public void Load(string stateDirectory)
+    public bool Contains(string session) =>
+        Volatile.Read(ref _sessions).Contains(session) || !SessionAuthentication.Outlasts(session, _unknownUntil);
+
+    /// <summary>
+    /// Reads the sessions of earlier runs, and stores later ones in the same directory. If they cannot be read, all
+    /// earlier sessions end.
+    /// </summary>
+    /// <param name="stateDirectory">Null if its disk hangs.</param>
+    public void Load(string? stateDirectory)
     {
-        _path = Path.GetFullPath(Path.Combine(stateDirectory, FileName));
-        UseFile(path => _sessions = File.Exists(path) ? [.. File.ReadLines(path)] : []);
+        _path = stateDirectory is null ? null : Path.GetFullPath(Path.Combine(stateDirectory, FileName));
+        _unknownUntil = time.GetUtcNow() + SessionAuthentication.Lifetime - TimeSpan.FromSeconds(1);
+        UseFile(path =>
+        {
+            _sessions = Path.Exists(path) ? [.. File.ReadLines(path)] : [];
+            _unknownUntil = DateTimeOffset.UnixEpoch;
+        });
     }
 
+    /// <summary>The session ends at once, even if the disk hangs.</summary>
     public void Add(string session)
     {
+        ImmutableInterlocked.Update(ref _sessions, all => KeepLasting(all.Add(session)));
         lock (_gate)
-        {
-            var lasting = _sessions.Add(session).Where(one => SessionAuthentication.Lasts(one, time));
-            _sessions = [.. lasting.OrderDescending(StringComparer.Ordinal).Take(CountMax)];
             UseFile(path => DurableFile.Write(path, Encoding.UTF8.GetBytes(string.Join('\n', _sessions))));
-        }
     }
+
+    ImmutableHashSet<string> KeepLasting(IEnumerable<string> sessions) =>
+        [
+            .. sessions
+                .Where(one => SessionAuthentication.Outlasts(one, time.GetUtcNow()))
+                .OrderDescending(StringComparer.Ordinal)
+                .Take(CountMax),
+        ];
 
     /// <summary>A full disk must not prevent a sign-out.</summary>
     void UseFile(Action<string> use)

@@ -50,7 +50,10 @@ internal sealed class WebConfigMiddleware(WebConfigFile rules, PasswordVerifier 
     async ValueTask<PasswordCheck> CheckLoginAsync(HttpContext context, WebOptions options)
     {
         if (options.Users.Count == 0)
+        {
+            context.Features.Set(new ListenerAdmission(() => rules.GetOptions().Users.Count == 0));
             return PasswordCheck.Accepted;
+        }
         var header = context.Request.Headers.Authorization.ToString();
         if (BasicTokenAuthentication.Credentials(header) is not var (name, password))
             return BearerTokenAuthentication.IsAuthenticated(context) ? PasswordCheck.Accepted : PasswordCheck.Rejected;
@@ -58,9 +61,8 @@ internal sealed class WebConfigMiddleware(WebConfigFile rules, PasswordVerifier 
         if (check is PasswordCheck.Accepted)
         {
             var user = options.Users.First(one => one.Name == name);
-            context.Features.Set(
-                new ListenerIdentity(name, "basic") { IsStillValid = () => rules.GetOptions().Users.Contains(user) }
-            );
+            context.Features.Set(new ListenerIdentity(name, "basic"));
+            context.Features.Set(new ListenerAdmission(() => rules.GetOptions().Users.Contains(user)));
         }
         return check;
     }

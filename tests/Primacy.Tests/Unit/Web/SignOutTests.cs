@@ -1,7 +1,9 @@
 using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
 using Primacy.Hosting;
 using Primacy.Peers;
 using Primacy.Tests.Hosting;
+using Primacy.Web.Access;
 using Xunit;
 
 namespace Primacy.Tests.Web;
@@ -11,6 +13,20 @@ namespace Primacy.Tests.Web;
 public sealed class SignOutTests
 {
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void SignOuts_ThatCannotBeRead_EndAllEarlierSessions()
+    {
+        using var state = new TemporaryDirectory();
+        Directory.CreateDirectory(state["primacy.sign-outs"]);
+        var signOuts = new SignOuts(TimeProvider.System, NullLogger<SignOuts>.Instance);
+
+        signOuts.Load(state.Path);
+
+        var end = (TimeProvider.System.GetUtcNow() + SessionAuthentication.Lifetime).ToUnixTimeSeconds();
+        Assert.True(signOuts.Contains($"{end - 3600}.earlier"));
+        Assert.False(signOuts.Contains($"{end}.new"));
+    }
 
     [Fact]
     public async Task SignOut_AlsoAfterARestart_EndsOnlyItsOwnSession()
