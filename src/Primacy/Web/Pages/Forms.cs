@@ -10,12 +10,12 @@ namespace Primacy.Web.Pages;
 /// Maps pages with forms, and checks the user and the antiforgery token of their requests. A form that is sent twice,
 /// as by a double tap, acts once.
 /// </summary>
-internal sealed class Forms(Authorization authorization, AntiforgeryTokens tokens)
+internal sealed class Forms(Authorization authorization, AntiforgeryTokens tokens, TimeProvider time)
 {
     /// <summary>The fields that select the subject of a form. Its page has them as parameters.</summary>
     static readonly string[] s_subjects = ["cluster", "incident", "keep"];
 
-    readonly Submissions _submissions = new();
+    readonly Submissions _submissions = new(time);
 
     public ActionForm For(Actor actor) => new(actor.Name, tokens.Create(actor));
 
@@ -112,12 +112,15 @@ internal sealed class FormOutcome(Func<HttpContext, IResult> respond) : IResult
 }
 
 /// <summary>The outcomes of the newest forms, by their address and fields, which include the unique token.</summary>
-internal sealed class Submissions
+internal sealed class Submissions(TimeProvider time)
 {
     const int CountMax = 1000;
 
+    /// <summary>A later repetition is meant, as when a receiver is tested again after its repair.</summary>
+    static readonly TimeSpan RepetitionTime = TimeSpan.FromSeconds(30);
+
     readonly Lock _gate = new();
-    readonly OrderedDictionary<string, Task<FormOutcome?>> _outcomes = [];
+    readonly OrderedDictionary<string, (long SentAt, Task<FormOutcome?> Outcome)> _outcomes = [];
 
     /// <summary>Calls the handler, unless an earlier submission of the same form has acted.</summary>
     public async Task<IResult> HandleAsync(PostedForm form, Func<PostedForm, Task<IResult>> handler)
@@ -138,11 +141,13 @@ internal sealed class Submissions
     {
         lock (_gate)
         {
-            _outcomes.Remove(key, out var earlier);
-            _outcomes.Add(key, outcome);
+            var isRepetition =
+                _outcomes.Remove(key, out var earlier)
+                && (!earlier.Outcome.IsCompleted || time.GetElapsedTime(earlier.SentAt) < RepetitionTime);
+            _outcomes.Add(key, (time.GetTimestamp(), outcome));
             if (_outcomes.Count > CountMax)
                 _outcomes.RemoveAt(0);
-            return earlier ?? Task.FromResult<FormOutcome?>(null);
+            return isRepetition ? earlier.Outcome : Task.FromResult<FormOutcome?>(null);
         }
     }
 
