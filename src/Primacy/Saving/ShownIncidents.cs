@@ -39,6 +39,9 @@ internal sealed class ShownIncidents(
             ? losses.LedgerOf(incident.Cluster).WithMergesSoFar(newest)
             : incident;
 
+    /// <summary>Returns why the stored incidents of a cluster may be outdated; null if they are current.</summary>
+    public string? FindJournalFault(string cluster) => feed.Newest.GetValueOrDefault(cluster)?.JournalError;
+
     List<SavedCopy> ListCopies(string cluster)
     {
         if (_listings.TryGetValue(cluster, out var last) && time.GetElapsedTime(last.At) < ListingAgeMax)

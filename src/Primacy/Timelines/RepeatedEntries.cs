@@ -9,7 +9,7 @@ internal static class RepeatedEntries
     const int CountMin = 4;
 
     /// <summary>After a longer pause, an entry is news again.</summary>
-    static readonly TimeSpan PauseMax = TimeSpan.FromMinutes(10);
+    static readonly TimeSpan PauseMax = TimeSpan.FromMinutes(2);
 
     /// <summary>
     /// Keeps the first and the last entry of each series. The last ones show the state in which a flapping has ended.
@@ -20,7 +20,9 @@ internal static class RepeatedEntries
         TimelineEntry?[] joined = [.. entries];
         var topics = Enumerable
             .Range(0, entries.Count)
-            .Where(index => entries[index].Kind is not TimelineEntryKind.Notification)
+            .Where(index =>
+                entries[index].Kind is not (TimelineEntryKind.Notification or TimelineEntryKind.OperatorAction)
+            )
             .GroupBy(index =>
                 entries[index].Topic ?? string.Join('\n', entries[index].Details.Prepend(entries[index].Text))
             );

@@ -141,7 +141,7 @@ internal sealed class TimelineBuilder(
                 start.At,
                 TimelineEntryKind.Observation,
                 TextSanitizer.ToSingleLine(
-                    $"{loss.Instance} was rewound or cloned again, and its tables no longer have the lost commits.",
+                    $"{loss.Instance} was rewound or cloned again, and follows the new primary.",
                     ObservedEntries.TextMax
                 )
             )

@@ -24,6 +24,11 @@ let receivedAt = -Infinity;
 // The reason why the last request has ended; null while requests work.
 let problem = null;
 
+// Names a reason why the data is old although the last request has worked.
+export function doubt(reason) {
+    problem = reason;
+}
+
 // Passes on the text of a response as it arrives. Returns true if the response was complete.
 export async function request(url, receive, stop = new AbortController()) {
     const stalledMilliseconds = 15_000;

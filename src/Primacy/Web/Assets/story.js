@@ -1,6 +1,6 @@
 // Renews the page of an open incident until it shows the incident's end.
 
-import { apply, clock, finish, pause, request, start, update } from "./live.js";
+import { apply, clock, dataAt, doubt, finish, pause, request, start, update } from "./live.js";
 
 const everyMilliseconds = 3000;
 const ageMaxMilliseconds = 10_000;
@@ -16,7 +16,9 @@ async function renew() {
     if (!content) return false;
     // A resolved incident no longer changes; its page does not load this script.
     const isOver = !next.querySelector("script[src$='story.js']");
-    apply(at, () => {
+    const isOutdated = content.querySelector("#outdated") !== null;
+    if (isOutdated) doubt("Primacy cannot write its journal.");
+    apply(isOutdated ? dataAt : at, () => {
         update(document.getElementById("story-page"), content);
         if (isOver) finish();
     });

@@ -13,6 +13,9 @@ internal sealed record IncidentPage(IncidentTimeline Timeline, int RequestedPart
     /// <summary>The maximum size of a page's timeline in characters; keeps the page below 100 KB.</summary>
     const int WeightMax = 55_000;
 
+    /// <summary>The page shows only what is stored, so it may be outdated while the journal fails.</summary>
+    public string? JournalFault { get; init; }
+
     const int DeliveriesMax = 60;
 
     readonly List<List<TimelineEntryLine>> _parts = Divide(Timeline);

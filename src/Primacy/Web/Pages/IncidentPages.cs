@@ -50,7 +50,8 @@ internal sealed class IncidentPages(
             throw new RequestException(400, "'part' must be a number from 1.");
         var timeline = await postmortems.LoadAsync(context);
         var mute = timeline.IsOver ? null : mutes.FindMute(timeline.Incident, time.GetUtcNow());
-        return Templates.Of(new IncidentPage(timeline, part, MuteRow.Describe(mute)));
+        var fault = timeline.IsOver ? null : current.FindJournalFault(timeline.Incident.Cluster);
+        return Templates.Of(new IncidentPage(timeline, part, MuteRow.Describe(mute)) { JournalFault = fault });
     }
 
     IResult Past(HttpContext context)

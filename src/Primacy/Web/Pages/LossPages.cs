@@ -1,13 +1,19 @@
 using System.Globalization;
 using Primacy.Losses;
 using Primacy.Notifications.Muting;
+using Primacy.Saving;
 using Primacy.Web.Access;
 using Primacy.Web.Api;
 
 namespace Primacy.Web.Pages;
 
 /// <summary>The forms that download the rows of a loss, and that dismiss it. They work without JavaScript.</summary>
-internal sealed class LossPages(Forms forms, Authorization authorization, IncidentLookup incidents) : IEndpoints
+internal sealed class LossPages(
+    Forms forms,
+    Authorization authorization,
+    IncidentLookup incidents,
+    ShownIncidents current
+) : IEndpoints
 {
     static readonly AccessRule Download = new(Permission.Approve);
     static readonly AccessRule Dismiss = new(Permission.Mute);
@@ -40,7 +46,9 @@ internal sealed class LossPages(Forms forms, Authorization authorization, Incide
     }
 
     LossSection Find(string key) =>
-        LossSection.Of(incidents(key)) ?? throw new RequestException(404, $"There is no loss '{key}'.");
+        incidents(key) is { Loss: not null } loss
+            ? new(current.OfLoss(loss))
+            : throw new RequestException(404, $"There is no loss '{key}'.");
 }
 
 /// <summary>A form about a loss, with what the operator has entered so far.</summary>

@@ -74,6 +74,23 @@ public sealed class IncidentPageTests(Browser browser) : IClassFixture<Browser>
     }
 
     [Fact]
+    public async Task IncidentPage_WhileTheJournalFails_IsNotLive()
+    {
+        var time = new FakeTimeProvider(JournaledSplitBrain.Start);
+        await using var server = await WebServer.Start(time, "orders");
+        var night = new JournaledSplitBrain(server.Journal, time);
+        night.BeginSplit();
+        var page = await browser.Open($"{server.Url}incidents/{night.Key}");
+        await Expect(page.Locator("#live")).ToHaveTextAsync("live");
+
+        server.Feed.Publish(Snapshots.Split() with { JournalError = "The disk is full." });
+
+        await Expect(page.Locator("#outdated")).ToContainTextAsync("it may be over");
+        await Expect(page.Locator("#lost")).ToContainTextAsync("Primacy cannot write its journal");
+        await Expect(page.Locator("#live")).ToBeEmptyAsync();
+    }
+
+    [Fact]
     public async Task IncidentPage_OpenIncident_RenewsTimelineUntilConnectionIsLost()
     {
         var time = new FakeTimeProvider(JournaledSplitBrain.Start);
