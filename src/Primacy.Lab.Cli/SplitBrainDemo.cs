@@ -87,8 +87,12 @@ internal sealed class SplitBrainDemo(Demo demo)
     /// <summary>Runs <c>primacy recover</c>, and asks the kept primary for the clients' orders.</summary>
     async Task RecoverAsync(LabClients clients, int lost)
     {
-        string[] command = ["recover", demo.Lab.Name, "--yes"];
+        const string Answers = "new-ids.txt";
+        var file = Path.Combine(demo.Lab.Directory, Answers);
+        await File.WriteAllTextAsync(file, "sequence orders.id default\n", demo.Cancellation);
+        string[] command = ["recover", demo.Lab.Name, "--yes", "--decisions", Answers];
         Output.WriteEvent("recover", "blue", $"The operator runs: primacy {string.Join(' ', command)}");
+        Output.WriteDetail("Both primaries have given out the same IDs, so that file allows new ones.");
         var result = await demo.Service.RunCommandAsync(demo.Lab, command, demo.Cancellation);
         if (await clients.CountMissingAsync(demo.Lab, Promoted, demo.Cancellation) is > 0 and var missing)
             throw new LabException(
