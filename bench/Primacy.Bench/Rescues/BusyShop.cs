@@ -7,7 +7,7 @@ internal sealed class BusyShop(ManagedStack stack, BusyCase one)
 {
     public const int LostOrders = 300;
 
-    public const string Decisions = "add products.stock\n";
+    public const string Decisions = "add products.stock\nsequence *.* default\n";
 
     /// <summary>
     /// The free space keeps each stock on its page, so that its only image is the one after the checkpoint. Its jsonb

@@ -42,7 +42,7 @@ internal sealed class RescueClients(ManagedStack stack, RescueLoad load)
     public string Decisions =>
         load is RescueLoad.Pgbench
             ? "add pgbench_accounts.abalance\nadd pgbench_tellers.tbalance\nadd pgbench_branches.bbalance\n"
-            : "";
+            : "sequence *.* default\n";
 
     public async Task PrepareAsync(string primary, int megabytes)
     {

@@ -173,7 +173,9 @@ public sealed class OperatorProtectionTests(ControlPlaneFixture kube)
 
         var recovered = await service.CommandAsync("recover", "--yes", "--config", service.ConfigFile);
 
-        Assert.True(recovered.Exit == 0, recovered.ToString());
+        // A commit that the fence has kept from being acknowledged waits for a person.
+        var isRefused = recovered.Out.Contains("committed after the fence", StringComparison.Ordinal);
+        Assert.True(recovered.Exit == (isRefused ? 3 : 0), recovered.ToString());
         Assert.Equal(0, await client.CountMissingAsync(primaryPort));
     }
 }
