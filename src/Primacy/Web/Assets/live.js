@@ -171,7 +171,7 @@ function showStatus() {
     const reason = problem ?? (clock() - receivedAt < page.ageMax / 2 ? "The connection is slow." : noResponse);
     // A screen reader announces each change of the note.
     if (isLost && (lost.hidden || !lost.textContent.includes(reason))) {
-        const since = new Date(Date.now() - age).toLocaleTimeString();
+        const since = `${new Date(Date.now() - age).toISOString().slice(11, 19)} UTC`;
         lost.textContent = `Not live since ${since}: ${reason} The data below is from that time.`;
     }
     if (lost.hidden === isLost) lost.hidden = !isLost;
