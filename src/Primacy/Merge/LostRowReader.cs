@@ -9,7 +9,7 @@ internal sealed class LostRowReader(MergeSession session)
         WITH tables AS MATERIALIZED (
             SELECT t, (SELECT jsonb_object_agg(col, hint_in(staged, col)) FROM unnest(columns) AS col) AS hints
               FROM merge_tables AS t)
-        SELECT r.id, (t).name, (t).staged, r.number, r.change, mask_row(r.before, hints) AS before,
+        SELECT r.id, (t).name, (t).root, (t).staged, r.number, r.change, mask_row(r.before, hints) AS before,
                mask_row(r.after, hints) AS after, mask_row(r.context, hints) AS context
           FROM tables, list_lost_rows(t) AS r ORDER BY (t).name, r.number
         """;
@@ -38,6 +38,7 @@ internal sealed class LostRowReader(MergeSession session)
             var cells = versions.SelectMany(values => ListCells(row.Text("name"), values)).Distinct().ToArray();
             return new(row.Number("id"), row.Text("name"), row.Text("change"), row.Text("before"), row.Text("after"))
             {
+                Root = row.TextOrNull("root"),
                 Number = row.Text("number"),
                 Context = row.Text("context"),
                 Keys = [.. cells.SelectMany(cell => keys[cell]).Distinct()],

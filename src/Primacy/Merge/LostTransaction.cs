@@ -43,6 +43,9 @@ internal sealed record LostRow(long Transaction, string Table, string Change, st
     /// <summary>The rows that it refers to, such as the customer of an order.</summary>
     public IReadOnlyList<RowReference> Parents { get; init; } = [];
 
+    /// <summary>Its table on the primary, which for a partition is the whole table; null if there is none.</summary>
+    public string? Root { get; init; }
+
     /// <summary>The name of this change among those of its database.</summary>
     public string Number { get; init; } = "";
 

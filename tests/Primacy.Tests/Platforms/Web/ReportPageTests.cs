@@ -6,7 +6,13 @@ using static Primacy.Tests.Merge.ReportSamples;
 
 namespace Primacy.Tests.Web;
 
-public sealed class ChromiumReportPageTests(Browser browser) : ReportPageTests(browser), IClassFixture<Browser>;
+public sealed class ChromiumReportPageTests(Browser browser) : ReportPageTests(browser), IClassFixture<Browser>
+{
+    /// <summary>Playwright cannot set the colour scheme of Debian's Firefox.</summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public Task DarkReport_IsAccessible() => AssertAccessibleAsync(ColorScheme.Dark, 360, "rgb(18, 20, 27)");
+}
 
 public sealed class FirefoxReportPageTests(Firefox browser) : ReportPageTests(browser), IClassFixture<Firefox>;
 
@@ -65,6 +71,7 @@ public abstract class ReportPageTests(Browser browser) : IDisposable
     [InlineData("ann@example.org", "", "joann@example.org|o'ann@example.org|x+ann@example.org|ann@example.organic")]
     [InlineData("170", "170|order 170|INV-170|170.00", "1700|170.50|0.170|-170|2027-170|a170")]
     [InlineData("170", "", "1700|2170|ann_170_x|$1,170.00")]
+    [InlineData("O\u2019Brien", "O'Brien", "OBrien")]
     [InlineData("49.90", "49.9|49.90", "49.95|149.9|49")]
     [InlineData("ann@example.org gold", "gold for ann@example.org", "gold for mary.ann@example.org")]
     public async Task WholeAddressOrNumber_MatchesOnlyItself(string text, string equal, string others)
@@ -126,10 +133,13 @@ public abstract class ReportPageTests(Browser browser) : IDisposable
     }
 
     [Theory]
-    [InlineData(ColorScheme.Light, 1280, "rgb(244, 245, 248)")]
-    [InlineData(ColorScheme.Dark, 360, "rgb(18, 20, 27)")]
+    [InlineData(1280)]
+    [InlineData(360)]
     [Trait("Category", "Long")]
-    public async Task Report_IsAccessible_AndFitsTheWindow(ColorScheme scheme, int width, string ground)
+    public Task Report_IsAccessible_AndFitsTheWindow(int width) =>
+        AssertAccessibleAsync(ColorScheme.Light, width, "rgb(244, 245, 248)");
+
+    protected async Task AssertAccessibleAsync(ColorScheme scheme, int width, string ground)
     {
         var page = await OpenAsync(Orders(6, 3) with { Omitted = "public.logs" }, scheme);
         await page.SetViewportSizeAsync(width, 1600);

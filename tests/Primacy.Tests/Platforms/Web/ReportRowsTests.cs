@@ -51,6 +51,18 @@ public abstract class ReportRowsTests(Browser browser, ReportRowsTests.Shop shop
             $"{Pay} (701, 49.90) | {Pay} (704, 12)",
             "SELECT"
         ),
+        ["partitioned"] = (
+            $"""
+            {Schema};
+            CREATE TABLE bills (id int, region text, order_id int REFERENCES orders, PRIMARY KEY (id, region))
+                PARTITION BY LIST (region);
+            CREATE TABLE bills_all PARTITION OF bills DEFAULT;
+            CREATE TABLE refunds (bill int, region text, FOREIGN KEY (bill, region) REFERENCES bills);
+            INSERT INTO bills VALUES (1, 'eu', 504), (1, 'us', 505)
+            """,
+            "INSERT INTO refunds VALUES (1, 'eu') | INSERT INTO bills VALUES (2, 'us', 506)",
+            "SELECT"
+        ),
         ["payments"] = (
             Schema,
             $"{Pay} (701, 49.90) | {Pay} (704, 12) | UPDATE customers SET email = 'dora@example.org' WHERE id = 4",
@@ -140,6 +152,20 @@ public abstract class ReportRowsTests(Browser browser, ReportRowsTests.Shop shop
         await Expect(page.Locator(".entry")).ToHaveCountAsync(1);
         await Expect(page.Locator(".entry")).ToContainTextAsync("amount 12.00");
         await Expect(page.Locator(".entry")).ToContainTextAsync("Found in customers.email");
+    }
+
+    [Fact]
+    public async Task PartitionedTable_IsOneTable_AndAPartOfItsKeyFindsNoOtherCustomer()
+    {
+        var page = await OpenAsync("partitioned");
+
+        await page.GetByRole(AriaRole.Searchbox).FillAsync("user5@example.org");
+        await Expect(page.Locator("#detail")).ToContainTextAsync("only by several columns together");
+        await page.GetByRole(AriaRole.Searchbox).FillAsync("");
+        await page.Locator("#table").SelectOptionAsync("bills");
+
+        await Expect(page.Locator(".entry")).ToHaveCountAsync(1);
+        await Expect(page.Locator(".entry")).ToContainTextAsync("user6@example.org");
     }
 
     [Fact]

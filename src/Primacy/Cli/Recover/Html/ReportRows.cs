@@ -54,7 +54,7 @@ internal sealed class ReportRows(HashSet<string> disputed)
     ReportRow Describe(LostRow row) =>
         new(
             row.Number,
-            row.Table,
+            row.Root ?? row.Table,
             row.Change,
             ReadValues(row.Before),
             ReadValues(row.After),

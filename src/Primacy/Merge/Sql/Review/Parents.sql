@@ -23,7 +23,9 @@ LANGUAGE sql AS $$
       FROM pg_constraint, unnest(conkey, confkey) AS k (own, other), pg_attribute AS c, pg_attribute AS p
      WHERE conrelid = ANY (rels::oid[]) AND contype = 'f' AND conparentid = 0
        AND (c.attrelid, c.attnum, p.attrelid, p.attnum) = (conrelid, own, confrelid, other)
-       AND (cardinality(conkey) = 1 OR (root_of(confrelid), p.attname) IN (SELECT root, col FROM merge_parents))
+       AND (cardinality(conkey) = 1 OR EXISTS (
+                SELECT FROM pg_index WHERE (indrelid, indnkeyatts, indkey[0]) = (confrelid, 1, other)
+                                       AND indisunique AND indpred IS NULL))
     UNION
     SELECT col, parent, parent_col, kind, kind_value, false FROM merge_decisions
      WHERE verb = 'reference' AND root = ANY (rels) AND prefix IS NULL

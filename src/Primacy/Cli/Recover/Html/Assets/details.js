@@ -33,8 +33,9 @@ function drawBadge(item) {
 function describeSettling(one) {
     if (isSkippedElsewhere(one)) return "Your choice in another case skips this work.";
     if (!isSettled(one)) return "";
-    const own = chosen.has(one) ? " Your choice here still applies. Click it again to take it back." : "";
-    return `Your answer in another case decides this column.${own}`;
+    return chosen.has(one)
+        ? "Your choice here takes precedence over your answer about this column. Click it again to take it back."
+        : "Your answer in another case decides this column.";
 }
 
 /** @param {Item} item */

@@ -53,7 +53,7 @@ function wholeValueOf(word) {
 function toPattern(word) {
     const { start = "", end = "" } = wholeValueOf(word) ?? {};
     const shortest = /^-?\d+\.\d+$/.test(word) ? word.replace(/\.?0+$/, "") : word;
-    return start + shortest.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&") + end;
+    return start + shortest.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&").replace(/['\u2019]/g, "['\u2019]") + end;
 }
 
 /** @param {Item} item */
