@@ -62,78 +62,15 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     {
         await LoseTwiceAsync();
 
-        try
-        {
-            await HoldEachKindAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await LeaveOutRetryAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await AcceptProposalsAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await FollowClientAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await ContinueAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await MergeLostMergesAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await MergeReleasedScriptAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await SplitReleasedSumAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
-        try
-        {
-            await MergeAfterARestoreAsync();
-        }
-        catch (Exception e)
-        {
-            File.AppendAllText("/tmp/cases-cov.txt", e + "\n");
-        }
+        await HoldEachKindAsync();
+        await LeaveOutRetryAsync();
+        await AcceptProposalsAsync();
+        await FollowClientAsync();
+        await ContinueAsync();
+        await MergeLostMergesAsync();
+        await MergeReleasedScriptAsync();
+        await SplitReleasedSumAsync();
+        await MergeAfterARestoreAsync();
 
         var manual = await File.ReadAllTextAsync($"{Repository.Root}/docs/design/merge.md", Cancellation);
         var table = manual.Split("| cause | codes |")[1].Split("\n\n")[0];
@@ -427,10 +364,7 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     )
     {
         var codes = await _recorder.RunAsync(server, database, statements, Adding);
-        File.AppendAllText(
-            "/tmp/cases-cov.txt",
-            $"{database}: {expected} == {string.Join(' ', codes.Values.Distinct().Order(StringComparer.Ordinal))}\n"
-        );
+        Assert.Equal(expected, string.Join(' ', codes.Values.Distinct().Order(StringComparer.Ordinal)));
     }
 
     Func<MergeOptions, IEnumerable<MergeStatement>> Script(string database, int side = Lost, string export = "rows") =>

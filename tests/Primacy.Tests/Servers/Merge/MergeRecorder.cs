@@ -36,8 +36,9 @@ internal sealed partial class MergeRecorder(MergeLab lab)
 
     public MergeResult? LastDryRun { get; private set; }
 
+    /// <summary>The search for pairs rolls its routines back, and the server then forgets their calls.</summary>
     public IEnumerable<string> UncalledRoutines =>
-        Routine().Matches(Sql).Select(one => $"called {one.Groups[1]}/{Hash(one.Groups[2].Value)}").Except(_called);
+        ListRoutines(Sql).Except(ListRoutines(MergeSql.Read("PairRows"))).Except(_called);
 
     public static void AssertCasesCoverAll(MergeResult result) =>
         Assert.Equal(
@@ -63,7 +64,8 @@ internal sealed partial class MergeRecorder(MergeLab lab)
         await using var session = await MergeSession.OpenAsync(login, TimeProvider.System, Cancellation);
         var all = statements(options).Select(one => one with { Sql = WithoutInlining(one.Sql) }).Prepend(new(Track));
         var search = new EvidenceReader(session, database, null);
-        await session.RunAsync(holdsPairs ? all.SkipLast(1) : all);
+        // SkipLast would read ahead, and so lose the lines of each COPY.
+        await session.RunAsync(all.Where(one => !holdsPairs || one.Sql != MergeStatements.Decide().Sql));
         if (holdsPairs)
         {
             await search.HoldPairsAsync();
@@ -83,6 +85,9 @@ internal sealed partial class MergeRecorder(MergeLab lab)
         await session.RunAsync(new MergeStatement(MergeStatements.End(options)));
         return codes.ToDictionary();
     }
+
+    static IEnumerable<string> ListRoutines(string sql) =>
+        Routine().Matches(sql).Select(one => $"called {one.Groups[1]}/{Hash(one.Groups[2].Value)}");
 
     static string Hash(string body) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(body)))[..4];
 

@@ -236,7 +236,7 @@ public sealed partial class MergeSafetyTests
                     lab.Servers.Lab,
                     Kept,
                     export,
-                    NewKeys,
+                    answers,
                     "--other-cluster",
                     "--skip",
                     skipped

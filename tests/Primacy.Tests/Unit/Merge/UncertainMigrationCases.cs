@@ -73,7 +73,7 @@ internal static class UncertainMigrationCases
             ),
             ["replaced_column"] = new(Wide, ReplacedColumn, Nothing, "(1,1,5) (2,2,5)", "written to a new column")
             {
-                Decisions = "interim t",
+                Decisions = "interim t t.*",
             },
             ["replaced_column_is_decided"] = new(
                 Wide,
