@@ -228,7 +228,8 @@ public sealed class LostMigrationTests
             var commit = TransactionFile.ReadCommits(lab.FindExport(answer)).ElementAt(1);
             var (id, time) = (commit.Split(' ')[0], commit.Split(' ', 2)[1]);
             var at = await lab.RunAsync(Kept, answer, $"SELECT to_char('{time}'::timestamp, 'YYYYMMDDHH24MISS.US')");
-            var output = await lab.MergeAsync(answer, $"{Plain}\nkept t.n\ninterim t t.*\n{answer} {id} at {at}");
+            var further = answer is "redone" ? "interim t t.*" : $"distinct {id} at {at}";
+            var output = await lab.MergeAsync(answer, $"{Plain}\nkept t.n\n{further}\n{answer} {id} at {at}");
             Assert.Equal(rows, await lab.ListAsync(Kept, answer, "TABLE t"));
             Assert.Equal(rows != Migrated, output.Contains("may have missed", StringComparison.Ordinal));
         }

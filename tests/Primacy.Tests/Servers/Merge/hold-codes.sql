@@ -158,6 +158,7 @@ CREATE TABLE note (id serial PRIMARY KEY, ticket_id int);
 CREATE TABLE trail (about int);
 CREATE TABLE kind (id int PRIMARY KEY, model text);
 CREATE TABLE tag (content_type_id int REFERENCES kind, object_id int);
+CREATE TABLE bookmark (content_type_id int REFERENCES kind, object_id int);
 CREATE TABLE file (path text);
 CREATE TABLE link (url text, ticket_ref int);
 CREATE TABLE draft (id serial PRIMARY KEY, undecodable jsonpath DEFAULT '1');
@@ -189,7 +190,8 @@ INSERT INTO chapter VALUES ('guide', 4711);
 -- lost applied
 INSERT INTO draft SELECT FROM generate_series(1, 3); DELETE FROM draft WHERE id = 8002
 -- lost possible-reference
-INSERT INTO file VALUES ('uploads/5021/a.pdf'), ('pages 1, 5021'); INSERT INTO trail VALUES (5021)
+INSERT INTO file VALUES ('uploads/5021/a.pdf'), ('pages 1, 5021'); INSERT INTO trail VALUES (5021);
+INSERT INTO bookmark VALUES (1, 5021)
 -- lost parent-deleted
 INSERT INTO draft_log VALUES (8002)
 -- lost applied
