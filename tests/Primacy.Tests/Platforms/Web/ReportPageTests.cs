@@ -146,7 +146,7 @@ public abstract class ReportPageTests(Browser browser) : IDisposable
         await page.Locator("#choice-same").ClickAsync();
 
         await Expect(page.Locator("body")).ToHaveCSSAsync("background-color", ground);
-        Assert.Equal(width, await page.EvaluateAsync<int>("document.documentElement.scrollWidth"));
+        Assert.Equal(0, await page.Locator("html").EvaluateAsync<int>("root => root.scrollWidth - root.clientWidth"));
         await Axe.Accept(page);
         await ClickAsync(page, "All transactions");
         await Axe.Accept(page);
