@@ -69,7 +69,9 @@ internal sealed class DatabaseRelease(KubernetesNode node, Func<IEnumerable<stri
     public async Task LagAsync(string primary)
     {
         var senders = await SqlAsync(primary, "SELECT pid FROM pg_stat_replication");
-        await KubectlAsync(["exec", primary, "--", "kill", "-STOP", .. senders.Split('\n')]);
+        // Primacy's own reads of the WAL are short, so one of the senders may have ended since the query.
+        const string Freeze = "for pid; do kill -STOP $pid || [ ! -e /proc/$pid ]; done";
+        await KubectlAsync(["exec", primary, "--", "sh", "-ec", Freeze, "freeze", .. senders.Split('\n')]);
         var frozen = Now;
         await UntilAsync(() => Application.Commits(frozen) is not [], "a commit that no standby gets");
     }
