@@ -26,7 +26,7 @@ jobs:
       options: --privileged --init
     steps:
       - name: Install what the checkout and .NET need
-        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git libicu72 procps xz-utils
+        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates curl git iproute2 libicu72 procps xz-utils
       - uses: actions/checkout@v5.0.0
         with:
           persist-credentials: false

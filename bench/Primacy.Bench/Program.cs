@@ -8,6 +8,7 @@ using Primacy.Bench.ProbeCost;
 using Primacy.Bench.Rejoins;
 using Primacy.Bench.Repairs;
 using Primacy.Bench.Rescues;
+using Primacy.Bench.Rollout;
 using Primacy.Bench.Scale;
 using Primacy.Bench.ScrapeCost;
 using Primacy.Bench.SplitBrain;
@@ -46,6 +47,7 @@ try
         ["rescue", .. var rest] => await RescueBench.RunAsync(rest),
         ["operations", "switchovers", .. var rest] => await SwitchoverCampaign.RunAsync(rest),
         ["operations", .. var rest] => await OperationsBench.RunAsync(rest),
+        ["rollout", .. var rest] => await RolloutBench.RunAsync(rest),
         ["wall", .. var rest] => await WallBench.RunAsync(BenchSettings.Read(rest, WallOptions.Read)),
         ["wall-onlookers", var address, var count] => await WallOnlookers.RunAsync(
             address,
