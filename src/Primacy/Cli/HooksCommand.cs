@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Serialization;
 using Primacy.Analysis;
 using Primacy.DataDirectory;
 using Primacy.Hooks;
@@ -53,7 +54,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             Print the patch or the values that remove the hook from the pods of a cluster in Kubernetes.
         """;
 
-    readonly ConsoleOutput _screen = call.Screen;
+    /// <summary>Beside JSON, the text goes to standard error, because it can contain warnings.</summary>
+    readonly ConsoleOutput _screen = call.IsJson ? new(call.Error) : call.Screen;
 
     readonly GuardHook _guard = new([.. LabProgram.CommandOf("primacy")]);
 
@@ -76,6 +78,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
                     ManagerConfig,
                     Yes,
                     DryRun,
+                    SharedOptions.Output,
                     WithGuard,
                     CatchUpCommand.InstallOptions,
                     PodHooksCommand.Options,
@@ -91,7 +94,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             new CliCommand("remove", "Remove the hooks from this member.", RemoveExample)
             {
                 Arguments = { PodHooksCommand.Cluster },
-                Options = { Data, ManagerConfig, Yes, DryRun, Purge, PodHooksCommand.Options },
+                Options = { Data, ManagerConfig, Yes, DryRun, SharedOptions.Output, Purge, PodHooksCommand.Options },
                 Validators = { PodHooksCommand.Validate },
                 Action = new CommandAction(call => ChangeAsync(call, removes: true), services),
             },
@@ -99,10 +102,21 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             CatchUpCommand.Create(services),
         };
 
-    static Task<int> ChangeAsync(CommandCall call, bool removes) =>
-        call.GetValue(PodHooksCommand.Cluster) is { } cluster
-            ? PodHooksCommand.RunAsync(call, cluster, removes)
-            : RunAsync(call, command => removes ? command.RemoveAsync() : command.InstallAsync());
+    static async Task<int> ChangeAsync(CommandCall call, bool removes)
+    {
+        if (call.GetValue(PodHooksCommand.Cluster) is { } cluster)
+            return await PodHooksCommand.RunAsync(call, cluster, removes);
+        if (call.IsJson && !call.GetValue(Yes) && !call.GetValue(DryRun))
+            return call.Fail("--output json requires --yes or --dry-run");
+        return await RunAsync(
+            call,
+            async command =>
+            {
+                var changes = await (removes ? command.RemoveAsync() : command.InstallAsync());
+                call.Show(new HooksReport(changes.Length > 0, changes), HooksJson.Default.HooksReport, (_, _) => { });
+            }
+        );
+    }
 
     static async Task<int> RunAsync(CommandCall call, Func<HooksCommand, Task> run)
     {
@@ -114,10 +128,11 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
                 call.GetValue(Data),
                 call.GetValue(ManagerConfig)
             );
-            call.Screen.Sentences(
+            var command = new HooksCommand(call, member);
+            command._screen.Sentences(
                 $"Found {member.ManagerName} with {member.Configuration.Path}, for {member.DataDirectory}"
             );
-            await run(new(call, member));
+            await run(command);
             return ExitCodes.Success;
         }
         catch (Exception fault)
@@ -133,7 +148,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         }
     }
 
-    async Task InstallAsync()
+    async Task<string[]> InstallAsync()
     {
         var changes = await member.PlanDirectoryAsync(call.Cancellation);
         if (member.HookDirectory != member.MarkerDirectory)
@@ -142,12 +157,13 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             changes.AddRange(await hook.PlanInstallAsync(member, call.Cancellation));
         // A script in a terminal that had no question to answer must not wait for one about the guard.
         var isDialogue = MustAsk && changes.Exists(one => !one.IsDone);
-        await ApplyAsync(changes);
+        var made = await ApplyAsync(changes);
         if (call.GetValue(DryRun))
-            return;
+            return made;
         await CheckAsync();
         if (member.Manager is HaManagers.Repmgr && !_guard.IsExpected(member))
             await OfferGuardAsync(isDialogue);
+        return made;
 
         bool IsRequested(IHook hook) => call.GetValue(hook is GuardHook ? WithGuard : CatchUpCommand.Install);
     }
@@ -197,7 +213,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             await TestAsync(hook);
     }
 
-    async Task RemoveAsync()
+    async Task<string[]> RemoveAsync()
     {
         var changes = new List<HookChange>();
         foreach (var hook in All)
@@ -211,7 +227,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             .SelectMany(one =>
                 one.IsForeignLink ? [one.Path] : new[] { RejoinDirectories.ResolveLinks(one.Path), one.Path }
             );
-        changes.AddRange(paths.Distinct().Select(member.Delete));
+        // The hooks' files are deleted after the manager's reload.
         changes.Add(
             member.Run(
                 $"Delete {member.HookDirectory}",
@@ -225,23 +241,26 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             }
         );
         changes.Add(member.Delete(member.MarkerDirectory));
-        changes.AddRange(await PlanRemovalNotesAsync());
-        await ApplyAsync(changes);
+        // The notes come first, because a repetition cannot tell that the member has had hooks.
+        changes.InsertRange(0, await PlanRemovalNotesAsync(hasHooks: changes.Exists(one => !one.IsDone)));
+        changes.AddRange(paths.Distinct().Select(member.Delete));
+        var made = await ApplyAsync(changes);
         // The parents may be root's. That fails while a directory has content, which may be a person's.
-        if (!call.GetValue(DryRun))
+        if (made.Length > 0 && !call.GetValue(DryRun))
             await Account.Current.RunAsync("rmdir", [member.HookDirectory, member.KeptDirectory], call.Cancellation);
         foreach (var kept in stays[true])
             _screen.Sentences(
                 $"{kept.Path} stays, because it may be the only copy of lost commits. --purge deletes it."
             );
+        return made;
     }
 
     /// <summary>The service expects the hooks that a cluster has had, until it sees these notes.</summary>
-    async Task<List<HookChange>> PlanRemovalNotesAsync()
+    async Task<List<HookChange>> PlanRemovalNotesAsync(bool hasHooks)
     {
         if (call.GetValue(Purge))
             return [.. member.SetNote(HookNotes.Removed, null)];
-        if (!member.HasServer && !Directory.Exists(member.KeptDirectory))
+        if (!hasHooks || (!member.HasServer && !Directory.Exists(member.KeptDirectory)))
             return [];
         return
         [
@@ -257,8 +276,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             _screen.Sentences(change.Description, "  ");
     }
 
-    /// <summary>Shows the changes, asks if there is a terminal, and makes them.</summary>
-    async Task ApplyAsync(List<HookChange> changes)
+    /// <summary>Shows the changes, asks if there is a terminal, and makes them. Returns their descriptions.</summary>
+    async Task<string[]> ApplyAsync(List<HookChange> changes)
     {
         if (!Environment.IsPrivilegedProcess && changes.Exists(one => one is { NeedsReload: true, IsDone: false }))
             await member.FindWriterAsync(member.Configuration.Path, call.Cancellation);
@@ -267,12 +286,21 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             changes.Insert(last + 1, member.Reload());
         changes.RemoveAll(one => one.IsDone);
         Show(changes);
+        string[] descriptions = [.. changes.Select(one => one.Description)];
         if (changes.Count == 0 || call.GetValue(DryRun))
-            return;
+            return descriptions;
         if (MustAsk && !await new Prompt(call).ConfirmAsync("Make these changes?"))
             throw new HookException("nothing was changed");
         foreach (var change in changes)
             await change.ApplyAsync(call.Cancellation);
         _screen.Line("The changes are made.");
+        return descriptions;
     }
 }
+
+/// <summary>The changes that an installation or a removal has made, or in a dry run would make.</summary>
+internal sealed record HooksReport(bool Changed, IReadOnlyList<string> Changes);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
+[JsonSerializable(typeof(HooksReport))]
+internal sealed partial class HooksJson : JsonSerializerContext;

@@ -41,7 +41,8 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                 ? []
                 : throw new HookException(
                     isManual
-                        ? $"{setting} was set to the hook by hand: restore its former value first"
+                        ? $"{setting} names the hook in an unknown form: restore its former value, or write "
+                            + ValueOf(member, directory, "YOUR-COMMAND")
                         : "--catch-up requires --token-file, with the file of 'primacy hooks allow-catch-up'"
                 );
         RefuseEditedCommand(member);
@@ -72,7 +73,11 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             {
                 IsDone = IsExpected(member) || !member.IsRunning,
             },
-            member.Set(setting, ValueOf(member, directory, FindFormer(member))),
+            // The value is not shown, because the user's own command may contain a password.
+            member.Set(setting, FindTemplated(member) ?? ValueOf(member, directory, FindFormer(member))) with
+            {
+                Description = $"Add the catch-up hook to {setting} in {member.Configuration.Path}",
+            },
             .. member.Manager is HaManagers.Patroni && FindFormer(member) is { } former
                 ? (HookChange[])[member.Write($"{directory}/{FormerCommand}", former, ManagedMember.Private)]
                 : [],
@@ -81,12 +86,14 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
                 : (HookChange[])[member.Delete($"{member.MarkerDirectory}/{Token}")],
             .. member.SetNote(HookNotes.Token, credential.Digest),
             .. member.SetNote(HookNotes.Removed + Name, null),
-            .. member.Mark(Name, ManagerConfiguration.SignatureOf(setting), program: command[0]),
+            .. member.Mark(Name, Script, program: command[0]),
         ];
     }
 
     public Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation)
     {
+        if (FindTemplated(member) is not null)
+            member.RefuseRemoval(SettingOf(member), Script);
         RefuseEditedCommand(member);
         return Task.FromResult<List<HookChange>>([
             member.Unmark(Name),
@@ -106,8 +113,7 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
         var inherited = $"{member.Configuration.GetInherited(SettingOf(member))}".Trim();
         if (!value!.Contains(inherited, StringComparison.Ordinal))
             throw new HookException(
-                $"the catch-up hook does not run the inherited {SettingOf(member)} '{inherited}'. "
-                    + "Run: primacy hooks install"
+                $"the catch-up hook does not run the inherited {SettingOf(member)}. Run: primacy hooks install"
             );
         if (RunsOutdatedCommand(member))
             throw new HookException(
@@ -195,8 +201,22 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
             && member.GetSetting(SettingOf(member)) == ValueOf(member, member.HookDirectory, installed);
     }
 
-    static string? FindFormer(ManagedMember member) =>
-        member.Configuration.GetFormerLocal(SettingOf(member))?.ToString();
+    /// <summary>Returns the user's own command. In a value from a template, it follows the hook.</summary>
+    static string? FindFormer(ManagedMember member)
+    {
+        if (FindTemplated(member) is not { } value)
+            return member.Configuration.GetFormerLocal(SettingOf(member))?.ToString();
+        if (member.Manager is HaManagers.Patroni && value.TrimEnd() == ValueOf(member, member.HookDirectory, null))
+            return null;
+        var start = ValueOf(member, member.HookDirectory, "");
+        return value.StartsWith(start, StringComparison.Ordinal) ? value[start.Length..] : value;
+    }
+
+    /// <summary>Returns a value that names the hook, and that Primacy has not written; null if there is none.</summary>
+    static string? FindTemplated(ManagedMember member) =>
+        $"{member.Configuration.GetFormerLocal(SettingOf(member))}" is var value && FindScript(value) is not null
+            ? value
+            : null;
 
     static string SettingOf(ManagedMember member) =>
         member.Manager is HaManagers.Patroni ? "pre_promote" : "promote_command";

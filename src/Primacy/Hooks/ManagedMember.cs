@@ -52,13 +52,33 @@ internal sealed record ManagedMember(
 
     /// <summary>The directory in which the manager finds PostgreSQL's programs without the hooks.</summary>
     public string Programs =>
-        Configuration.GetFormer(Manager is HaManagers.Patroni ? "bin_dir" : "pg_bindir") is { } configured
+        Manager is HaManagers.Repmgr && TemplatedRewind is not null ? FindPrograms()
+        : Configuration.GetFormer(Manager is HaManagers.Patroni ? "bin_dir" : "pg_bindir") is { } configured
             ? Path.GetFullPath($"{configured}".TrimEnd('/'), Process?.WorkingDirectory ?? "/")
-            : Process
-                ?.Variables.GetValueOrDefault("PATH")
-                ?.Split(':')
-                .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
-                ?? FindPrograms();
+        : Process
+            ?.Variables.GetValueOrDefault("PATH")
+            ?.Split(':')
+            .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
+            ?? FindPrograms();
+
+    /// <summary>The setting by which the manager finds the rewind hook.</summary>
+    public string RewindSetting => Manager is HaManagers.Patroni ? "bin_name" : "pg_bindir";
+
+    /// <summary>The path of a rewind hook in a setting that Primacy has not written; null if there is none.</summary>
+    public string? TemplatedRewind
+    {
+        get
+        {
+            var former = Configuration.GetFormer(RewindSetting);
+            var path = former is JsonObject names ? $"{names["pg_rewind"]}" : $"{former}";
+            return Array.Exists(
+                [".", ".rescue/"],
+                one => path.Contains(one + ManagerConfiguration.BinSuffix, StringComparison.Ordinal)
+            )
+                ? path
+                : null;
+        }
+    }
 
     /// <summary>Returns a path, or its nearest parent that exists.</summary>
     public static string FindExisting(string path) =>
@@ -73,6 +93,18 @@ internal sealed record ManagedMember(
     public HookChange Set(string name, JsonNode value) => Configuration.Set(name, value);
 
     public HookChange Reset(string name) => Configuration.Reset(name);
+
+    /// <summary>Keeps a removal from deleting a program that the template would name again.</summary>
+    /// <param name="text">A part of the setting's value.</param>
+    /// <exception cref="HookException">The hooks have files on this member.</exception>
+    public void RefuseRemoval(string setting, string text)
+    {
+        if (Directory.Exists(HookDirectory) || Directory.Exists(MarkerDirectory))
+            throw new HookException(
+                $"{setting} in {Configuration.FindSource(text)} names the hook, and was not written by Primacy: take "
+                    + "the hook out of that setting, also in the file's template, and repeat this"
+            );
+    }
 
     public HookChange Write(string path, string content, UnixFileMode mode) =>
         new($"Write {path}", cancellation => Owner.WriteAsync(path, content, mode, cancellation))
@@ -104,7 +136,8 @@ internal sealed record ManagedMember(
     /// <param name="program">A program that must exist as well; null if the hook works without one.</param>
     public IEnumerable<HookChange> Mark(string hook, string text, string? file = null, string? program = null)
     {
-        yield return Write($"{HookDirectory}/{hook}", $"{file ?? Configuration.Path}\n{text}\n{program}", Private);
+        file ??= Configuration.FindSource(text);
+        yield return Write($"{HookDirectory}/{hook}", $"{file}\n{text}\n{program}", Private);
         if (HookDirectory != MarkerDirectory)
             yield return Link(MarkerOf(hook), $"{HookDirectory}/{hook}") with
             {
@@ -186,7 +219,7 @@ internal sealed record ManagedMember(
 
     string MarkerOf(string hook) => $"{MarkerDirectory}/{hook}";
 
-    /// <summary>Without a server, it takes those in PATH, or else those of the newest package.</summary>
+    /// <summary>Without a server, it takes those in PATH, of the newest package, or of the last installation.</summary>
     string FindPrograms()
     {
         if (HasServer)
@@ -204,7 +237,10 @@ internal sealed record ManagedMember(
                         .ThenByDescending(one => one, StringComparer.Ordinal)
                         .Select(one => $"{one}/bin")
                 )
+                .Append(new FileInfo($"{HookDirectory}/bin/programs").LinkTarget)
                 .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
-            ?? throw new HookException($"pg_rewind was not found: set its directory in {Configuration.Path}");
+            ?? throw new HookException(
+                $"pg_rewind was not found: set its directory in {Configuration.Path} or in PATH"
+            );
     }
 }

@@ -6,7 +6,8 @@ namespace Primacy.Hooks;
 
 /// <summary>
 /// The configuration file of an HA manager. A change adds one line with a comment, and turns the former lines of that
-/// setting into comments. So the file itself has all that is needed to reverse it.
+/// setting into comments. So the file itself has all that is needed to reverse it. A file that names a hook without
+/// that comment is taken to be generated from a template, which would undo any change of that setting.
 /// </summary>
 internal abstract class ManagerConfiguration(string path)
 {
@@ -26,11 +27,18 @@ internal abstract class ManagerConfiguration(string path)
     /// <summary>All files that the manager is given.</summary>
     public virtual IReadOnlyList<string> Files => [path];
 
+    /// <summary>All files from which a setting can come.</summary>
+    protected abstract IEnumerable<string> Sources { get; }
+
     /// <summary>Returns the start of the comment that keeps a former line of a setting.</summary>
     public static string FormerPrefixOf(string name) => $"# {name} before primacy hooks: ";
 
-    /// <summary>Returns the comment that ends the line of a setting which Primacy has written.</summary>
-    public static string SignatureOf(string name) => $" # {name} is set by primacy hooks";
+    /// <summary>Returns the file that has a text outside of its comment lines, or else the edited one.</summary>
+    public string FindSource(string text) =>
+        Sources.LastOrDefault(file =>
+            File.ReadLines(file)
+                .Any(line => !line.TrimStart().StartsWith('#') && line.Contains(text, StringComparison.Ordinal))
+        ) ?? path;
 
     public JsonNode? Get(string name) => Find(Read(), name);
 
@@ -46,11 +54,10 @@ internal abstract class ManagerConfiguration(string path)
 
     /// <exception cref="HookException">The file has a form that cannot be edited.</exception>
     public HookChange Set(string name, JsonNode value) =>
-        Edit($"Set in {path}: {Format(name, value)}", text => With(text, name, value)) with
-        {
-            IsDone =
-                Read().Contains(SignatureOf(name), StringComparison.Ordinal) && JsonNode.DeepEquals(Get(name), value),
-        };
+        Edit(
+            $"Set in {path}: {Format(name, value)}",
+            text => JsonNode.DeepEquals(Find(text, name), value) ? text : With(text, name, value)
+        );
 
     public HookChange Reset(string name) => Edit($"Restore {name} in {path}", text => Without(text, name));
 
@@ -67,6 +74,9 @@ internal abstract class ManagerConfiguration(string path)
 
     /// <exception cref="HookException">The edit of a setting changes more than that setting.</exception>
     protected virtual void CheckEdit(string before, string after, string name) { }
+
+    /// <summary>Returns the comment that ends the line of a setting which Primacy has written.</summary>
+    static string SignatureOf(string name) => $" # {name} is set by primacy hooks";
 
     string Read() => Decode(File.ReadAllBytes(_target));
 

@@ -29,6 +29,9 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
 
     public override IReadOnlyList<string> Files => files;
 
+    protected override IEnumerable<string> Sources =>
+        FindDynamic(Get("data_dir")) is { } dynamic ? files.Prepend(dynamic) : files;
+
     /// <param name="path">A file, or a directory of files.</param>
     public static PatroniConfiguration Open(string path, ManagerProcess? process)
     {
@@ -129,12 +132,13 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
             ? value
             : null;
 
-    JsonObject? ReadDynamic(JsonNode? dataDirectory)
+    JsonObject? ReadDynamic(JsonNode? dataDirectory) =>
+        FindDynamic(dataDirectory) is { } file ? Parse(file, File.ReadAllText(file))[Section] as JsonObject : null;
+
+    string? FindDynamic(JsonNode? dataDirectory)
     {
         var file = System.IO.Path.Combine(process?.WorkingDirectory ?? "", $"{dataDirectory}", "patroni.dynamic.json");
-        return dataDirectory is not null && File.Exists(file)
-            ? Parse(file, File.ReadAllText(file))[Section] as JsonObject
-            : null;
+        return dataDirectory is not null && File.Exists(file) ? file : null;
     }
 
     /// <summary>Merges as Patroni's patch_config does: null deletes a key, but stays within a new mapping.</summary>

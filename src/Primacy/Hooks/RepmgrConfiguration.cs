@@ -8,6 +8,9 @@ internal sealed partial class RepmgrConfiguration(string path) : ManagerConfigur
 {
     const int IncludeDepthMax = 10;
 
+    protected override IEnumerable<string> Sources =>
+        ReadSettings(Path, File.ReadAllText(Path), 0).Select(one => one.File).Distinct();
+
     protected override JsonNode? Find(string text, string name) =>
         ReadSettings(Path, text, 0).LastOrDefault(one => one.Name == name).Value is [_, ..] value ? value : null;
 
@@ -21,7 +24,7 @@ internal sealed partial class RepmgrConfiguration(string path) : ManagerConfigur
             0
         );
 
-    static IEnumerable<(string Name, string Value)> ReadSettings(string file, string text, int depth)
+    static IEnumerable<(string Name, string Value, string File)> ReadSettings(string file, string text, int depth)
     {
         if (depth > IncludeDepthMax)
             throw new HookException($"{file} includes itself");
@@ -36,7 +39,7 @@ internal sealed partial class RepmgrConfiguration(string path) : ManagerConfigur
                 "include_dir" => [.. Directory.GetFiles(target, "*.conf").Order(StringComparer.Ordinal)],
                 _ => [],
             };
-            yield return (name, value);
+            yield return (name, value, file);
             foreach (var setting in included.SelectMany(one => ReadSettings(one, File.ReadAllText(one), depth + 1)))
                 yield return setting;
         }

@@ -27,7 +27,7 @@ internal sealed class RewindHook : IHook
     {
         RewindObstacles.RefuseEmptiedFiles(member);
         RequireRewinds(member);
-        RefuseManualSetting(member);
+        RefuseOtherHook(member);
         List<HookChange> changes =
             Environment.ProcessPath is { } own && Path.GetFileName(own) is "primacy"
                 ? [member.Link($"{BinOf(member)}/primacy", own)]
@@ -41,6 +41,8 @@ internal sealed class RewindHook : IHook
             [
                 .. changes,
                 .. PlanLinkToBin(member),
+                // An upgrade of Patroni makes the template's setting effective.
+                .. member.TemplatedRewind is null ? [] : PlanForPatroni(member),
                 .. await replaced.PlanAsync(cancellation),
                 .. member.Mark(Name, RewindWrapper.Signature, replaced.Path),
                 .. last,
@@ -50,29 +52,21 @@ internal sealed class RewindHook : IHook
 
     public async Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation)
     {
-        RefuseManualSetting(member);
+        if (member.TemplatedRewind is not null)
+            member.RefuseRemoval(member.RewindSetting, BinSuffix);
         if (member.Manager is HaManagers.Repmgr)
-            return
-            [
-                member.Unmark(Name),
-                member.Reset("pg_bindir"),
-                member.Reset("repmgr_bindir"),
-                member.Delete(BinOf(member)),
-            ];
+            return [member.Unmark(Name), member.Reset("pg_bindir"), member.Reset("repmgr_bindir")];
         var isShared = (await new MemberSearch(cancellation).ListAsync()).Exists(other =>
             other.DataDirectory != member.DataDirectory && other.IsMarked(Name) && other.Programs == member.Programs
         );
         var restore = isShared ? [] : await new ReplacedProgram(member).PlanRestoreAsync(cancellation);
-        return [member.Unmark(Name), member.Reset("bin_name"), .. restore, member.Delete(BinOf(member))];
+        return [member.Unmark(Name), member.Reset("bin_name"), .. restore];
     }
 
     public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
     {
         RewindObstacles.RefuseEmptiedFiles(member);
-        var called =
-            member.Manager is HaManagers.Repmgr
-                ? Path.Combine(member.GetSetting("pg_bindir") ?? member.Programs, "pg_rewind")
-                : FindProgram(member, member.Configuration.Get("bin_name"));
+        var called = await FindCalledAsync(member, cancellation);
         if (!RewindWrapper.IsAt(called))
             throw new HookException(
                 $"{member.ManagerName} calls {called} without the hook. Run: primacy hooks install"
@@ -98,6 +92,15 @@ internal sealed class RewindHook : IHook
 
     static string BinOf(ManagedMember member) => $"{member.HookDirectory}/bin";
 
+    static async Task<string> FindCalledAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        if (member.Manager is HaManagers.Repmgr)
+            return Path.Combine(member.GetSetting("pg_bindir") ?? member.Programs, "pg_rewind");
+        var isIgnored =
+            member.TemplatedRewind is not null && await ReadVersionAsync(member, cancellation) < BinNameSince;
+        return FindProgram(member, isIgnored ? null : member.Configuration.Get("bin_name"));
+    }
+
     /// <summary>In the place of the real program, the wrapper finds primacy beside the data directory.</summary>
     static IEnumerable<HookChange> PlanLinkToBin(ManagedMember member)
     {
@@ -115,14 +118,16 @@ internal sealed class RewindHook : IHook
     static string FindProgram(ManagedMember member, JsonNode? binNames) =>
         Path.Combine(member.Programs, (binNames as JsonObject)?["pg_rewind"]?.ToString() ?? "pg_rewind");
 
-    /// <summary>Without its comments, the former value is unknown, and a removal would break the manager.</summary>
-    static void RefuseManualSetting(ManagedMember member)
+    static void RefuseOtherHook(ManagedMember member)
     {
-        var name = member.Manager is HaManagers.Repmgr ? "pg_bindir" : "bin_name";
-        var former = member.GetFormerSetting(name) ?? "";
-        if (Array.Exists([".", ".rescue/"], one => former.Contains(one + BinSuffix, StringComparison.Ordinal)))
+        var own = member.Manager is HaManagers.Repmgr ? BinOf(member) : $"{BinOf(member)}/pg_rewind";
+        if (
+            member.TemplatedRewind is { } named
+            && (member.Manager is HaManagers.Repmgr ? named.TrimEnd('/') : named) != own
+        )
             throw new HookException(
-                $"{name} was set to the hook by hand: restore its former value in {member.Configuration.Path} first"
+                $"{member.RewindSetting} in {member.Configuration.FindSource(BinSuffix)} names {named}, which is not "
+                    + $"the hook of this member: change it to {own}"
             );
     }
 
@@ -144,7 +149,12 @@ internal sealed class RewindHook : IHook
             throw new HookException("Patroni's variable PATRONI_POSTGRESQL_BIN_PG_REWIND would override the hook");
         yield return member.Link($"{BinOf(member)}/programs", member.Programs);
         // Without a link, the wrapper finds the program by the data directory, also after a major upgrade.
-        if (names.ContainsKey("pg_rewind") && FindProgram(member, names) is var former && !RewindWrapper.IsAt(former))
+        if (
+            names.ContainsKey("pg_rewind")
+            && FindProgram(member, names) is var former
+            && former != wrapper
+            && !RewindWrapper.IsAt(former)
+        )
             yield return member.Link(wrapper + RewindWrapper.RealSuffix, former);
         names["pg_rewind"] = wrapper;
         yield return member.Write(wrapper, RewindWrapper.Text, ManagedMember.Executable);
@@ -174,9 +184,9 @@ internal sealed class RewindHook : IHook
         yield return member.Link($"{bin}/programs", programs);
         yield return member.Write($"{bin}/pg_rewind", RewindWrapper.Text, ManagedMember.Executable);
         // In a switchover, repmgr would look for itself in the new pg_bindir on the other host, which may not have it.
-        if (member.GetFormerSetting("repmgr_bindir") is null)
+        if (member.TemplatedRewind is null && member.GetFormerSetting("repmgr_bindir") is null)
             yield return member.Set("repmgr_bindir", File.Exists($"{programs}/repmgr") ? programs : "/usr/bin");
-        yield return AfterTest(member, $"{bin}/pg_rewind", member.Set("pg_bindir", bin));
+        yield return AfterTest(member, $"{bin}/pg_rewind", member.Set("pg_bindir", member.TemplatedRewind ?? bin));
     }
 
     /// <summary>A wrapper that does not run would keep the manager from rewinding.</summary>

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Primacy.Hooks;
 using Primacy.Lab;
 using Primacy.Tests.DataDirectory;
@@ -53,6 +54,89 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await _host.ShellAsync("sed -i 's/: on/: off/' p.yml");
         await HooksAsync("install", 1, "use_pg_rewind=true");
         await HooksAsync("install -D /other", 1, "found for /other");
+    }
+
+    [Theory]
+    [InlineData("4.1.4")]
+    [InlineData("3.0.2")]
+    public async Task Json_ReportsExactlyWhetherSomethingChanges(string version)
+    {
+        await SetVersionAsync(version);
+        const string IsUntouched = "cmp p.yml original.yml && [ -z \"$(find . -name '*.rescue' -o -name '*.hooks')\" ]";
+
+        Assert.False(await ChangesAsync("remove --yes"));
+        Assert.True(await ChangesAsync("install --dry-run"));
+        await HooksAsync("install --output json", 1, "requires --yes or --dry-run");
+        await _host.ShellAsync(IsUntouched);
+
+        foreach (var command in (string[])["install", "remove", "remove --purge"])
+        {
+            Assert.True(await ChangesAsync($"{command} --dry-run"), command);
+            Assert.True(await ChangesAsync($"{command} --yes"), command);
+            Assert.False(await ChangesAsync($"{command} --yes"), command);
+        }
+    }
+
+    [Fact]
+    public async Task Install_BesideACommandWithAPassword_DoesNotShowIt()
+    {
+        await UseNewVolumeAsync();
+        await _host.ShellAsync("echo '  pre_promote: /fence --password hunter2' >>p.yml");
+
+        Assert.True(await ChangesAsync("install --yes --catch-up --token-file token"));
+
+        await _host.ShellAsync("if grep hunter2 out errors; then exit 1; fi");
+    }
+
+    /// <summary>The manual's lines, as a generator writes them.</summary>
+    [Theory]
+    [InlineData("p.yml", "4.1.4", 0, false)]
+    [InlineData("p.yml", "4.1.4", 1, true)]
+    [InlineData("p.yml", "3.0.2", 0, true)]
+    [InlineData("r.conf", "", 2, false)]
+    public async Task Hooks_InAGeneratedFile_AreInstalledWithoutAnEdit_AndStayWhileItNamesThem(
+        string file,
+        string version,
+        int line,
+        bool isJson
+    )
+    {
+        await SetVersionAsync(version);
+        await WriteRepmgrFileAsync();
+        var hooks = $"{_lab.Directory}/{file}.hooks";
+        var manual = await File.ReadAllLinesAsync(
+            Golden.Beside("../../docs/guides", "hooks.md"),
+            TestContext.Current.CancellationToken
+        );
+        var catchUp = manual
+            .Where(one => one.Contains(".hooks/before-promotion", StringComparison.Ordinal))
+            .ElementAt(line)
+            .Replace("/etc/patroni/config.yml.hooks", hooks, StringComparison.Ordinal)
+            .Replace("/etc/repmgr.conf.hooks", hooks, StringComparison.Ordinal);
+        var text = file is "r.conf"
+            ? $"data_directory = '{_lab.Directory}/linked'\npg_bindir = '{hooks}/bin/'\n{catchUp}"
+            : $"{await _host.ShellAsync("cat p.yml")}  bin_name:\n    pg_rewind: {hooks}/bin/pg_rewind\n{catchUp}";
+        if (isJson)
+            text = PatroniFile.Read(file, text).Value!.ToJsonString();
+        await File.WriteAllTextAsync($"{_lab.Directory}/generated", text, TestContext.Current.CancellationToken);
+        await _host.ShellAsync($"cp {file} plain && cp generated {file} && echo '{Token}' >token");
+        // A running member would ask the service.
+        await _lab.StopAsync(1, TestContext.Current.CancellationToken);
+
+        Assert.True(await ChangesAsync("install --yes --catch-up --token-file token", file));
+        Assert.False(await ChangesAsync("install --yes", file));
+        await HooksAsync("check", 0, "The rewind hook works", file);
+        await HooksAsync("remove", 1, "take the hook out of that setting", file);
+
+        await _host.ShellAsync($"cmp {file} generated && {hooks}/bin/pg_rewind --help | grep -e --target-pgdata");
+        foreach (var marker in (string[])["rewind", "catch-up"])
+        {
+            var lines = (await _host.ShellAsync($"cat linked.rescue/hooks/{marker}")).Split('\n');
+            await _host.ShellAsync($"grep -v '^ *#' {lines[0]} | grep -qF -e '{lines[1]}'");
+        }
+        await _host.ShellAsync($"cp plain {file}");
+        Assert.True(await ChangesAsync("remove --yes", file));
+        await _host.ShellAsync($"[ ! -e {hooks} ]");
     }
 
     [Fact]
@@ -365,6 +449,23 @@ public sealed class HooksCommandTests : IAsyncLifetime
             dpkg --force-not-root --log=dpkg/log -i server.deb
             """
         );
+
+    async Task<bool> ChangesAsync(string arguments, string file = "p.yml")
+    {
+        var report = JsonNode.Parse(
+            await _host.ShellAsync(
+                $"""
+                {Variables}
+                {TestedProgram.Path} hooks {arguments} --output json --manager-config {file} >out 2>errors ||
+                    (cat errors; exit 1)
+                cat out
+                """
+            )
+        )!;
+        Assert.Equal(["changed", "changes"], report.AsObject().Select(one => one.Key));
+        Assert.Equal(report["changes"]!.AsArray().Count > 0, (bool)report["changed"]!);
+        return (bool)report["changed"]!;
+    }
 
     async Task HooksAsync(string arguments, int exit, string expected, string file = "p.yml") =>
         Assert.Contains(
