@@ -16,6 +16,7 @@ internal static class Spelling
             return key;
         var allowed = Math.Max(1, word.Length / 3);
         return known
+            .Where(candidate => Math.Abs(candidate.Length - word.Length) <= allowed)
             .Select(candidate => (Candidate: candidate, Distance: Distance(word, candidate)))
             .Where(c => c.Distance <= allowed)
             .OrderBy(c => c.Distance)

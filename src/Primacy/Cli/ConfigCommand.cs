@@ -20,6 +20,12 @@ internal static class ConfigCommand
         Description = "Also try the alerts, the access to rows, the fence and the rejoin.",
     };
 
+    static readonly Option<string?> Directory = new("--dir")
+    {
+        Description = "Start the file's relative paths here. Default: the file's directory.",
+        HelpName = "DIR",
+    };
+
     const string Examples = """
         primacy config check
             Check the installed file.
@@ -51,7 +57,7 @@ internal static class ConfigCommand
             new CliCommand("check", "Validate a configuration file.", Examples, Smallest, Keys)
             {
                 Arguments = { File },
-                Options = { Connect },
+                Options = { Connect, Directory },
                 Action = new CommandAction(CheckAsync, services),
             },
         };
@@ -66,7 +72,7 @@ internal static class ConfigCommand
     static async Task<int> CheckAsync(CommandCall call)
     {
         var path = call.GetValue(File) ?? FindInstalledFile(call.Services.Environment);
-        if (call.Load(new() { ConfigFile = path }) is not { } options)
+        if (call.Load(new() { ConfigFile = path, ConfigDirectory = call.GetValue(Directory) }) is not { } options)
             return ExitCodes.Failed;
         var clusters = HumanReadable.Count(options.Clusters.Count, "cluster");
         var instances = HumanReadable.Count(options.Clusters.Sum(c => c.Instances.Count), "instance");

@@ -9,6 +9,7 @@ namespace Primacy.Configuration;
 internal sealed class ClusterList(Problems problems)
 {
     readonly List<ClusterOptions> _all = [];
+    readonly HashSet<string> _names = [];
     readonly Dictionary<(string Host, int Port), string> _owners = [];
 
     public IReadOnlyList<ClusterOptions> All => _all;
@@ -19,6 +20,7 @@ internal sealed class ClusterList(Problems problems)
         foreach (var cluster in clusters)
         {
             _all.Add(cluster);
+            _names.Add(cluster.Name);
             foreach (var address in AddressesOf(cluster))
                 _owners.TryAdd(address, cluster.Name);
         }
@@ -26,7 +28,7 @@ internal sealed class ClusterList(Problems problems)
 
     public void Add(ClusterOptions cluster, SourceLocation at)
     {
-        if (_all.Any(other => other.Name == cluster.Name))
+        if (!_names.Add(cluster.Name))
         {
             problems.Add(at, $"duplicate cluster name '{cluster.Name}'");
             return;

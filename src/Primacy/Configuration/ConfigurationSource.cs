@@ -89,8 +89,8 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
         try
         {
             var full = Path.GetFullPath(path, environment.CurrentDirectory);
-            using var text = InputFile.OpenText(full);
-            var file = new ConfigurationFileReader(path, environment, problems).Read(text);
+            using var text = InputFile.OpenText(full, InputFile.SettingsBytesMax);
+            var file = new ConfigurationFileReader(path, environment, problems, commandLine.ConfigDirectory).Read(text);
             if (file is not null)
                 FilePermissions.WarnIfSecretIsExposed(path, full, file.Options, problems);
             return file;
@@ -114,6 +114,9 @@ internal sealed record CommandLineSettings
     public IReadOnlyList<string> Names { get; init; } = [];
 
     public string? ConfigFile { get; init; }
+
+    /// <summary>The directory at which the relative paths in that file start; null for the file's own.</summary>
+    public string? ConfigDirectory { get; init; }
 
     public string? State { get; init; }
 

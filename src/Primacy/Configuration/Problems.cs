@@ -2,9 +2,12 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Primacy.Configuration;
 
-/// <summary>Collects all problems of a configuration, so that they are reported at once.</summary>
+/// <summary>Collects the problems of a configuration, so that they are reported at once.</summary>
 internal sealed class Problems
 {
+    /// <summary>The limit for each kind, because a problem is compared with all others and all secrets.</summary>
+    const int CountMax = 200;
+
     readonly List<ConfigurationError> _errors = [];
     readonly List<ConfigurationError> _warnings = [];
     readonly List<ConfigurationError> _notes = [];
@@ -51,6 +54,10 @@ internal sealed class Problems
     /// <summary>Adds a problem once: defaults are read again for each cluster.</summary>
     void Add(List<ConfigurationError> all, SourceLocation at, string message, string? unreadable = null)
     {
+        if (all.Count == CountMax)
+            all.Add(new(at.Source, null, null, $"only {CountMax} of the problems are shown"));
+        if (all.Count > CountMax)
+            return;
         var error = new ConfigurationError(at.Source, at.Line, at.Column, Secrets.RemoveFrom(message, at))
         {
             UnreadableFile = unreadable,

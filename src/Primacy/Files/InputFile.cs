@@ -1,40 +1,47 @@
+using Primacy.Analysis;
+
 namespace Primacy.Files;
 
 /// <summary>
 /// Reads a file that a user names: a configuration, a secret or a certificate. A wrong path may lead to a dump or a
-/// device, so all methods throw an <see cref="IOException"/> beyond one limit.
+/// device, so all methods throw an <see cref="IOException"/> beyond a limit.
 /// </summary>
 internal static class InputFile
 {
+    /// <summary>The limit for a file of settings. It leaves 4 KiB for each of 2,000 clusters.</summary>
+    public const int SettingsBytesMax = 8 << 20;
+
     const int BytesMax = 64 << 20;
 
-    public static byte[] ReadAllBytes(string path)
+    public static byte[] ReadAllBytes(string path, int bytesMax = BytesMax)
     {
         using var file = File.OpenRead(path);
-        return ReadAllBytes(file);
+        return ReadAllBytes(file, bytesMax);
     }
 
-    public static byte[] ReadAllBytes(Stream file)
+    public static byte[] ReadAllBytes(Stream file, int bytesMax)
     {
         using var content = new MemoryStream();
         Span<byte> buffer = stackalloc byte[4096];
         // Pipes and devices have no length.
         var length = file.CanSeek ? file.Length : 0;
-        while (Math.Max(length, content.Length) <= BytesMax)
+        while (Math.Max(length, content.Length) <= bytesMax)
         {
             var count = file.Read(buffer);
             if (count == 0)
                 return content.ToArray();
             content.Write(buffer[..count]);
         }
-        throw new IOException($"the file is larger than {BytesMax >> 20} MiB");
+        var size = length > bytesMax ? $": it has {HumanReadable.Bytes((ulong)length)}" : "";
+        throw new IOException($"the file is larger than {bytesMax >> 20} MiB, which is the limit{size}");
     }
 
-    public static StreamReader OpenText(string path) => new(new MemoryStream(ReadAllBytes(path)));
+    public static StreamReader OpenText(string path, int bytesMax = BytesMax) =>
+        new(new MemoryStream(ReadAllBytes(path, bytesMax)));
 
-    public static string ReadAllText(string path)
+    public static string ReadAllText(string path, int bytesMax = BytesMax)
     {
-        using var text = OpenText(path);
+        using var text = OpenText(path, bytesMax);
         return text.ReadToEnd();
     }
 

@@ -10,9 +10,6 @@ namespace Primacy.Cli.Recover;
 /// <summary>Connects the options --decisions, --answers and --forget to the keeper of the decisions.</summary>
 internal sealed class DecisionOptions(CommandCall call)
 {
-    /// <summary>Standard input, which a process can read only once.</summary>
-    static readonly Lazy<byte[]> Input = new(() => InputFile.ReadAllBytes(Console.OpenStandardInput()));
-
     string? File => RecoverOptions.ReadsInput(call) ? "standard input" : call.GetValue(RecoverOptions.Decisions);
 
     public DecisionKeeper CreateKeeper(RecoveryService service) =>
@@ -64,7 +61,7 @@ internal sealed class DecisionOptions(CommandCall call)
         {
             return RecoverOptions.ReadsInput(call)
                 ? await ReadInputAsync()
-                : new(MergeStatements.DecodeDecisions(InputFile.ReadAllBytes(path)));
+                : new(MergeStatements.DecodeDecisions(InputFile.ReadAllBytes(path, DecisionRoutes.AnswersBytesMax)));
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or InvalidDataException)
         {
@@ -79,7 +76,11 @@ internal sealed class DecisionOptions(CommandCall call)
         if (call.Services.ReadLine is not null)
             throw new RecoveryException($"--decisions -: standard input is a terminal. {Remedy}");
         // Reading a pipe cannot be cancelled, so it has a thread of its own.
-        var content = await Task.Run(() => Input.Value, call.Cancellation).WaitAsync(call.Cancellation);
+        var content = await Task.Run(
+                () => InputFile.ReadAllBytes(Console.OpenStandardInput(), DecisionRoutes.AnswersBytesMax),
+                call.Cancellation
+            )
+            .WaitAsync(call.Cancellation);
         var text = MergeStatements.DecodeDecisions(content);
         return string.IsNullOrWhiteSpace(text)
             ? throw new RecoveryException($"--decisions -: standard input is empty, so nothing was changed. {Remedy}")

@@ -15,7 +15,8 @@ internal sealed class RecoverCommand(
     CommandCall call,
     RecoveryDialog dialog,
     RecoveryService? service,
-    WatchOptions? configured
+    WatchOptions? configured,
+    DecisionText? given
 )
 {
     const string Examples = """
@@ -86,11 +87,14 @@ internal sealed class RecoverCommand(
             var configured = file is null ? null : call.Load(new() { ConfigFile = file });
             if (file is not null && configured is null)
                 return ExitCodes.Failed;
+            // Before any connection or question, so that an unreadable or oversized file is refused at once.
+            var given = await new DecisionOptions(call).ReadAsync();
             return await new RecoverCommand(
                 call,
                 new(call),
                 await RecoveryService.ConnectAsync(call, hasFile: file is not null),
-                configured
+                configured,
+                given
             ).RunAsync();
         }
         catch (Exception fault) when (IsExpected(fault))
@@ -155,7 +159,6 @@ internal sealed class RecoverCommand(
     async Task<int> EditAnswersAsync()
     {
         var options = new DecisionOptions(call);
-        var given = await options.ReadAsync();
         var primary = service is null ? await Primaries.FindAsync() : null;
         var answers = primary is null ? options.CreateKeeper(service!) : options.CreateKeeper(primary);
         try
@@ -215,8 +218,6 @@ internal sealed class RecoverCommand(
     /// <summary>Merges or lists these losses, or the copy of --from.</summary>
     async Task<RecoveryReport> MergeAsync(LossReport[] losses, ScratchDirectory scratch)
     {
-        // The login may ask for a password, so an unreadable file is reported first.
-        var given = await new DecisionOptions(call).ReadAsync();
         var primary = await Primaries.FindAsync();
         var answers = CreateKeeper(primary);
         var runner = CreateRunner(primary);

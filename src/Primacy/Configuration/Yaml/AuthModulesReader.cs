@@ -38,7 +38,8 @@ internal sealed class AuthModulesReader(string directory, Problems problems)
         var path = Path.GetFullPath(name.Value, directory);
         var error = $"cannot read the auth_modules file {name.Value}";
         if (
-            problems.TryRead(name.At, error, () => InputFile.ReadAllText(path)) is not { } text
+            problems.TryRead(name.At, error, () => InputFile.ReadAllText(path, InputFile.SettingsBytesMax))
+                is not { } text
             || YamlReader.Read(name.Value, new StringReader(text), problems) is not { } root
             || MappingReader.Open(root, "a file of auth_modules", directory, problems) is not { } reader
         )

@@ -8,6 +8,11 @@ namespace Primacy.Configuration.Yaml;
 /// <param name="Template">The timings and the settings for repairs, as a cluster without a name or members.</param>
 internal sealed record ClusterDefaults(ConnectionLayer Connection, ClusterOptions Template)
 {
+    /// <summary>
+    /// Only the clusters of the file inherit these. Any user can create a pod that would receive their credentials.
+    /// </summary>
+    public ManagerDefaults Managers { get; init; } = new(Item: null);
+
     public static ClusterDefaults None => new(new ConnectionLayer(), new() { Name = "", Instances = [] });
 
     /// <summary>Reads the keys of a mapping. The connection is only its own layer, above the inherited one.</summary>
@@ -44,7 +49,7 @@ internal sealed class ClusterReader(ClusterDefaults defaults, ProcessEnvironment
         var cluster = template with
         {
             Name = name?.Value ?? "",
-            Managers = new ManagersReader(sources, environment, problems).Read(reader),
+            Managers = new ManagersReader(sources, environment, problems).Read(reader, defaults.Managers),
             WriteAddresses = new NeighbourReader(sources, environment, problems).ReadWriteAddresses(reader),
             Instances = ClusterMembers.Make(servers, ConnectionReader.Read(layers, problems), problems),
             Labels = [.. reader.TakePairs("labels").Select(label => new ClusterLabel(label.Name, label.Value))],

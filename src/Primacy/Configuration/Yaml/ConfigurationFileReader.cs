@@ -7,9 +7,17 @@ using Primacy.Saving.Copies;
 namespace Primacy.Configuration.Yaml;
 
 /// <summary>Reads a configuration file and reports all of its errors.</summary>
-internal sealed class ConfigurationFileReader(string path, ProcessEnvironment environment, Problems problems)
+/// <param name="directory">The start of relative paths; null for the directory of the file.</param>
+internal sealed class ConfigurationFileReader(
+    string path,
+    ProcessEnvironment environment,
+    Problems problems,
+    string? directory = null
+)
 {
-    readonly string _directory = Path.GetDirectoryName(Path.GetFullPath(path, environment.CurrentDirectory))!;
+    readonly string _directory = directory is null
+        ? Path.GetDirectoryName(Path.GetFullPath(path, environment.CurrentDirectory))!
+        : Path.GetFullPath(directory, environment.CurrentDirectory);
 
     public ConfigurationFile? Read(TextReader text)
     {
@@ -24,7 +32,10 @@ internal sealed class ConfigurationFileReader(string path, ProcessEnvironment en
         if (MappingReader.Open(root, "the file", _directory, problems) is not { } reader)
             return null;
         var defaults = reader.TakeOptionalMapping("defaults") is { } keys
-            ? ClusterDefaults.Read(keys, ClusterDefaults.None)
+            ? ClusterDefaults.Read(keys, ClusterDefaults.None) with
+            {
+                Managers = ManagersReader.ReadDefaults(keys),
+            }
             : ClusterDefaults.None;
         var clusters = ReadClusters(reader, new ClusterReader(defaults, environment, problems));
         var discovery = new KubernetesReader(defaults, environment, problems).Read(reader);

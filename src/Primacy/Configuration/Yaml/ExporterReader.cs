@@ -63,7 +63,7 @@ internal sealed class ExporterReader(string directory, Problems problems)
     {
         try
         {
-            var content = InputFile.ReadAllBytes(Path.GetFullPath(path.Value, directory));
+            var content = InputFile.ReadAllBytes(Path.GetFullPath(path.Value, directory), InputFile.SettingsBytesMax);
             files.Add(new CustomQueryFile(path.Value, Convert.ToHexStringLower(SHA256.HashData(content))));
             using var text = new StreamReader(new MemoryStream(content));
             if (YamlReader.Read(path.Value, text, problems, ignoresLaterDocuments: true) is { } root)

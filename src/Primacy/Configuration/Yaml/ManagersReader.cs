@@ -6,7 +6,7 @@ using Primacy.Postgres;
 
 namespace Primacy.Configuration.Yaml;
 
-/// <summary>Reads <c>managers:</c> of a cluster.</summary>
+/// <summary>Reads <c>managers:</c> of a cluster or of the defaults.</summary>
 /// <remarks>The layers are the connection parameters of the members, in order of precedence.</remarks>
 internal sealed class ManagersReader(
     IReadOnlyList<ConnectionLayer> layers,
@@ -19,18 +19,30 @@ internal sealed class ManagersReader(
 
     readonly NeighbourReader _neighbours = new(layers, environment, problems);
 
-    public ManagerOptions Read(MappingReader cluster)
+    /// <summary>Checks each key by itself. What they require of each other is checked for each cluster.</summary>
+    public static ManagerDefaults ReadDefaults(MappingReader defaults)
     {
-        var item = cluster.Take("managers");
-        if (item is YamlNode.Text { Value: "none" })
-            return new ManagerOptions { IsNone = true };
-        if (item is YamlNode.Text { Value: var value })
-        {
-            problems.Add(item.At, $"'managers' must be none, or a mapping such as {{ repmgr: true }}, got '{value}'");
-            return ManagerOptions.None;
-        }
-        if (cluster.TakeMapping("managers") is not { } reader)
-            return ManagerOptions.None;
+        var item = defaults.Take("managers");
+        if (Open(defaults, item) is not { } reader)
+            return new(item);
+        _ = ReadRepmgr(reader);
+        _ = reader.ToTexts(reader.TakeList("pgpool"), "a pgpool");
+        if (reader.Take("patroni") is YamlNode.Sequence)
+            _ = ReadUrls(reader, "patroni");
+        else if (reader.TakeMapping("patroni") is { } patroni)
+            _ = ReadPatroniKeys(patroni);
+        if (reader.TakeMapping("pcp") is { } pcp)
+            _ = ReadPcpKeys(pcp);
+        if (reader.TakeMapping("pgAutoFailover", shorthandKey: "monitor") is { } monitor)
+            _ = ReadMonitorKeys(monitor);
+        return new(item);
+    }
+
+    public ManagerOptions Read(MappingReader cluster, ManagerDefaults defaults)
+    {
+        var item = defaults.ApplyTo(cluster.Take("managers"));
+        if (Open(cluster, item) is not { } reader)
+            return ManagerOptions.None with { IsNone = item is YamlNode.Text { Value: "none" } };
         var pgpools = ReadPgpools(reader);
         return new ManagerOptions
         {
@@ -42,6 +54,16 @@ internal sealed class ManagersReader(
         };
     }
 
+    static MappingReader? Open(MappingReader parent, YamlNode? item)
+    {
+        if (item is YamlNode.Text { Value: not "none" and var value })
+            parent.Problems.Add(
+                item.At,
+                $"'managers' must be none, or a mapping such as {{ repmgr: true }}, got '{value}'"
+            );
+        return item is null or YamlNode.Text ? null : parent.Open(item, "'managers'");
+    }
+
     PcpOptions? ReadPcp(MappingReader managers, EquatableArray<ConnectionSettings> pgpools)
     {
         if (managers.TakeMapping("pcp") is not { } reader)
@@ -50,10 +72,15 @@ internal sealed class ManagersReader(
             problems.Add(reader.At, "'pcp' requires 'pgpool', which lists the hosts");
         else if (pgpools.DistinctBy(pgpool => pgpool.Host).Count() < pgpools.Count)
             problems.Add(reader.At, "'pcp' has one port, so each pgpool must have a host of its own");
-        var port = reader.TakeValue("port", "a number from 1 to 65535", ParsePort) ?? PcpOptions.PortDefault;
-        var (user, file) = (reader.TakeText("user"), reader.TakePath("passwordFile"));
         if (!reader.Has("user") || !reader.Has("passwordFile"))
             problems.Add(reader.At, "'pcp' requires 'user' and 'passwordFile': a login in pgpool's pcp.conf");
+        return ReadPcpKeys(reader);
+    }
+
+    static PcpOptions? ReadPcpKeys(MappingReader reader)
+    {
+        var port = reader.TakeValue("port", "a number from 1 to 65535", ParsePort) ?? PcpOptions.PortDefault;
+        var (user, file) = (reader.TakeText("user"), reader.TakePath("passwordFile"));
         return user is null || file is null ? null : new PcpOptions(port, user.Value, file);
     }
 
@@ -70,25 +97,28 @@ internal sealed class ManagersReader(
         var (username, passwordFile) = (reader.TakeText("username"), reader.TakeText("passwordFile"));
         if ((username is null) != (passwordFile is null))
             problems.Add((username ?? passwordFile)!.At, "'username' and 'passwordFile' require each other");
-        var (certificate, key) = (reader.TakePath("cert"), reader.TakeText("key"));
-        if (key is { } && certificate is null)
+        var options = ReadPatroniKeys(reader);
+        if (reader.TakeText("key") is { } key && options.CertificateFile is null)
             problems.Add(key.At, "'key' requires 'cert'");
-        return new PatroniOptions
+        return options;
+    }
+
+    static PatroniOptions ReadPatroniKeys(MappingReader reader) =>
+        new()
         {
             Urls = ReadUrls(reader, "urls"),
             AuthorityFile = reader.TakePath("ca"),
-            CertificateFile = certificate,
-            KeyFile = reader.ToPath(key),
-            Username = username?.Value,
-            PasswordFile = reader.ToPath(passwordFile),
+            CertificateFile = reader.TakePath("cert"),
+            KeyFile = reader.TakePath("key"),
+            Username = reader.TakeText("username")?.Value,
+            PasswordFile = reader.TakePath("passwordFile"),
         };
-    }
 
-    EquatableArray<Uri> ReadUrls(MappingReader reader, string key)
+    static EquatableArray<Uri> ReadUrls(MappingReader reader, string key)
     {
         var urls = new List<Uri>();
         foreach (var setting in reader.ToTexts(reader.TakeList(key), "a URL of Patroni"))
-            PatroniUrlReader.Add(urls, setting, problems);
+            PatroniUrlReader.Add(urls, setting, reader.Problems);
         return [.. urls];
     }
 
@@ -111,9 +141,8 @@ internal sealed class ManagersReader(
     {
         if (managers.TakeMapping("pgAutoFailover", shorthandKey: "monitor") is not { } reader)
             return null;
-        var formation = reader.TakeText("formation")?.Value ?? PgAutoFailoverOptions.FormationDefault;
-        var group = reader.TakeNumber("group", 0, "a whole number") ?? 0;
-        if (reader.TakeText("monitor") is not { } monitor)
+        var (monitor, formation, group) = ReadMonitorKeys(reader);
+        if (monitor is null)
         {
             problems.Add(reader.At, "'monitor' is required: a connection string such as 'host=monitor'");
             return null;
@@ -127,6 +156,74 @@ internal sealed class ManagersReader(
             problems.Add(monitor.At, "pg_auto_failover has one monitor: give one host");
         return servers.Length == 0 ? null : new PgAutoFailoverOptions(servers[0], formation, group);
     }
+
+    static (Setting? Monitor, string Formation, int Group) ReadMonitorKeys(MappingReader reader) =>
+        (
+            reader.TakeText("monitor"),
+            reader.TakeText("formation")?.Value ?? PgAutoFailoverOptions.FormationDefault,
+            reader.TakeNumber("group", 0, "a whole number") ?? 0
+        );
+}
+
+/// <summary>
+/// <c>managers:</c> of the defaults. Its nodes are merged with those of a cluster, so each error keeps its position.
+/// </summary>
+internal sealed record ManagerDefaults(YamlNode? Item)
+{
+    /// <summary>Returns the managers that a cluster lists, or else the complete ones, with inherited keys.</summary>
+    public YamlNode? ApplyTo(YamlNode? own)
+    {
+        if (Item is not YamlNode.Mapping defaults)
+            return own ?? Item;
+        own ??= defaults with { Entries = [.. defaults.Entries.Where(one => IsComplete(one.Key.Value, one.Value))] };
+        if (own is not YamlNode.Mapping listed)
+            return own;
+        // 'pcp' is not a manager, but the login for the pgpools.
+        var inheritsPcp = Find(listed, "pgpool") is not null && Find(listed, "pcp") is null;
+        return listed with
+        {
+            Entries =
+            [
+                .. listed.Entries.Select(one =>
+                    KeyValuePair.Create(one.Key, Merge(one.Key.Value, one.Value, Find(defaults, one.Key.Value)))
+                ),
+                .. defaults.Entries.Where(one => inheritsPcp && one.Key.Value is "pcp"),
+            ],
+        };
+    }
+
+    static bool IsComplete(string manager, YamlNode item) =>
+        manager switch
+        {
+            "patroni" => Find(Expand(manager, item), "urls") is not null,
+            "pgAutoFailover" => Find(Expand(manager, item), "monitor") is not null,
+            _ => manager is not "pcp",
+        };
+
+    static YamlNode Merge(string manager, YamlNode own, YamlNode? inherited) =>
+        Expand(manager, own) is { } keys && Expand(manager, inherited) is { } others
+            ? keys with
+            {
+                Entries =
+                [
+                    .. keys.Entries,
+                    .. others.Entries.ExceptBy(keys.Entries.Select(one => one.Key.Value), one => one.Key.Value),
+                ],
+            }
+            : own;
+
+    /// <summary>Returns a short form as the mapping that it stands for; null if a value has no such form.</summary>
+    static YamlNode.Mapping? Expand(string manager, YamlNode? item) =>
+        (manager, item) switch
+        {
+            ("patroni", YamlNode.Sequence { Items.Count: > 0 } urls) => new([new(new("urls", urls.At), urls)], urls.At),
+            ("pgAutoFailover", YamlNode.Text text) => new([new(new("monitor", text.At), text)], text.At),
+            ("repmgr", YamlNode.Text { Value: "true" } flag) => new([], flag.At),
+            _ => item as YamlNode.Mapping,
+        };
+
+    static YamlNode? Find(YamlNode.Mapping? mapping, string key) =>
+        mapping?.Entries.FirstOrDefault(one => one.Key.Value == key).Value;
 }
 
 /// <summary>Reads the URLs of Patroni's REST API.</summary>

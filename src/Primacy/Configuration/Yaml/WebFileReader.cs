@@ -128,7 +128,7 @@ internal static class WebFileLoader
 
         WebConfigSource? Load()
         {
-            var content = InputFile.ReadAllBytes(path);
+            var content = InputFile.ReadAllBytes(path, InputFile.SettingsBytesMax);
             if (Parse(name.Value, path, content, problems) is not { } options)
                 return null;
             if (options.Tls is { Key.File: null })

@@ -11,7 +11,7 @@ internal sealed class DecisionRoutes(ClusterLookup clusters, DecisionStore store
     const string Route = "/api/v1/clusters/{name}/decisions";
 
     /// <summary>A reviewed draft has about 500 bytes for each pair.</summary>
-    const int AnswersBytesMax = 8 << 20;
+    public const int AnswersBytesMax = 8 << 20;
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [

@@ -63,7 +63,7 @@ internal sealed partial class WebConfigFile(WebConfigSource source, ILogger<WebC
     {
         try
         {
-            var content = InputFile.ReadAllBytes(source.Path);
+            var content = InputFile.ReadAllBytes(source.Path, InputFile.SettingsBytesMax);
             _unreadable = "";
             return content;
         }
