@@ -241,8 +241,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             }
         );
         changes.Add(member.Delete(member.MarkerDirectory));
-        // The notes come first, because a repetition cannot tell that the member has had hooks.
-        changes.InsertRange(0, await PlanRemovalNotesAsync(hasHooks: changes.Exists(one => !one.IsDone)));
+        changes.AddRange(await PlanRemovalNotesAsync());
         changes.AddRange(paths.Distinct().Select(member.Delete));
         var made = await ApplyAsync(changes);
         // The parents may be root's. That fails while a directory has content, which may be a person's.
@@ -256,11 +255,11 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     }
 
     /// <summary>The service expects the hooks that a cluster has had, until it sees these notes.</summary>
-    async Task<List<HookChange>> PlanRemovalNotesAsync(bool hasHooks)
+    async Task<List<HookChange>> PlanRemovalNotesAsync()
     {
         if (call.GetValue(Purge))
             return [.. member.SetNote(HookNotes.Removed, null)];
-        if (!hasHooks || (!member.HasServer && !Directory.Exists(member.KeptDirectory)))
+        if (!member.HasServer && !Directory.Exists(member.KeptDirectory))
             return [];
         return
         [

@@ -64,7 +64,7 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await SetVersionAsync(version);
         const string IsUntouched = "cmp p.yml original.yml && [ -z \"$(find . -name '*.rescue' -o -name '*.hooks')\" ]";
 
-        Assert.False(await ChangesAsync("remove --yes"));
+        Assert.False(await ChangesAsync("remove --yes --purge"));
         Assert.True(await ChangesAsync("install --dry-run"));
         await HooksAsync("install --output json", 1, "requires --yes or --dry-run");
         await _host.ShellAsync(IsUntouched);
