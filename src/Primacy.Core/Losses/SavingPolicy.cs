@@ -13,6 +13,11 @@ internal sealed record SavingPolicy(bool HasBudget, bool ReadsRows, bool IsProte
     /// </summary>
     public TimeSpan AfterLag { get; init; } = TimeSpan.FromMinutes(5);
 
+    /// <summary>
+    /// True in the mode observe, unless the user has asked for saving. The role then need not read rows or WAL.
+    /// </summary>
+    public bool IsReadOnly { get; init; }
+
     /// <summary>True if the rows of splits, recordings and hooks are written to the state directory.</summary>
     public bool SavesRows => HasBudget && ReadsRows;
 

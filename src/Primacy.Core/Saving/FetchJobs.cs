@@ -102,7 +102,7 @@ internal static class FetchJobs
             && (job.Branch, job.Member) == (BranchKey.Of(loss), loss.Instance)
         );
         return (loss.Copies.AwaitsHook || (loss.Outcome is null && hasHook))
-            && facts.Policy.HasBudget
+            && facts.MaySave
             && !loss.Copies.IsWriterGone
             && !hasAnswered;
     }
@@ -120,7 +120,7 @@ internal static class FetchJobs
     static IEnumerable<(SavingJob.Fetch Job, Loss Loss)> ListWanted(SavingState state, SavingFacts facts)
     {
         if (
-            facts is not { Policy.HasBudget: true, IsComplete: true, View: { Primaries: [var primary] } view }
+            facts is not { MaySave: true, IsComplete: true, View: { Primaries: [var primary] } view }
             || facts.Ledger.Incidents is []
             || Lineage.Of(view, primary) is null
         )

@@ -27,6 +27,15 @@ internal sealed record SavingFacts(
     /// <summary>Of several replicas only one records, because a server has few WAL senders and slots.</summary>
     public bool IsLeader { get; init; } = true;
 
+    /// <summary>False without a budget, and for a read-only role, from which the WAL is withheld on purpose.</summary>
+    public bool MaySave =>
+        Policy.HasBudget
+        && !(
+            Policy.IsReadOnly
+            && View.Evidence.TimelineHistories is [_, ..] histories
+            && histories.All(one => one.MissingPrivileges.Count > 0)
+        );
+
     /// <summary>The firing incident of multiple primaries; null if there is none.</summary>
     public Incident? Split { get; init; }
 

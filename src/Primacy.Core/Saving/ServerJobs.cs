@@ -21,7 +21,7 @@ internal static class ServerJobs
     public static void Record(SavingStep step)
     {
         var facts = step.Facts;
-        var isActive = facts is { Policy.HasBudget: true, IsLeader: true };
+        var isActive = facts is { MaySave: true, IsLeader: true };
         foreach (var (target, stream) in step.State.Streams)
         {
             if (isActive && !IsOver(step, target, stream))

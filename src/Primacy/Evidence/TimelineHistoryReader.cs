@@ -8,20 +8,33 @@ internal sealed class TimelineHistoryReader(InstanceId instance, ConnectionSetti
 {
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
+    /// <summary>The privilege that the last replication login lacked; null if there was none.</summary>
+    MissingPrivilege? _missing;
+
     /// <summary>Returns null if the server cannot be read.</summary>
     public async Task<TimelineHistory?> ReadAsync(CancellationToken cancellation)
     {
         using var deadline = new Deadline(Timeout, time, cancellation);
         try
         {
+            if (_missing is { } known && await LacksReplicationAsync(deadline.Token))
+                return await ReadWithoutReplicationAsync(known, deadline.Token);
+            _missing = null;
             return await ReadWithReplicationAsync(deadline.Token);
         }
         catch (Exception e) when (!cancellation.IsCancellationRequested && ReplicationErrors.IsExpected(e))
         {
-            return ReplicationErrors.FindMissingReplicationPrivilege(e, settings) is { } missing
-                ? await ReadWithoutReplicationAsync(missing, deadline.Token)
-                : null;
+            _missing = ReplicationErrors.FindMissingReplicationPrivilege(e, settings);
+            return _missing is { } missing ? await ReadWithoutReplicationAsync(missing, deadline.Token) : null;
         }
+    }
+
+    /// <summary>The server logs each refused login, and a read-only role would be refused every minute.</summary>
+    async Task<bool> LacksReplicationAsync(CancellationToken cancellation)
+    {
+        const string Sql = "SELECT rolreplication OR rolsuper FROM pg_catalog.pg_roles WHERE rolname = session_user";
+        await using var connection = await PostgresConnection.OpenAsync(settings, Timeout, cancellation);
+        return await connection.QueryRowAsync(Sql) is ["f"];
     }
 
     async Task<TimelineHistory> ReadWithReplicationAsync(CancellationToken cancellation)

@@ -14,6 +14,8 @@ internal sealed class WalEvidenceReader(
     TimeProvider time
 )
 {
+    readonly ConcurrentDictionary<InstanceId, TimelineHistoryReader> _histories = new();
+
     /// <summary>Time limit of one comparison; the next call reads the rest.</summary>
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
@@ -35,7 +37,7 @@ internal sealed class WalEvidenceReader(
 
     /// <summary>Reads the history of an instance's timeline; null if that fails.</summary>
     public Task<TimelineHistory?> ReadHistoryAsync(InstanceId instance, CancellationToken cancellation) =>
-        new TimelineHistoryReader(instance, instances[instance], time).ReadAsync(cancellation);
+        _histories.GetOrAdd(instance, id => new(id, instances[id], time)).ReadAsync(cancellation);
 
     /// <summary>Returns a reader of the commits around the promotion of a primary.</summary>
     public CommitPauseReader CreatePauseReader(InstanceId primary, Lsn fork)

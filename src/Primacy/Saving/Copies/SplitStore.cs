@@ -37,7 +37,12 @@ internal sealed record SplitOptions
             ExportsRows ?? cluster?.Repair >= RepairMode.Propose,
             cluster?.Repair is RepairMode.Protect,
             cluster?.RepairOptions.AllowsCatchUp is true
-        );
+        )
+        {
+            IsReadOnly =
+                ExportsRows is not true
+                && cluster is { Repair: RepairMode.Observe, RepairOptions.AllowsCatchUp: false },
+        };
 }
 
 /// <summary>

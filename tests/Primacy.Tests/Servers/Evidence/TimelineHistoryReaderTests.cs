@@ -62,6 +62,16 @@ public sealed class TimelineHistoryReaderTests
         Assert.Equal(history.StartedAt, comparison.OtherStartedAt);
         Assert.NotNull(comparison.UnknownReason);
         Assert.Equal(history.MissingPrivileges, comparison.MissingPrivileges);
+
+        var refusals = CountRefusals();
+        Assert.Equal(history.MissingPrivileges, (await servers.ReadHistoryAsync(2)).MissingPrivileges);
+        Assert.Equal(refusals, CountRefusals());
+        await servers.RunAsync(2, $"ALTER ROLE {LabCluster.MonitorRole} REPLICATION");
+        Assert.NotNull((await servers.ReadHistoryAsync(2)).Switches);
+
+        int CountRefusals() =>
+            File.ReadLines(servers.Lab.Instances[1].LogFile)
+                .Count(line => line.Contains(" to start ", StringComparison.Ordinal));
     }
 
     [Fact]
