@@ -69,7 +69,8 @@ COMMIT;
                    'DECLARE names text; part int8; holder oid := %2$L::regrole; BEGIN FOR part, names IN '
                    'SELECT n / 1000, string_agg(name, $$, $$) FROM (SELECT oid::regclass::text, '
                    'row_number() OVER () FROM pg_class WHERE relkind = $$S$$ AND relpersistence = $$p$$ '
-                   'AND (%3$s) IS NOT TRUE) '
+                   'AND NOT EXISTS (SELECT FROM aclexplode(relacl) AS held '
+                   'WHERE held.grantee = holder AND held.privilege_type = $$%1$s$$) AND (%3$s) IS NOT TRUE) '
                    'AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; END IF; '
                    'EXECUTE $$GRANT %1$s ON SEQUENCE $$ || names || $$ TO $$ || %2$L; END LOOP; END',
                    privilege, grantee, 'SELECT bool_or(is_use) AND bool_and(is_use OR (grantee, privilege_type) IN ( SELECT own.grantee, own.privilege_type FROM aclexplode(relacl) AS own)) FROM pg_default_acl, aclexplode(defaclacl), LATERAL (SELECT grantee = holder AND privilege_type = ''USAGE'') AS granted (is_use) WHERE (defaclrole, defaclnamespace, defaclobjtype) = (relowner, 0, ''S'') AND grantee <> 0')),

@@ -1,9 +1,9 @@
 using System.CommandLine;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Primacy.Configuration;
-using Primacy.Configuration.Libpq;
 using Primacy.Configuration.Setup;
 using Primacy.Monitoring;
-using Primacy.Notifications.Http;
 using Primacy.Postgres;
 using Primacy.Repair;
 
@@ -13,74 +13,80 @@ namespace Primacy.Cli;
 internal sealed class InitCommand(CommandCall call)
 {
     static readonly Argument<string[]> Connection = SharedOptions.Connection("One member, with a superuser.");
-    static readonly Option<bool> Apply = new("--apply") { Description = "Run the SQL on the primary." };
-    static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Ask nothing, and use the defaults." };
-    static readonly Option<string?> Dir = Text("--dir", "DIR", "Default: /etc/primacy, or ~/.config/primacy.");
-    static readonly Option<string?> Name = Text("--name", "NAME", "Name the cluster. Default: main.");
-    static readonly Option<string?> Webhook = Text("--webhook", "URL", "Send alerts to this webhook or to Slack.");
-    static readonly Option<string?> Repair = Text("--repair", "MODE", "Select observe, propose (default) or protect.");
-    static readonly Option<string?> Rows = Text("--rows", "yes|no", "Let Primacy read all tables. Default: yes.");
-    static readonly Option<string?> Sequences = Text(
-        "--sequences",
-        "WHEN",
-        "Move sequences ahead: gap (default), repair or no."
+    static readonly Option<bool> Apply = new("--apply")
+    {
+        Description = "Run the SQL on the primary, and try the receivers. Without it, init only writes its files.",
+    };
+    static readonly Option<bool> DryRun = new("--dry-run")
+    {
+        Description = "Report what would change. Write no file, change no server, and send no alert.",
+    };
+    static readonly Option<bool> SetPasswords = new("--set-passwords")
+    {
+        Description = "Give existing roles the passwords in their files. A missing file gets a new one.",
+    };
+    static readonly Option<string?> Dir = InitQuestions.Text(
+        "--dir",
+        "DIR",
+        "Default: /etc/primacy, or ~/.config/primacy."
     );
-    static readonly Option<string?> Address = Text("--address", "HOST:PORT", "Check this address of the application.");
+    static readonly Option<string?> Name = InitQuestions.Text(
+        "--name",
+        "NAME",
+        "Name the cluster. A new name adds it to an existing file. Default: main."
+    );
 
     const string Examples = """
-        primacy init 'host=db1 user=postgres' --apply
-            Find the members, ask five questions, write the files, create the roles, send a test alert
+        primacy init 'host=db1 user=postgres' --repair observe --apply
+            Find the members, write the files, create a role that can read no rows, send a test alert
             and print a checklist. Exit with 0 if nothing is missing. A second run adds new members.
+        primacy init 'host=db1 user=postgres' --repair protect --apply
+            Change the mode in the file, and grant what is missing.
         primacy init 'host=db1 user=postgres' --yes --webhook https://alerts/hook --repair protect
-            Ask nothing, and only print the SQL. The password comes from PGPASSWORD or ~/.pgpass.
+            Ask nothing, write the files, and print the SQL instead of running it. Send no alert.
+            The superuser's password comes from PGPASSWORD or ~/.pgpass.
+        primacy init 'host=db1 user=postgres' --dry-run --output json
+            Report in 'changed' whether a run with --apply would change anything.
         """;
 
-    const string ModeQuestion = """
-        What should Primacy do when it finds a second primary?
-          propose  alert, and stop the writes on a second primary when you approve (default)
-          observe  only alert
-          protect  alert, and stop those writes by itself if it is clear which primary is wrong
-        Your choice
-        """;
+    static readonly HelpSection Files = new(
+        "Files",
+        """
+        Also without --apply, init writes primacy.yaml, admin.token and a password file for each role to DIR.
+        In an existing primacy.yaml, it only adds clusters and members, and changes what the options ask for.
+        """
+    );
 
-    const string SequenceQuestion = """
-        A new primary may give new rows the same IDs that lost rows have. Those lost rows get other IDs
-        when you recover them. To avoid that, Primacy can make sequences skip numbers. When should it?
-          gap      after every failover: most lost rows keep their IDs, but the numbers jump (default)
-          repair   only after it has stopped a second primary
-          no       never
-        Your choice
-        """;
+    readonly ConsoleOutput _screen = call.IsJson ? new(TextWriter.Null) : call.Screen;
+    readonly InitQuestions _questions = new(call);
 
-    const string AddressQuestion =
-        "At which address does your application write? Enter HOST:PORT of its proxy, pooler or virtual address, so "
-        + "that Primacy can page you when writes fail there.";
+    /// <summary>A sentence for each change of a file or of the server.</summary>
+    readonly List<string> _changes = [];
 
-    readonly ConsoleOutput _screen = call.Screen;
+    bool IsDryRun => call.GetValue(DryRun);
 
-    /// <summary>True if the configuration existed. Its receivers were paged by the first run.</summary>
-    bool _isRepeated;
-
-    bool _hasAddedMembers;
-
-    bool MayAsk => call.Services.ReadLine is not null && !call.GetValue(Yes);
-
-    public static Command Create(CliServices services) =>
-        new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples)
+    public static Command Create(CliServices services)
+    {
+        var command = new CliCommand("init", "Set up the configuration and the roles for a cluster.", Examples, Files)
         {
             Arguments = { Connection },
-            Options = { Apply, Yes, Dir, Name, Webhook, Repair, Rows, Sequences, Address },
+            Options = { Apply, DryRun, SetPasswords, Dir, Name },
             Action = new CommandAction(call => new InitCommand(call).RunAsync(), services),
         };
-
-    static Option<string?> Text(string name, string value, string description) =>
-        new(name) { HelpName = value, Description = description };
+        foreach (var option in InitQuestions.Options.Append(SharedOptions.Output))
+            command.Options.Add(option);
+        return command;
+    }
 
     async Task<int> RunAsync()
     {
         try
         {
-            return await SetUpAsync() ? ExitCodes.Success : ExitCodes.Failed;
+            if (await SetUpAsync() is not { } report)
+                return ExitCodes.Failed;
+            if (call.IsJson)
+                call.Output.WriteLine(JsonSerializer.Serialize(report, InitJson.Default.InitReport));
+            return report.Ready || IsDryRun ? ExitCodes.Success : ExitCodes.Failed;
         }
         catch (Exception fault) when (fault is SetupException || ConnectionErrors.IsExpected(fault))
         {
@@ -88,17 +94,59 @@ internal sealed class InitCommand(CommandCall call)
         }
     }
 
-    async Task<bool> SetUpAsync()
+    /// <summary>Returns null if a configuration is invalid, after its errors are printed.</summary>
+    async Task<InitReport?> SetUpAsync()
     {
         if (call.GetValue(Connection) is not [var conninfo])
             throw new SetupException("one connection string is required, in quotes: 'host=db1 user=postgres'");
-        if (call.Load(new() { Connections = [conninfo] }) is not { Clusters: [var given] })
-            return false;
+        if (IsDryRun && call.GetValue(Apply))
+            throw new SetupException("--apply and --dry-run are mutually exclusive");
         var files = LocateFiles();
-        if (LoadDeclared(files) is not { } declared)
-            return false;
+        if (
+            call.Load(new() { Connections = [conninfo] }) is not { Clusters: [var given] }
+            || LoadDeclared(files) is not { } declared
+        )
+            return null;
+        var survey = await SurveyAsync(given, declared);
+        var before = File.Exists(files.Configuration)
+            ? await File.ReadAllTextAsync(files.Configuration, call.Cancellation)
+            : null;
+        var (draft, name) = await DraftAsync(files.Configuration, before, survey);
+        if (await survey.FindUnlistedAsync(draft[name], draft.Options.Clusters, call.Cancellation) is [_, ..] unlisted)
+            draft.AddMembers(name, survey, unlisted);
+        await WriteFilesAsync(files, before, draft, draft[name]);
+        var unneeded = await SetUpRolesAsync(survey, draft.Options, draft[name]);
+        var report = new InitReport(name, _changes.Count > 0, _changes, false, [], unneeded);
+        if (IsDryRun)
+            _screen.Section(
+                report.Changed ? "With --apply, init would do this:" : "Result:",
+                report.Changed ? _changes : ["Nothing would change."]
+            );
+        // The checklist would only find what a dry run has left out.
+        if (IsDryRun && report.Changed)
+            return report;
+        if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
+            return null;
+        var missing = await CheckAsync(
+            files,
+            options with
+            {
+                Clusters = [options.Clusters.First(one => one.Name == name)],
+            },
+            isRepeated: before is not null
+        );
+        if (before is not null && draft.Changes is not [])
+            _screen.Commands(
+                $"A running service uses the changed file after {(draft.NeedsRestart ? "a restart" : "SIGHUP, or")}:",
+                [draft.NeedsRestart ? "systemctl restart primacy" : "systemctl reload primacy"]
+            );
+        return report with { Ready = missing is [], Missing = missing };
+    }
+
+    async Task<ClusterSurvey> SurveyAsync(ClusterOptions given, IReadOnlyList<ClusterOptions> declared)
+    {
         var logins = Secure(given, declared);
-        if (await AskPasswordAsync(logins[0]) is { } password)
+        if (await _questions.AskPasswordAsync(logins[0]) is { } password)
             logins = [.. logins.Select(one => one with { Password = password })];
         var survey = await ClusterSurvey.RunAsync(logins, new(declared), call.Cancellation);
         foreach (var one in survey.Members)
@@ -111,52 +159,90 @@ internal sealed class InitCommand(CommandCall call)
         _screen.Sentences("If a standby is missing here, run this command again when that standby streams.");
         foreach (var limit in LimitedExtensions.Describe(survey.Primary["libraries"] ?? ""))
             _screen.Paragraph(limit);
-        await WriteFilesAsync(files, survey);
-        if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
-            return false;
-        var cluster =
-            survey
-                .Members.OrderBy(one => one != survey.Primary)
-                .SelectMany(server =>
-                    options.Clusters.Where(one =>
-                        one.Instances.Any(member => ClusterSurvey.IsAt(server, member.Instance))
-                    )
-                )
-                .FirstOrDefault()
-            ?? throw new SetupException($"no cluster in the file has {survey.Primary}: add one, and run this again");
-        if (await survey.FindUnlistedAsync(cluster, options.Clusters, call.Cancellation) is [_, ..] unlisted)
-        {
-            var name = cluster.Name;
-            await files.AddMembersAsync(name, survey, unlisted);
-            if (call.Load(new() { ConfigFile = files.Configuration }) is not { } extended)
-                return false;
-            cluster = extended.Clusters.First(one => one.Name == name);
-            _hasAddedMembers = true;
-        }
-        string?[] secrets = [cluster.Instances[0].Connection.PasswordFile, cluster.RepairLogin?.PasswordFile];
-        foreach (var path in secrets.OfType<string>())
-            await files.CreateAsync(path);
+        return survey;
+    }
 
+    /// <summary>Returns the configuration with the user's choices, and the name of the surveyed cluster.</summary>
+    async Task<(SetupDraft Draft, string Cluster)> DraftAsync(string path, string? text, ClusterSurvey survey)
+    {
+        var name = call.GetValue(Name);
+        if (name is not null && ClusterNames.FindError(name) is { } error)
+            throw new SetupException($"--name: {error}");
+        if (text is null)
+        {
+            var first = await _questions.ChooseAllAsync(name ?? "main", isNewFile: true);
+            return (new(path, SetupTemplate.ForFile(survey, first), call.Services.Environment), first.Name);
+        }
+        var draft = new SetupDraft(path, text, call.Services.Environment);
+        if (await draft.FindClusterAsync(survey, call.Cancellation) is { } found)
+        {
+            if (name is not null && name != found)
+                throw new SetupException(
+                    $"these servers are the cluster {found} in {path}: use --name {found}, or rename it there"
+                );
+            draft.Apply(_questions.ReadOptions(found));
+            return (draft, found);
+        }
+        if (name is null || draft.Options.Clusters.Any(one => one.Name == name))
+            throw new SetupException($"no cluster in {path} has {survey.Primary}: to add one, give --name a new name");
+        var choices = await _questions.ChooseAllAsync(name, isNewFile: false);
+        draft.AddCluster(survey, choices);
+        draft.Apply(choices);
+        return (draft, name);
+    }
+
+    async Task WriteFilesAsync(SetupFiles files, string? before, SetupDraft draft, ClusterOptions cluster)
+    {
+        string?[] secrets =
+        [
+            before is null ? files.Token : null,
+            cluster.Instances[0].Connection.PasswordFile,
+            cluster.RepairLogin?.PasswordFile,
+        ];
+        string[] created = [.. secrets.OfType<string>().Distinct().Where(path => !File.Exists(path))];
+        _changes.AddRange(created.Select(path => $"Write {path}."));
+        _changes.AddRange(before is null ? [$"Write {files.Configuration}."] : draft.Changes);
+        if (IsDryRun)
+            return;
+        Directory.CreateDirectory(Path.GetDirectoryName(files.Configuration)!);
+        foreach (var path in created)
+            await files.CreateAsync(path);
+        if (before is null)
+            await files.CreateAsync(files.Configuration, draft.Text.TrimEnd());
+        else if (draft.Changes is not [])
+        {
+            await SetupFiles.ReplaceAsync(files.Configuration, before, draft.Text);
+            _screen.Section("These changes are made:", draft.Changes);
+        }
+    }
+
+    /// <summary>Runs, tries or prints the SQL. Returns sentences about privileges that are not needed.</summary>
+    async Task<List<string>> SetUpRolesAsync(ClusterSurvey survey, WatchOptions options, ClusterOptions cluster)
+    {
         if (cluster.Repair is not RepairMode.Observe)
             _screen.Paragraph(DescribeGap(cluster.RepairOptions));
-        var script = new SetupScript(survey.Primary);
-        var readsRows = options.Splits.PolicyOf(cluster).ReadsRows;
-        await script.PrepareAsync(cluster, readsRows, call.Cancellation);
-        var primary = survey.NameOf(survey.Primary);
-        if (call.GetValue(Apply))
+        var script = new SetupScript(survey.Primary, call.GetValue(SetPasswords));
+        var (saving, primary) = (options.Splits.PolicyOf(cluster), survey.NameOf(survey.Primary));
+        await script.PrepareAsync(cluster, saving, call.Cancellation);
+        if (call.GetValue(Apply) || IsDryRun || call.IsJson)
         {
-            _screen.Section(
-                $"Setting up on {primary} (without --apply, init prints this SQL):",
-                [.. SetupScript.Summarize(cluster, readsRows)]
-            );
-            await script.ApplyAsync(call.Time, call.Cancellation);
+            var changes = await script.TryAsync(call.Cancellation);
+            _changes.AddRange(changes);
+            if (call.GetValue(Apply))
+            {
+                _screen.Section(
+                    changes is []
+                        ? $"The roles on {primary} are set up already:"
+                        : $"Setting up on {primary} (without --apply, init prints this SQL):",
+                    [.. SetupScript.Summarize(cluster, saving)]
+                );
+                await script.ApplyAsync(call.Time, call.Cancellation);
+            }
         }
         else
             _screen.Commands($"Add --apply, or run this in psql as a superuser on {primary}:", [.. script.Lines]);
-        var isReady = await CheckAsync(files, options with { Clusters = [cluster] });
-        if (_hasAddedMembers)
-            _screen.Commands("A running service reads the new members after SIGHUP, or:", ["systemctl reload primacy"]);
-        return isReady;
+        _screen.Section("Privileges that init does not revoke:", script.Unneeded);
+        return script.Unneeded;
     }
 
     /// <summary>Returns the clusters of an existing file; null if that is invalid.</summary>
@@ -197,75 +283,37 @@ internal sealed class InitCommand(CommandCall call)
         return new(directory, environment.IsRoot, line => _screen.Sentences(line));
     }
 
-    async Task WriteFilesAsync(SetupFiles files, ClusterSurvey survey)
-    {
-        var name = call.GetValue(Name) ?? "main";
-        if (File.Exists(files.Configuration))
-        {
-            _isRepeated = true;
-            _screen.Paragraph(
-                $"Kept {files.Configuration}, and ignored the options for a new file. For other choices, edit it, or "
-                    + "remove it and run this again."
-            );
-            return;
-        }
-        if (ClusterNames.FindError(name) is { } error)
-            throw new SetupException($"--name: {error}");
-        var webhook = await ChooseAsync(
-            Webhook,
-            "Where should alerts go? Enter the URL of a webhook, or of Slack. It gets a critical test alert, which may page.",
-            "none",
-            "URL"
-        );
-        var mode = await ChooseAsync(Repair, ModeQuestion, "propose", "observe", "protect");
-        string[] answers = mode is "protect" ? ["yes"] : ["yes", "no"];
-        var rows = await ChooseAsync(Rows, "May Primacy read all tables? It needs that to save lost rows.", answers);
-        var sequences = await ChooseSequencesAsync(mode);
-        var address = IsScripted(Address) ? "none" : await ChooseAsync(Address, AddressQuestion, "none", "HOST:PORT");
-        await files.WriteAsync(
-            survey,
-            new(name, HttpUrl.Parse(webhook), mode, rows is "yes", sequences, address is "none" ? null : address)
-        );
-    }
-
-    /// <summary>Checks for a script that sets the first options, which works without a later one.</summary>
-    bool IsScripted(Option<string?> later) =>
-        call.GetValue(later) is null && (!MayAsk || call.GetValue(Rows) is not null);
-
-    /// <summary>
-    /// The mode observe moves no sequence, so there the answer only applies after a change of the mode.
-    /// </summary>
-    async Task<string> ChooseSequencesAsync(string mode) =>
-        IsScripted(Sequences) || (mode is "observe" && call.GetValue(Sequences) is null)
-            ? "gap"
-            : await ChooseAsync(Sequences, SequenceQuestion, "gap", "repair", "no");
-
     static string DescribeGap(RepairOptions options) =>
         options.SequenceGap == 0
-            ? "Sequences get no gap after a failover, so lost rows may come back with other IDs. To avoid that, set "
-                + "'sequenceGap: auto' under 'repair' in the file, and run this again."
+            ? "Sequences get no gap after a failover, so lost rows may come back with other IDs. To avoid that, run "
+                + "this again with --sequences gap, which sets 'sequenceGap: auto'."
             : "After a failover, each sequence skips "
                 + (options.FitsGapToUse ? "10,000 to 1,000,000" : $"up to {options.SequenceGap}")
                 + " numbers, so that lost rows keep their IDs. To prevent that, set sequenceGap to 0 in the file.";
 
-    async Task<bool> CheckAsync(SetupFiles files, WatchOptions options)
+    /// <summary>Prints the checklist and the next steps, and returns what is missing.</summary>
+    /// <param name="isRepeated">True if the file existed. Only the receivers of a new file are paged.</param>
+    async Task<List<string>> CheckAsync(SetupFiles files, WatchOptions options, bool isRepeated)
     {
         var file = ConsoleOutput.ShellQuoted(files.Configuration);
         var start = StartCommandOf(files.Configuration, AppContext.BaseDirectory);
         _screen.Line();
-        var checklist = new SetupChecklist(_screen, options, files.Configuration, call.Time);
-        while (!await checklist.RunAsync(firesAlert: !_isRepeated, call.Cancellation))
+        var checklist = new SetupChecklist(_screen, options, files.Configuration, call.Time)
         {
-            if (await AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
+            TriesReceivers = call.GetValue(Apply),
+        };
+        while (!await checklist.RunAsync(firesAlert: !isRepeated, call.Cancellation))
+        {
+            if (await _questions.AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
                 continue;
             _screen.Commands("Add what is missing, and then run:", [$"primacy config check --connect {file}", start]);
-            return false;
+            return checklist.Missing;
         }
-        foreach (var (title, command) in ListNextSteps(checklist.HookFaults, start, _isRepeated))
+        foreach (var (title, command) in ListNextSteps(checklist.HookFaults, start, isRepeated))
             _screen.Commands(title, [command]);
         if (options.Notifications.ExternalUrl is { } page && File.Exists(files.Token))
             _screen.Sentences($"Sign in at {new Uri(page, "sign-in")} as admin, with the token in {files.Token}");
-        return true;
+        return [];
     }
 
     public static (string Title, string Command)[] ListNextSteps(List<HookFault> faults, string start, bool isRepeated)
@@ -288,36 +336,21 @@ internal sealed class InitCommand(CommandCall call)
         && File.Exists(Path.Combine(programDirectory, "../lib/systemd/system/primacy.service"))
             ? "systemctl enable --now primacy"
             : $"primacy watch -c {ConsoleOutput.ShellQuoted(configuration)}";
-
-    /// <summary>Returns the value of an option, or else the answer. The first choice is the default.</summary>
-    async Task<string> ChooseAsync(Option<string?> option, string question, params string[] choices)
-    {
-        var given = call.GetValue(option) ?? (call.GetValue(Yes) ? "" : null);
-        while ((given ?? await AskAsync($"{question} [{string.Join('/', choices)}]")) is { } answer)
-        {
-            if (answer is "" || choices.Any(one => Matches(answer, one)))
-                return answer is "" ? choices[0] : answer;
-            if (given is not null)
-                throw new SetupException($"{option.Name} must be {string.Join(" or ", choices)}");
-        }
-        throw new SetupException($"without a terminal, set {option.Name} or use the defaults with --yes");
-    }
-
-    static bool Matches(string answer, string choice) =>
-        choice switch
-        {
-            "URL" => HttpUrl.Parse(answer) is not null,
-            "HOST:PORT" => ServerAddressReader.IsAddress(answer),
-            _ => answer == choice,
-        };
-
-    async Task<string?> AskPasswordAsync(ConnectionSettings login)
-    {
-        if (!MayAsk || !(await SurveyedServer.ReadAsync(login, call.Cancellation)).LacksPassword)
-            return null;
-        return await new Prompt(call).AskPasswordAsync(login.User);
-    }
-
-    /// <summary>Returns null if no one can be asked.</summary>
-    async Task<string?> AskAsync(string question) => MayAsk ? await new Prompt(call).AskAsync(question) : null;
 }
+
+/// <summary>The JSON of <c>primacy init</c>.</summary>
+/// <param name="Changed">True if the run has changed something or, without --apply, would do so.</param>
+/// <param name="Missing">The checklist's missing points. A dry run that finds changes has no checklist.</param>
+/// <param name="Unneeded">Sentences about privileges that the roles have, and that the mode does not need.</param>
+internal sealed record InitReport(
+    string Cluster,
+    bool Changed,
+    IReadOnlyList<string> Changes,
+    bool Ready,
+    IReadOnlyList<string> Missing,
+    IReadOnlyList<string> Unneeded
+);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
+[JsonSerializable(typeof(InitReport))]
+internal sealed partial class InitJson : JsonSerializerContext;

@@ -14,21 +14,45 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
 {
     public const string NoReceiver = "No alert is sent, because there is no receiver. Add 'notify: [{webhook: URL}]'.";
 
+    const string ReadOnlyAdvice =
+        "Primacy only alerts. To save lost rows and stop a second primary, run 'primacy init' with --repair protect.";
+
     /// <summary>The points that are always listed. Most others are only listed if they are open.</summary>
     static readonly string[] Points = ["rows", "fence", "rejoin"];
 
-    bool _isReady;
     bool _hasAlerted;
 
     /// <summary>The hooks that the last run has advised. They are installed after the set-up, on other hosts.</summary>
     public List<HookFault> HookFaults { get; } = [];
 
+    /// <summary>The lines of the last run that begin with "missing".</summary>
+    public List<string> Missing { get; } = [];
+
+    /// <summary>False to send nothing to the receivers, including that of the heartbeat.</summary>
+    public bool TriesReceivers { get; init; } = true;
+
+    bool IsReady => Missing.Count == 0;
+
     /// <summary>Returns true if nothing is missing.</summary>
     /// <param name="firesAlert">True to fire a test incident until all have accepted one; else it only ends.</param>
     public async Task<bool> RunAsync(bool firesAlert, CancellationToken cancellation)
     {
-        _isReady = true;
+        Missing.Clear();
         HookFaults.Clear();
+        if (TriesReceivers)
+            await CheckReceiversAsync(firesAlert);
+        else
+            Write(Advice("alerts", "Nothing is sent without --apply. For a test alert, use 'primacy notify test'."));
+        CheckLinks();
+        var user = await CommandUser.FindAsync(configFile, cancellation);
+        await using var services = RepairServices.CreateForChecks(options, user, time);
+        foreach (var cluster in options.Clusters)
+            await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);
+        return IsReady;
+    }
+
+    async Task CheckReceiversAsync(bool firesAlert)
+    {
         var tester = new ReceiverTester(time) { IsQuiet = !firesAlert || _hasAlerted };
         var notifications = options.Notifications;
         tester.Use([.. ReceiverNames.Named(options.Webhooks), .. notifications.Receivers], notifications.ExternalUrl);
@@ -44,19 +68,13 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                     var failed => new("alerts", false, $"{name} {failed.Answer}. Correct it in the configuration."),
                 }
             );
-        _hasAlerted |= _isReady;
+        _hasAlerted |= IsReady;
         if (notifications.Heartbeat is { } heartbeat)
             Write(
                 await Heartbeat.TryAsync(heartbeat, time) is { } fault
                     ? new("heartbeat", false, $"The heartbeat fails: {fault}. Correct its URL.")
                     : new("heartbeat", true, "Its receiver has accepted a request.")
             );
-        CheckLinks();
-        var user = await CommandUser.FindAsync(configFile, cancellation);
-        await using var services = RepairServices.CreateForChecks(options, user, time);
-        foreach (var cluster in options.Clusters)
-            await CheckAsync(cluster, services.GetRequiredService<RepairReadinessCheck>(), cancellation);
-        return _isReady;
     }
 
     async Task CheckAsync(ClusterOptions cluster, RepairReadinessCheck check, CancellationToken cancellation)
@@ -80,20 +98,24 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
                 )
             )
             .ToLookup(one => one.Point.Name);
-        foreach (var name in Points.Prepend("login").Union(found.Select(group => group.Key)))
+        var isReadOnly = options.Splits.PolicyOf(cluster).IsReadOnly;
+        var points = isReadOnly ? [] : Points;
+        foreach (var name in points.Prepend("login").Union(found.Select(group => group.Key)))
         {
             var open = found[name].Where(one => !one.Point.IsMet).GroupBy(one => one.Point, one => one.Instance);
             foreach (var same in open)
                 Write(same.Key with { Detail = $"{string.Join(", ", same)}: {same.Key.Detail}" });
             if (!open.Any() && found.Contains(name) && name is not ("record" or "rewind" or "retention"))
                 Write(found[name].Last().Point);
-            if (!found.Contains(name) && Points.Contains(name))
+            if (!found.Contains(name) && points.Contains(name))
                 Write(
                     cluster.Repair is RepairMode.Observe && name is not "rows"
-                        ? Advice(name, "Repairs are off. Set their mode to 'propose', and run 'primacy init'.")
+                        ? Advice(name, "Repairs are off. To turn them on, run 'primacy init' with --repair.")
                         : Advice(name, "This is checked once the roles can log in.")
                 );
         }
+        if (isReadOnly)
+            Write(Advice("mode", ReadOnlyAdvice));
         foreach (var report in view.Evidence.ManagerReports.Where(one => one.Error is not null && answering > 0))
             Write(
                 new("manager", false, $"{report.DisplayName} {report.Error}.")
@@ -104,7 +126,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         foreach (var address in AddressStatus.OfAll(view).Where(_ => view.Primaries.Count > 0))
             Write(Describe(address));
         CheckHooks(cluster, view, readiness);
-        if (cluster.Repair is RepairMode.Protect && _isReady)
+        if (cluster.Repair is RepairMode.Protect && IsReady)
             RepairReadinessOutput.WriteOutlook(screen, readiness.Outlook);
     }
 
@@ -125,7 +147,8 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
 
     void CheckHooks(ClusterOptions cluster, ClusterView view, RepairReadiness readiness)
     {
-        if (view.InPods || view.Members.Count < 2 || !options.Splits.PolicyOf(cluster).ReadsRows)
+        var savesRows = cluster.Repair is not RepairMode.Observe && options.Splits.PolicyOf(cluster).ReadsRows;
+        if (view.InPods || view.Members.Count < 2 || !savesRows)
             return;
         MemberHooks[] hooks = [.. readiness.Members.Select(one => one.Hooks).OfType<MemberHooks>()];
         var coverage = new HookCoverage(hooks, [], null, view.Platform, cluster.Name);
@@ -141,6 +164,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         from one in member.Requirements
         let isOff = cluster.Repair is RepairMode.Observe
         where !isOff || one.Name is "rows" or "record" or "members"
+        where one.Name is "members" || !options.Splits.PolicyOf(cluster).IsReadOnly
         where one.Name is not "rejoin" || !member.Requirements.Any(other => other.Name is RejoinDryRun.Name)
         where one is not { Name: "host", IsOptional: true }
         let isNeeded = one.HasFailed
@@ -175,7 +199,8 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
     void Write(RepairRequirement point)
     {
         var state = point.State;
-        _isReady &= point.IsMet || point.IsOptional;
+        if (point is { IsMet: false, IsOptional: false })
+            Missing.Add(ConsoleOutput.Sanitize($"{point.Name}: {point.Detail.Replace('\n', ' ')}"));
         foreach (var (index, line) in point.Detail.Split('\n').Index())
         {
             var label = $"{(index == 0 ? $"  {state, -8} {point.Name}" : ""), -21}";

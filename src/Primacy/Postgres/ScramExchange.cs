@@ -77,12 +77,22 @@ internal sealed class ScramExchange
     }
 
     /// <summary>Returns a password as PostgreSQL stores it (RFC 5803), to keep it out of terminals and logs.</summary>
-    public static string CreateVerifier(string password)
+    public static string CreateVerifier(string password) =>
+        CreateVerifier(password, RandomNumberGenerator.GetBytes(16), 4096);
+
+    /// <summary>Checks whether a value of <c>pg_authid.rolpassword</c> is a SCRAM verifier of the password.</summary>
+    public static bool IsVerifierOf(string password, string? stored) =>
+        stored?.Split('$', ':') is [Unbound, var count, var salt, _, _]
+        && int.TryParse(count, NumberStyles.None, CultureInfo.InvariantCulture, out var iterations)
+        && iterations is > 0 and <= IterationsMax
+        && Base64.IsValid(salt)
+        && stored == CreateVerifier(password, Convert.FromBase64String(salt), iterations);
+
+    static string CreateVerifier(string password, byte[] salt, int iterations)
     {
-        var salt = RandomNumberGenerator.GetBytes(16);
-        var (clientKey, serverKey) = DeriveKeys(SaltedPasswords.Derive(password, salt, 4096));
+        var (clientKey, serverKey) = DeriveKeys(SaltedPasswords.Derive(password, salt, iterations));
         var storedKey = Convert.ToBase64String(SHA256.HashData(clientKey));
-        return $"{Unbound}$4096:{Convert.ToBase64String(salt)}${storedKey}:{Convert.ToBase64String(serverKey)}";
+        return $"{Unbound}${iterations}:{Convert.ToBase64String(salt)}${storedKey}:{Convert.ToBase64String(serverKey)}";
     }
 
     static (byte[] Client, byte[] Server) DeriveKeys(byte[] salted) =>

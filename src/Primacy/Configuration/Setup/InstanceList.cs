@@ -43,5 +43,5 @@ internal static class InstanceList
     public static YamlNode? ValueOf(YamlNode? node, string key) =>
         (node as YamlNode.Mapping)?.Entries.FirstOrDefault(entry => entry.Key.Value == key).Value;
 
-    static int IndentOf(string line) => line.Length - line.TrimStart(' ').Length;
+    public static int IndentOf(string line) => line.Length - line.TrimStart(' ').Length;
 }

@@ -11,6 +11,11 @@ internal static class RolePrivileges
 {
     public const string Attributes = "LOGIN REPLICATION";
 
+    /// <summary>A role that must read no rows lacks REPLICATION, because the WAL contains them.</summary>
+    public const string ReadOnlyAttributes = "LOGIN";
+
+    public static IEnumerable<string> ForReadOnly(string role) => [$"GRANT pg_monitor TO {role};"];
+
     public static IEnumerable<string> ForMonitoring(string role, int major, bool readsRows)
     {
         yield return $"GRANT pg_monitor TO {role};";

@@ -38,7 +38,8 @@ internal static class SequenceGrants
                            'DECLARE names text; part int8; holder oid := %2$L::regrole; BEGIN FOR part, names IN '
                            'SELECT n / 1000, string_agg(name, $$, $$) FROM (SELECT oid::regclass::text, '
                            'row_number() OVER () FROM pg_class WHERE relkind = $$S$$ AND relpersistence = $$p$$ '
-                           'AND (%3$s) IS NOT TRUE) '
+                           'AND NOT EXISTS (SELECT FROM aclexplode(relacl) AS held '
+                           'WHERE held.grantee = holder AND held.privilege_type = $$%1$s$$) AND (%3$s) IS NOT TRUE) '
                            'AS s (name, n) GROUP BY 1 ORDER BY 1 LOOP IF part > 0 THEN COMMIT; END IF; '
                            'EXECUTE $$GRANT %1$s ON SEQUENCE $$ || names || $$ TO $$ || %2$L; END LOOP; END',
                            privilege, grantee, {Revoked})),
@@ -46,6 +47,10 @@ internal static class SequenceGrants
                                || ' GRANT ' || privilege || ' ON SEQUENCES TO ' || grantee FROM owners)]) AS statement
              WHERE statement IS NOT NULL
             """;
+
+    /// <summary>Limits a statement to its first thousand sequences, so that it can run within a transaction.</summary>
+    public static string WithoutCommit(string statement) =>
+        statement.Replace("IF part > 0 THEN COMMIT;", "IF part > 0 THEN EXIT;", StringComparison.Ordinal);
 
     public static async Task<List<(string Database, string Sql)>> ListAsync(
         ConnectionSettings superuser,

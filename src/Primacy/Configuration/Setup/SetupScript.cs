@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Losses;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
@@ -6,8 +7,9 @@ using static Primacy.Postgres.SqlText;
 
 namespace Primacy.Configuration.Setup;
 
-/// <summary>The roles and grants that a cluster's configuration needs. It changes no existing password.</summary>
-internal sealed class SetupScript(SurveyedServer primary)
+/// <summary>The roles and grants that a cluster's configuration needs. It revokes none of their privileges.</summary>
+/// <param name="setsPasswords">True to give existing roles the passwords of the configuration.</param>
+internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
 {
     const string DatabasesSql = """
         SELECT datname, has_database_privilege('public', d.oid, 'CONNECT') FROM pg_database AS d WHERE datallowconn ORDER BY 1
@@ -16,8 +18,9 @@ internal sealed class SetupScript(SurveyedServer primary)
     /// <summary>Returns an ordinary role that controls a role, as its creator does from PostgreSQL 16 on.</summary>
     const string RoleSql = """
         SELECT (SELECT min(quote_ident(m.rolname)) FROM pg_auth_members JOIN pg_roles AS m ON m.oid = member
-                 WHERE roleid = r.oid AND admin_option AND NOT m.rolsuper AND NOT r.rolreplication)
-          FROM pg_roles AS r
+                 WHERE roleid = r.oid AND admin_option AND NOT m.rolsuper AND NOT r.rolreplication),
+               rolpassword
+          FROM pg_authid AS r
         """;
 
     /// <summary>
@@ -33,6 +36,15 @@ internal sealed class SetupScript(SurveyedServer primary)
     /// <summary>The statements about sequences follow the others one by one, because they may commit.</summary>
     List<(string Database, string Sql)> _ofSequences = [];
 
+    /// <summary>The names of the roles, and whether each exists.</summary>
+    readonly Dictionary<string, bool> _roles = [];
+
+    /// <summary>The databases in which the last trial has changed something.</summary>
+    readonly HashSet<string> _outdated = [];
+
+    /// <summary>Sentences about privileges that the roles have, and that the mode does not need.</summary>
+    public List<string> Unneeded { get; } = [];
+
     /// <summary>The script for psql, which would read the bare name of a database as a connection string.</summary>
     public IEnumerable<string> Lines =>
         from one in _statements.Concat(_ofSequences).GroupBy(one => one.Database, one => one.Sql)
@@ -42,30 +54,38 @@ internal sealed class SetupScript(SurveyedServer primary)
 
     int Major => int.Parse(primary["version"]!, CultureInfo.InvariantCulture) / 10_000;
 
-    /// <summary>Describes the script in a few sentences. The script itself has the verifiers of passwords.</summary>
-    public static IEnumerable<string> Summarize(ClusterOptions cluster, bool readsRows)
+    /// <summary>Describes the roles in a few sentences. The script itself has the verifiers of passwords.</summary>
+    public static IEnumerable<string> Summarize(ClusterOptions cluster, SavingPolicy saving)
     {
         var own = cluster.Instances[0].Connection;
-        yield return $"The role {own.User} may read statistics and WAL{(readsRows ? ", and all tables" : "")}.";
+        yield return saving.IsReadOnly
+            ? $"The role {own.User} needs only statistics and settings, and gets no access to your tables or the WAL."
+            : $"The role {own.User} may read statistics and WAL{(saving.ReadsRows ? ", and all tables" : "")}.";
         if (cluster.Repair is not RepairMode.Observe)
             yield return $"The role {cluster.RepairLogin?.ApplyTo(own).User ?? own.User} may stop the writes on a server, "
                 + "end its sessions, and move the sequences that the configuration selects.";
-        yield return $"The database {own.Database} gets the functions for that. A role that exists keeps its password.";
     }
 
-    public async Task PrepareAsync(ClusterOptions cluster, bool readsRows, CancellationToken cancellation)
+    public async Task PrepareAsync(ClusterOptions cluster, SavingPolicy saving, CancellationToken cancellation)
     {
         await using var session = await OpenAsync(primary.Login.Database, cancellation);
         var databases = (await session.QueryAsync(DatabasesSql)).Rows;
         var (own, repmgr) = (cluster.Instances[0].Connection, cluster.Managers.Repmgr?.Database);
         var role = own.QuotedUser;
-        await AddRoleAsync(own, name => readsRows || name == own.Database || name == repmgr);
-        foreach (var statement in RolePrivileges.ForMonitoring(role, Major, readsRows))
+        var attributes = saving.IsReadOnly ? RolePrivileges.ReadOnlyAttributes : RolePrivileges.Attributes;
+        await AddRoleAsync(own, name => saving.ReadsRows || name == own.Database || name == repmgr);
+        var grants = saving.IsReadOnly
+            ? RolePrivileges.ForReadOnly(role)
+            : RolePrivileges.ForMonitoring(role, Major, saving.ReadsRows);
+        foreach (var statement in grants)
             Add(statement);
         if (repmgr is not null)
             _statements.AddRange(RolePrivileges.ForRepmgr(role).Select(sql => (repmgr, sql)));
         if (cluster.Repair is RepairMode.Observe)
+        {
+            await FindUnneededAsync(session, cluster, saving);
             return;
+        }
         role = cluster.RepairLogin?.ApplyTo(own).QuotedUser ?? role;
         if (cluster.RepairLogin is { } repair)
             await AddRoleAsync(
@@ -81,37 +101,98 @@ internal sealed class SetupScript(SurveyedServer primary)
         async Task AddRoleAsync(ConnectionSettings login, Func<string, bool> connectsTo)
         {
             var found = await session.QueryAsync($"{RoleSql} WHERE rolname = {QuoteLiteral(login.User)}");
-            if (found.Rows is [[{ } administrator]])
+            if (found.Rows is [[{ } administrator, _]])
                 throw new SetupException(
                     $"{administrator} administers the existing role {login.QuotedUser}, and would get its privileges. "
                         + $"Drop that role, or accept this with: ALTER ROLE {login.QuotedUser} REPLICATION;"
                 );
-            var password = login.PasswordFile is { } file ? CredentialFiles.ReadPassword(file) : login.Password;
-            var secret =
-                found.Rows is [] && password is not null ? $" PASSWORD '{ScramExchange.CreateVerifier(password)}'" : "";
-            Add(
-                $"{(found.Rows is [] ? "CREATE" : "ALTER")} ROLE {login.QuotedUser} {RolePrivileges.Attributes}{secret};"
-            );
-            if (found.Rows is not [] && password is not null)
-                Add(
-                    Comment(
-                        $"It keeps its password. If its login fails: ALTER ROLE {login.QuotedUser} PASSWORD '{ScramExchange.CreateVerifier(password)}';"
-                    )
-                );
+            var exists = found.Rows is not [];
+            var isFirst = _roles.TryAdd(login.User, exists);
+            // A dry run does not write a missing file, whose password would be new.
+            var password =
+                login.PasswordFile is not { } file ? login.Password
+                : File.Exists(file) ? CredentialFiles.ReadPassword(file)
+                : SetupFiles.CreateSecret();
+            var differs =
+                isFirst
+                && password is not null
+                && !ScramExchange.IsVerifierOf(password, exists ? found.Rows[0][1] : null);
+            var secret = password is null ? "" : $" PASSWORD '{ScramExchange.CreateVerifier(password)}'";
+            var verb = exists || !isFirst ? "ALTER" : "CREATE";
+            Add($"{verb} ROLE {login.QuotedUser} {attributes}{(differs && (setsPasswords || !exists) ? secret : "")};");
+            if (exists && !setsPasswords && password is not null)
+                Add(Comment($"It keeps its password. If its login fails: ALTER ROLE {login.QuotedUser}{secret};"));
             foreach (var closed in databases.Where(row => row[1] is "f" && connectsTo(row[0]!)))
                 Add($"GRANT CONNECT ON DATABASE {QuoteIdentifier(closed[0]!)} TO {login.QuotedUser};");
         }
     }
 
-    /// <summary>Runs the statements of each database, and gives the standbys time to replay them.</summary>
+    /// <summary>Another service may still use these privileges, so they are named and not revoked.</summary>
+    async Task FindUnneededAsync(PostgresConnection session, ClusterOptions cluster, SavingPolicy saving)
+    {
+        var own = cluster.Instances[0].Connection;
+        var repair = cluster.RepairLogin?.User ?? own.User;
+        var found = await session.QueryRowAsync(
+            $"""
+            SELECT bool_or(rolreplication) FILTER (WHERE is_own),
+                   bool_or(pg_has_role(oid, to_regrole('pg_read_all_data'), 'USAGE')) FILTER (WHERE is_own),
+                   bool_or(rolname = {QuoteLiteral(repair)} AND pg_has_role(oid, 'pg_signal_backend', 'USAGE'))
+              FROM pg_roles, LATERAL (SELECT rolname = {QuoteLiteral(own.User)}) AS own (is_own)
+            """
+        );
+        var keeps = $"The role {own.User} still may read";
+        if (saving.IsReadOnly && found[0] is "t")
+            Unneeded.Add($"{keeps} the WAL, which has rows. To end that: ALTER ROLE {own.QuotedUser} NOREPLICATION;");
+        if (!saving.ReadsRows && found[1] is "t")
+            Unneeded.Add($"{keeps} all tables. To end that: REVOKE pg_read_all_data FROM {own.QuotedUser};");
+        if (found[2] is "t")
+            Unneeded.Add(
+                $"The role {repair} keeps its privileges for repairs, and the grants on sequences remain. "
+                    + "The mode observe uses none of them."
+            );
+    }
+
+    /// <summary>
+    /// Returns a sentence for each change that the script makes. It runs the statements of each database in a
+    /// transaction, compares the catalogs before and after them, and rolls back.
+    /// </summary>
+    public async Task<List<string>> TryAsync(CancellationToken cancellation)
+    {
+        List<string> changes = [];
+        var all = _statements.Concat(
+            _ofSequences.Select(one => one with { Sql = SequenceGrants.WithoutCommit(one.Sql) })
+        );
+        foreach (var (index, group) in all.GroupBy(one => one.Database, one => one.Sql).Index())
+        {
+            await using var session = await OpenAsync(group.Key, cancellation);
+            await session.QueryAsync("BEGIN ISOLATION LEVEL REPEATABLE READ");
+            // The statements of the first database create the roles, and have been rolled back.
+            foreach (var (role, _) in _roles.Where(one => index > 0 && !one.Value))
+                await session.QueryAsync($"CREATE ROLE {QuoteIdentifier(role)}");
+            var before = await PrivilegeSnapshot.ReadAsync(session, _roles.Keys, Major);
+            await session.QueryAsync(string.Join('\n', group));
+            var after = await PrivilegeSnapshot.ReadAsync(session, _roles.Keys, Major);
+            await session.QueryAsync("ROLLBACK");
+            foreach (var (name, _) in after.Except(before))
+            {
+                changes.Add($"Set {name}.");
+                _outdated.Add(group.Key);
+            }
+        }
+        return [.. changes.Distinct()];
+    }
+
+    /// <summary>Makes the changes that <see cref="TryAsync"/> has found, and waits for their replay.</summary>
     public async Task ApplyAsync(TimeProvider time, CancellationToken cancellation)
     {
-        foreach (var group in _statements.GroupBy(one => one.Database, one => one.Sql))
+        if (_outdated.Count == 0)
+            return;
+        foreach (var group in SelectOutdated(_statements))
         {
             await using var own = await OpenAsync(group.Key, cancellation);
             await own.QueryAsync(string.Join('\n', group));
         }
-        foreach (var group in _ofSequences.GroupBy(one => one.Database, one => one.Sql))
+        foreach (var group in SelectOutdated(_ofSequences))
         {
             await using var own = await OpenAsync(group.Key, cancellation);
             foreach (var statement in group)
@@ -123,6 +204,9 @@ internal sealed class SetupScript(SurveyedServer primary)
         for (var tries = 0; tries < 200 && (await session.QueryAsync(behind)).Rows.Count > 0; tries++)
             await Task.Delay(TimeSpan.FromMilliseconds(50), time, cancellation);
     }
+
+    IEnumerable<IGrouping<string, string>> SelectOutdated(List<(string Database, string Sql)> statements) =>
+        statements.Where(one => _outdated.Contains(one.Database)).GroupBy(one => one.Database, one => one.Sql);
 
     Task<PostgresConnection> OpenAsync(string database, CancellationToken cancellation) =>
         PostgresConnection.OpenAsync(primary.Login with { Database = database }, Timeout, cancellation);

@@ -94,7 +94,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         Assert.All(files, file => Assert.False(File.GetUnixFileMode(file.Key).HasFlag(UnixFileMode.OtherRead)));
 
         var alerts = _receiver.Received.Count;
-        var second = await InitAsync(Primary, [], "--apply", "--repair", "observe");
+        var second = await InitAsync(Primary, [], "--apply", "--repair", "protect");
 
         Assert.True(second.Exit == 0, $"{second}");
         Assert.Equal(files, ReadFiles());
@@ -119,11 +119,12 @@ public sealed partial class InitCommandTests : IAsyncLifetime
         await AssertErrorAsync("list all members", direct);
         await AssertErrorAsync("host all postgres 127.0.0.1/32 scram-sha-256", $"{Primary} host=127.0.0.1");
         var both = $"{direct} host=127.0.0.1,127.0.0.1 port={_lab.Instances[1].Port},{_lab.Instances[0].Port}";
-        var run = await InitAsync(both, null, "--yes", "--repair", "observe", "--rows", "no");
+        var run = await InitAsync(both, null, "--yes", "--repair", "observe", "--webhook", $"{_receiver.Url}");
 
         Assert.Equal((1, ""), (run.Exit, run.Error));
         Assert.Contains("CREATE ROLE primacy LOGIN", run.Out, StringComparison.Ordinal);
-        Assert.DoesNotMatch("pg_read_all_data|primacy_repair|GRANT CONNECT", run.Out);
+        Assert.DoesNotMatch("pg_read_all_data|primacy_repair|GRANT CONNECT|REPLICATION|FUNCTION", run.Out);
+        Assert.Empty(_receiver.Received);
         Assert.Equal(roles, await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
 
         async Task AssertErrorAsync(string message, string conninfo, params string[] arguments)
