@@ -14,6 +14,9 @@ spec:
   {{- if .Values.prometheusRule.readiness }}
   {{- $rules = print $rules (.Files.Get "files/readiness.rules.yaml" | splitList "\ngroups:" | last) }}
   {{- end }}
+  {{- /* The Prometheus Operator lets the routes of an AlertmanagerConfig match only alerts with its namespace. */}}
+  {{- $label := printf "\n        labels:\n          namespace: %q\n" .Release.Namespace }}
+  {{- $rules = replace "\n        labels:\n" $label $rules }}
   {{- $service := printf "http://%s.%s.svc:%v" (include "primacy.fullname" .) .Release.Namespace .Values.service.port }}
   {{- $base := .Values.prometheusRule.runbookBase | default .Values.config.externalUrl | default $service }}
   {{- /* The base may be the service or a copy of the repository. Only names of files exist in both. */}}

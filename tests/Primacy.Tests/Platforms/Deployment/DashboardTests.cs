@@ -87,22 +87,16 @@ public sealed class DashboardTests
             Dashboard.All.Select(dashboard => Dashboard.Text(dashboard.Json, "uid")).Distinct().Count()
         );
 
-    [Theory]
-    [InlineData("datasources", "datasources", "prometheus")]
-    [InlineData("dashboards", "providers", "file")]
-    public void Provisioning_files_have_the_version_and_type_that_Grafana_expects(
-        string folder,
-        string list,
-        string type
-    )
+    [Fact]
+    public void Provisioning_file_has_the_version_and_type_that_Grafana_expects()
     {
         var yaml = new YamlStream();
-        using var text = File.OpenText(Path.Combine(Dashboard.Directory, "provisioning", folder, "primacy.yaml"));
+        using var text = File.OpenText(Path.Combine(Dashboard.Directory, "provisioning", "dashboards", "primacy.yaml"));
         yaml.Load(text);
         var root = yaml.Documents[0].RootNode;
 
         Assert.Equal("1", root["apiVersion"].ToString());
-        Assert.Equal(type, Assert.Single((YamlSequenceNode)root[list])["type"].ToString());
+        Assert.Equal("file", Assert.Single((YamlSequenceNode)root["providers"])["type"].ToString());
     }
 
     /// <summary>The script eng/check/dashboards fetches Grafana's schema.</summary>

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using CliWrap.Buffered;
 using Primacy.Tests.Failovers;
 using Xunit;
 using YamlDotNet.RepresentationModel;
@@ -119,6 +120,71 @@ public sealed partial class IntegrationFileTests
             .ToArray();
         Assert.Contains("primacy-clusters", groups);
         Assert.Equal(isAdded, groups.Contains("primacy-readiness"));
+    }
+
+    /// <summary>The route has the matcher that the Prometheus Operator adds to an AlertmanagerConfig.</summary>
+    [Fact]
+    public async Task Chart_Alerts_ReachTheRouteOfItsNamespace()
+    {
+        const string Amtool = "/usr/bin/amtool";
+        Helm.Need();
+        Promtool.Need();
+        Assert.SkipUnless(File.Exists(Amtool), "needs amtool");
+        using var directory = new TemporaryDirectory();
+        var cancellation = TestContext.Current.CancellationToken;
+        var objects = await Helm.TemplateAsync("prometheusRule: { enabled: true, readiness: true }");
+        var rules = objects.Only("PrometheusRule").At("spec");
+        await using (var file = File.CreateText(directory["rules.yaml"]))
+            new YamlStream(new YamlDocument(rules)).Save(file, assignAnchors: false);
+        // The second alert continues without its series, through a recording that has the new label.
+        await File.WriteAllTextAsync(
+            directory["test.yaml"],
+            """
+            rule_files: [rules.yaml]
+            tests:
+              - interval: 1m
+                input_series:
+                  - { series: 'primacy_build_info{job="p",instance="i"}', values: 1 1 stale }
+                  - series: primacy_cluster_verdict{job="p",cluster="c",verdict="multiple-primaries"}
+                    values: 1 1 stale
+                  - { series: 'primacy_incident_firing{job="p",cluster="c",verdict="multiple-primaries"}', values: 1x5 }
+                promql_expr_test:
+                  - expr: count by (alertname, namespace) (ALERTS{alertstate="firing",severity="critical"})
+                    eval_time: 5m
+                    exp_samples:
+                      - { labels: '{alertname="PrimacyIsDown",namespace="watching"}', value: 1 }
+                      - { labels: '{alertname="MultiplePrimaries",namespace="watching"}', value: 1 }
+            """,
+            cancellation
+        );
+        await File.WriteAllTextAsync(
+            directory["routes.yaml"],
+            """
+            route: { receiver: default, routes: [{ receiver: team, matchers: ['namespace="watching"'] }] }
+            receivers: [{ name: default }, { name: team }]
+            """,
+            cancellation
+        );
+        var labels = ((YamlSequenceNode)rules["groups"])
+            .SelectMany(group => (YamlSequenceNode)group["rules"])
+            .Where(rule => ((YamlMappingNode)rule).Children.ContainsKey("alert"))
+            .Select(rule => $"namespace={rule.At("labels/namespace")}");
+
+        var (exit, output) = await Promtool.RunAsync(directory.Path, ["test", "rules", "test.yaml"]);
+        var route = await CliWrap
+            .Cli.Wrap(Amtool)
+            .WithArguments([
+                "config",
+                "routes",
+                "test",
+                "--config.file",
+                directory["routes.yaml"],
+                Assert.Single(labels.Distinct()),
+            ])
+            .ExecuteBufferedAsync(cancellation);
+
+        Assert.True(exit == 0, output);
+        Assert.Equal("team", route.StandardOutput.Trim());
     }
 
     [GeneratedRegex("""primacy_\w+|verdict="[^"]+.""")]
