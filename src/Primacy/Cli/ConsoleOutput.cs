@@ -108,13 +108,17 @@ internal sealed class ConsoleOutput(TextWriter output)
     }
 
     /// <summary>Writes the next action, and the command for it as the last line; nothing if there is none.</summary>
-    public void Next(string? action, string? command, string label = "Next: ")
+    public void Next(string? action, string? command, string label = "Next: ") =>
+        Next(action, command is null ? [] : [command], label);
+
+    /// <summary>Writes a next step that takes several commands.</summary>
+    public void Next(string? action, IReadOnlyList<string> commands, string label)
     {
         if (action is null)
             return;
         Line();
-        Paragraph(command is null ? action : $"{action}:", label);
-        if (command is not null)
+        Paragraph(commands.Count == 0 ? action : $"{action}:", label);
+        foreach (var command in commands)
             WriteCommand("  ", command);
     }
 

@@ -48,6 +48,7 @@ internal static class WebServices
         services.AddSingleton<ActiveMutes>();
         services.AddSingleton<MuteService>();
         services.AddSingleton<ReceiverTester>();
+        services.AddSingleton<FailingReceivers>(provider => () => provider.GetService<Outbox>()?.FindFailing() ?? []);
         services.AddSingleton<ClusterLabelLookup>(LabelsOf);
         services.AddSingleton<CurrentIncidentLookup>(provider =>
             incident =>

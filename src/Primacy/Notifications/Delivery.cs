@@ -56,6 +56,12 @@ internal sealed record Delivery
 /// <param name="Oldest">Creation time of the oldest; null if there is none.</param>
 internal readonly record struct DeliveryBacklog(int Count, DateTimeOffset? Oldest);
 
+/// <summary>A receiver for which notifications wait, because an attempt to send them has failed.</summary>
+/// <param name="Waiting">The number of notifications that it has not accepted.</param>
+/// <param name="Since">The creation of the oldest one.</param>
+/// <param name="Fault">The reason of the last failure, as a phrase whose subject is the receiver.</param>
+internal sealed record FailingReceiver(string Receiver, int Waiting, DateTimeOffset Since, string Fault);
+
 /// <summary>The journal's record of a notification to one receiver.</summary>
 internal sealed record DeliveryRecord
 {

@@ -127,6 +127,16 @@ internal sealed partial class Outbox : IDisposable
             .Workers.Where(one => one.Status.HasReported(incident, since))
             .Select(one => one.Receiver);
 
+    /// <summary>A notification that only waits for its group or its first attempt is not a failure.</summary>
+    public IReadOnlyList<FailingReceiver> FindFailing() =>
+        [
+            .. from one in Backlogs()
+            join worker in Volatile.Read(ref _workers).Workers on one.Receiver equals worker.Receiver
+            let failure = worker.LastFailure
+            where failure?.At >= one.Backlog.Oldest
+            select new FailingReceiver(one.Receiver, one.Backlog.Count, one.Backlog.Oldest!.Value, failure!.Reason),
+        ];
+
     public void Dispose()
     {
         _journaled.Added -= Wake;
@@ -176,7 +186,7 @@ internal sealed partial class Outbox : IDisposable
 
     void Wake() => Volatile.Read(ref _workers).Wake();
 
-    IEnumerable<(string, DeliveryBacklog)> Backlogs()
+    IEnumerable<(string Receiver, DeliveryBacklog Backlog)> Backlogs()
     {
         foreach (var receiver in Routing.Receivers)
         {

@@ -38,6 +38,9 @@ internal sealed class ReceiverWorker(
 
     public DeliveryStatusWriter Status => context.Status;
 
+    /// <inheritdoc cref="SendStage.LastFailure"/>
+    public FailedAttempt? LastFailure => sending.LastFailure;
+
     /// <summary>Makes the worker check the queue now.</summary>
     public void Wake() => _wake.Set();
 

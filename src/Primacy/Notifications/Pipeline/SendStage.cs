@@ -24,6 +24,9 @@ internal sealed partial class SendStage(
     /// <summary>The time for which a stored notification of a split waits for the first check after a start.</summary>
     static readonly TimeSpan FirstCheckTimeout = TimeSpan.FromSeconds(3);
 
+    /// <summary>The last failed attempt since the start or the last reload; null if there was none.</summary>
+    public FailedAttempt? LastFailure { get; private set; }
+
     /// <summary>Makes one attempt to send a group, in one message if it has several incidents.</summary>
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
     {
@@ -39,6 +42,7 @@ internal sealed partial class SendStage(
                     LogWarning(context.Receiver, NameOf(deliveries), warning);
                 break;
             case DeliveryOutcome.Undelivered failure:
+                LastFailure = new(context.Time.GetUtcNow(), failure.Reason);
                 Retry(deliveries, failure);
                 context.Count(failure is DeliveryOutcome.Rejected ? "refused" : "failed", deliveries.Length);
                 break;
@@ -234,6 +238,9 @@ internal sealed partial class SendStage(
     )]
     partial void LogAbandoned(string receiver, IncidentEventKind @event, string incident, string reason);
 }
+
+/// <param name="Reason">A phrase whose subject is the receiver.</param>
+internal sealed record FailedAttempt(DateTimeOffset At, string Reason);
 
 /// <summary>Computes the delay before the next delivery attempt: exponential backoff with jitter.</summary>
 internal static class RetryPolicy

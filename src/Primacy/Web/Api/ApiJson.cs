@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using Primacy.Merge;
 using Primacy.Merge.Decisions;
+using Primacy.Notifications;
 using Primacy.Repair;
 using Primacy.Saving.CatchUp;
 using Primacy.Saving.Copies;
@@ -36,6 +37,7 @@ namespace Primacy.Web.Api;
 [JsonSerializable(typeof(CatchUpReplay))]
 [JsonSerializable(typeof(IncidentTimelineReport))]
 [JsonSerializable(typeof(IReadOnlyList<DeliveryReport>))]
+[JsonSerializable(typeof(IReadOnlyList<FailingReceiver>))]
 [JsonSerializable(typeof(IReadOnlyList<ReceiverTestReport>))]
 [JsonSerializable(typeof(ExplanationReport))]
 [JsonSerializable(typeof(IReadOnlyList<SilenceReport>))]

@@ -16,6 +16,12 @@ internal static class DeliveryRoutes
             .Paged()
             .Fails(503)
             .Returns((DeliveryHistory history, ApiRequest request) => List(history, request)),
+        new ApiOperation(
+            "GET",
+            "/api/v1/receivers/failing",
+            "listFailingReceivers",
+            "List the receivers to which notifications could not be delivered yet."
+        ).Returns((FailingReceivers failing, ApiRequest _) => failing()),
     ];
 
     static IReadOnlyList<DeliveryReport> List(DeliveryHistory history, ApiRequest request)
@@ -84,6 +90,8 @@ internal sealed record DeliveryReport
             Fault = record.LastError,
         };
 }
+
+internal delegate IReadOnlyList<FailingReceiver> FailingReceivers();
 
 /// <summary>
 /// Returns notifications with their delivery status, newest first: of one incident or of all, at most <paramref

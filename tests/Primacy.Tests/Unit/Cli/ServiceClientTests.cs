@@ -85,6 +85,30 @@ public sealed class ServiceClientTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Status_ClustersWithTheSameTrouble_ShareItsParagraphs()
+    {
+        string[] names = ["orders", "stock", "users"];
+        ClusterReport[] clusters =
+        [
+            .. from name in names
+            select ClusterReport.From(CheckedClusters.Healthy()) with
+            {
+                Cluster = name,
+                Protection = new("partly", $"The fence is not ready. Run 'primacy plan {name} --readiness'."),
+                State = new(
+                    "3 transactions of db2 are missing on db1.",
+                    $"The export in /saved/{name} has 3 transactions. A client may have repeated a commit.",
+                    "Get the rows back",
+                    $"primacy recover {name}"
+                ),
+            },
+        ];
+        await Serve("/api/v1/clusters", JsonSerializer.Serialize(clusters, ApiJson.Compact.IReadOnlyListClusterReport));
+
+        Golden.Verify("status-same-trouble", (await CliRun.Of(["status", "--url", _url])).Out);
+    }
+
+    [Fact]
     public async Task Incidents_PrintsAllIncidents()
     {
         IncidentReport[] incidents = [.. CheckedClusters.Split().Incidents.Select(IncidentReport.From)];

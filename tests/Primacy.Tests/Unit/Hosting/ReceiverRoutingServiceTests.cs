@@ -1,6 +1,7 @@
 using System.Net.Http.Json;
 using System.Text.Json;
 using Primacy.Hosting;
+using Primacy.Tests.Cli;
 using Primacy.Tests.Notifications.Contract;
 using Xunit;
 
@@ -55,6 +56,11 @@ public sealed class ReceiverRoutingServiceTests : IAsyncLifetime
                     ),
                 "the pager has failed"
             );
+            Assert.Matches(
+                @"Undelivered alerts\s+pager: 1 notification could not be delivered since [-\d :]+UTC\. "
+                    + "The receiver answered HTTP 503",
+                await StatusAsync(host)
+            );
             await host.StopAsync();
         }
 
@@ -70,8 +76,12 @@ public sealed class ReceiverRoutingServiceTests : IAsyncLifetime
         Assert.Equal(["chat", "pager"], (await DeliveriesAsync(again)).Select(one => one.Receiver).Order());
         Assert.Equal(2, (await DeliveriesAsync(again, $"?incident={Uri.EscapeDataString(waiting.Incident)}")).Count);
         Assert.Empty(await DeliveriesAsync(again, "?incident=another"));
+        Assert.DoesNotContain("Undelivered", await StatusAsync(again), StringComparison.Ordinal);
         await again.StopAsync();
     }
+
+    static async Task<string> StatusAsync(WatchHost host) =>
+        (await CliRun.Of($"status --url {host.Address}")).Out.Replace("\n    ", " ", StringComparison.Ordinal);
 
     Task<WatchHost> StartAsync()
     {
