@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Primacy.Tests;
 
-/// <summary>Self-signed certificates.</summary>
+/// <summary>Certificates for tests.</summary>
 static class Certificates
 {
     public static X509Certificate2 SelfSigned(string host)
@@ -21,6 +21,16 @@ static class Certificates
             null,
             X509KeyStorageFlags.Exportable
         );
+    }
+
+    /// <summary>Returns a certificate that may itself sign others.</summary>
+    public static X509Certificate2 SignedBy(X509Certificate2 issuer, string name)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
+        using var signed = request.Create(issuer, issuer.NotBefore, issuer.NotAfter, Guid.NewGuid().ToByteArray());
+        return signed.CopyWithPrivateKey(key);
     }
 
     /// <summary>Writes the certificate and its key as PEM files.</summary>

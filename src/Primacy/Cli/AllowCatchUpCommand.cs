@@ -131,16 +131,17 @@ internal static class AllowCatchUpCommand
             throw new SetupException($"{file} is for another address or certificate: delete it, and run this again");
     }
 
-    /// <summary>Uses the local token, which exists only if a service has run with this address.</summary>
+    /// <summary>Reloads only a service whose local token is for the address in this configuration.</summary>
     static async Task<bool> TryReloadAsync(CommandCall call, WatchOptions options)
     {
-        if (options is not { Listen: { } listen } || options.Web?.Options.Tls is not null)
+        if (options is not { Listen: { } listen })
             return false;
         var url = new Uri($"http://{LocalAddressOf(listen)}/-/reload");
-        if (LocalToken.FindNewest([options.StateDirectory, DefaultStateDirectory.OfSystem], url) is not { } token)
+        string[] directories = [options.StateDirectory, DefaultStateDirectory.OfSystem];
+        if (LocalSocket.Find(directories.Where(one => LocalToken.Find(one, url) is not null)) is not { } local)
             return false;
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = ServiceTimeout };
-        http.DefaultRequestHeaders.Authorization = new("Bearer", token);
+        using var http = new HttpClient(local.CreateHandler()) { Timeout = ServiceTimeout };
+        http.DefaultRequestHeaders.Authorization = new("Bearer", local.Token);
         try
         {
             using var response = await http.PostAsync(url, null, call.Cancellation);

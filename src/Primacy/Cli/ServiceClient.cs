@@ -2,9 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Net;
 using System.Net.Http.Headers;
-using System.Net.Security;
 using System.Net.Sockets;
-using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Configuration;
@@ -78,14 +76,15 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
         }
         catch (HttpRequestException e)
         {
-            var hint = e.HttpRequestError switch
+            var hint = e switch
             {
-                HttpRequestError.SecureConnectionError =>
-                    " Use --ca if the certificate is signed by a private certificate authority.",
-                // With TLS 1.3, a server rejects a client certificate only after the handshake.
-                _ when service.Scheme == Uri.UriSchemeHttps =>
-                    " Use --cert if the service requires client certificates.",
-                HttpRequestError.ResponseEnded => " If the service uses TLS, set --url https://HOST:PORT.",
+                _ when e.GetBaseException() is UntrustedServerException =>
+                    ". Use --ca if the certificate is signed by a private certificate authority.",
+                _ when ClientTls.MayLackCertificate(service, e) => call.GetValue(ServiceConnection.Certificate) is null
+                    ? " Use --cert if the service requires client certificates."
+                    : " The service may have rejected the client certificate.",
+                { HttpRequestError: HttpRequestError.ResponseEnded } =>
+                    " If the service uses TLS, set --url https://HOST:PORT.",
                 _ => "",
             };
             error.WriteLine($"primacy: request to {service} failed: {e.GetBaseException().Message}{hint}");
@@ -147,7 +146,7 @@ internal static class ServiceConnection
         HelpName = "FILE",
     };
 
-    static readonly Option<string?> Certificate = new("--cert")
+    public static readonly Option<string?> Certificate = new("--cert")
     {
         Description = "Use this client certificate (PEM, with its chain).",
         HelpName = "FILE",
@@ -174,33 +173,34 @@ internal static class ServiceConnection
     {
         if (KubectlPlugin.Handles(arguments))
             return new HttpClient(new KubectlPlugin(arguments)) { Timeout = timeout };
+        if (SharedOptions.IsDefault(service) && LocalSocket.Find(ServiceToken.StateDirectories) is { } local)
+        {
+            var login = new AuthenticationHeaderValue(
+                "Bearer",
+                ServiceToken.ReadGiven(arguments) is [_, ..] given ? given : local.Token
+            );
+            return new(local.CreateHandler()) { Timeout = timeout, DefaultRequestHeaders = { Authorization = login } };
+        }
+        var tls = new ClientTls(
+            arguments.GetValue(Authority),
+            arguments.GetValue(Certificate),
+            arguments.GetValue(Key)
+        );
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
             UseCookies = false,
             ConnectCallback = open,
+            SslOptions = tls.CreateOptions(),
             // The proxy of http_proxy would get the token, and could answer in place of a service on this host.
             UseProxy = !service.IsLoopback && ServiceToken.FindLocal(service) is null,
         };
-        if (arguments.GetValue(Authority) is { } authority)
-            handler.SslOptions.CertificateChainPolicy = ReadFile(authority, CertificateFiles.TrustOnly);
-        if (arguments.GetValue(Certificate) is { } certificate)
-            handler.SslOptions.ClientCertificateContext = Identity(certificate, arguments.GetValue(Key) ?? certificate);
         var client = new HttpClient(handler) { Timeout = timeout };
         var user = Uri.UnescapeDataString(service.UserInfo);
-        var password = arguments.GetValue(PasswordFile) is { } file
-            ? ReadFile(file, TextFile.Read).TrimEnd('\r', '\n')
-            : "";
+        var password = arguments.GetValue(PasswordFile) is { } file ? ReadPassword(file) : "";
         if (user.Length > 0)
             client.DefaultRequestHeaders.Authorization = BasicLogin.Of($"{user}:{password}");
         return client;
-    }
-
-    static SslStreamCertificateContext Identity(string file, string keyFile)
-    {
-        var chain = ReadFile(file, path => CertificateFiles.Read(path));
-        var own = ReadFile(keyFile, key => CertificateFiles.ReadWithKey(file, key, password: null).Own);
-        return SslStreamCertificateContext.Create(own, chain, offline: true);
     }
 
     static void RequireCertificate(OptionResult result)
@@ -209,13 +209,13 @@ internal static class ServiceConnection
             result.AddError("--key requires --cert with the certificate of the key");
     }
 
-    static T ReadFile<T>(string path, Func<string, T> read)
+    static string ReadPassword(string path)
     {
         try
         {
-            return read(path);
+            return TextFile.Read(path).TrimEnd('\r', '\n');
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
             throw new IOException($"cannot read '{path}': {fault.Message}", fault);
         }
@@ -278,11 +278,20 @@ internal static class ServiceToken
             HelpName = "FILE",
         };
 
+    /// <summary>The directories in which a service of this host leaves its token and its socket.</summary>
+    public static string[] StateDirectories =>
+        [DefaultStateDirectory.Of(ProcessEnvironment.Current), DefaultStateDirectory.OfSystem];
+
+    /// <summary>Returns the token that the user has given; null if there is none.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static string? ReadGiven(ParseResult arguments) =>
+        arguments.GetValue(FileOption) is { } file ? Read(file) : FromEnvironment();
+
     /// <summary>Returns the Authorization header; null without a token.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static AuthenticationHeaderValue? GetAuthorization(ParseResult arguments, Uri service)
     {
-        var token = arguments.GetValue(FileOption) is { } file ? Read(file) : FromEnvironment();
+        var token = ReadGiven(arguments);
         // The plugin sends its requests to a pod, whatever the URL is.
         if (token is null && !KubectlPlugin.Handles(arguments))
             token = FindLocal(service);
@@ -290,11 +299,7 @@ internal static class ServiceToken
     }
 
     /// <summary>Returns the token of a service on this host; null if there is none for the address.</summary>
-    public static string? FindLocal(Uri service) =>
-        LocalToken.FindNewest(
-            [DefaultStateDirectory.Of(ProcessEnvironment.Current), DefaultStateDirectory.OfSystem],
-            service
-        );
+    public static string? FindLocal(Uri service) => LocalToken.FindNewest(StateDirectories, service);
 
     static string? FromEnvironment()
     {

@@ -69,6 +69,8 @@ internal static class SharedOptions
 
     public static Option<string> OutputWithCsv { get; } = OutputOption("text", "json", "csv", "html", "draft");
 
+    static Uri UrlDefault { get; } = new("http://127.0.0.1:9432");
+
     public static Option<Uri> Url { get; } =
         new("--url")
         {
@@ -81,7 +83,8 @@ internal static class SharedOptions
             CustomParser = result => ParseUrl("--url", result.Tokens[0].Value, result),
         };
 
-    static Uri UrlDefault => new("http://127.0.0.1:9432");
+    /// <summary>Checks that the user has named no service, not even with the same URL as the default.</summary>
+    public static bool IsDefault(Uri service) => ReferenceEquals(service, UrlDefault);
 
     /// <summary>Returns the settings of the options that <c>check</c> and <c>watch</c> share.</summary>
     public static CommandLineSettings ReadSettings(CommandCall call, Argument<string[]> connections) =>

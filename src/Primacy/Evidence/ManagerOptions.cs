@@ -1,3 +1,4 @@
+using Primacy.Files;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -58,14 +59,7 @@ internal sealed record PatroniOptions
     /// </summary>
     public required EquatableArray<Uri> Urls { get; init; }
 
-    /// <summary>File with the trusted root certificates; null for those of the system.</summary>
-    public string? AuthorityFile { get; init; }
-
-    /// <summary>Client certificate, for an API with verify_client.</summary>
-    public string? CertificateFile { get; init; }
-
-    /// <summary>Key of the client certificate; null if it is in the same file.</summary>
-    public string? KeyFile { get; init; }
+    public ClientTls Tls { get; init; } = ClientTls.None;
 
     /// <summary>
     /// User name for basic authentication. Patroni requires it for changes, and a proxy in front of it may for reading.

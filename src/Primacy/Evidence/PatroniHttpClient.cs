@@ -1,9 +1,5 @@
-using System.Collections.Concurrent;
 using System.Net.Http.Headers;
-using System.Net.Security;
 using System.Net.Sockets;
-using System.Security.Authentication;
-using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -22,10 +18,12 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
     /// <summary>Far more than the document of a cluster with a hundred members.</summary>
     const int BodyBytesMax = 1 << 20;
 
-    /// <summary>
-    /// One client per address, so that a certificate error of one member does not cancel requests to the others.
-    /// </summary>
-    readonly ConcurrentDictionary<Uri, HttpClient> _clients = new();
+    readonly HttpClient _client = new(new ClientTlsHandler(options.Tls, CreateHandler))
+    {
+        // The caller's token limits the time of the whole query.
+        Timeout = Timeout.InfiniteTimeSpan,
+        MaxResponseContentBufferSize = BodyBytesMax,
+    };
 
     /// <summary>Returns a document, the HTTP status, and the time of the response by the server's clock.</summary>
     /// <exception cref="ManagerClientException">There is no valid document.</exception>
@@ -41,21 +39,17 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(url, path));
             request.Headers.Authorization = Credentials();
-            var client = _clients.GetOrAdd(url, _ => CreateClient());
-            using var response = await client.SendAsync(request, cancellation);
+            using var response = await _client.SendAsync(request, cancellation);
             await using var body = await response.Content.ReadAsStreamAsync(cancellation);
             var status = (int)response.StatusCode;
             return (status, await ReadAsync(status, body, type, cancellation), response.Headers.Date);
         }
         catch (HttpRequestException fault)
         {
-            if (fault.HttpRequestError is HttpRequestError.SecureConnectionError)
-                RemoveClient(url); // The certificate may have been renewed: read the files again.
             throw new ManagerClientException(DescribeError(fault), fault);
         }
         // HttpClient passes on a bare SocketException if a connection ends right after it was established.
-        catch (Exception fault)
-            when (fault is SocketException or IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception fault) when (fault is SocketException or IOException or UnauthorizedAccessException)
         {
             throw new ManagerClientException($"cannot be queried: {fault.Message}", fault);
         }
@@ -75,16 +69,12 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
         request.Headers.Authorization = Credentials();
         // Patroni ignores a body without Content-Length.
         request.Content = new StringContent(json, Encoding.UTF8, "application/json");
-        using var response = await _clients.GetOrAdd(url, _ => CreateClient()).SendAsync(request, cancellation);
+        using var response = await _client.SendAsync(request, cancellation);
         var message = await response.Content.ReadAsStringAsync(cancellation);
         return ((int)response.StatusCode, UntrustedText.Sanitize(message));
     }
 
-    public void Dispose()
-    {
-        foreach (var url in _clients.Keys)
-            RemoveClient(url);
-    }
+    public void Dispose() => _client.Dispose();
 
     static async Task<T> ReadAsync<T>(int status, Stream body, JsonTypeInfo<T> type, CancellationToken cancellation)
         where T : class
@@ -116,19 +106,13 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
     static string DescribeError(HttpRequestException fault) =>
         fault.HttpRequestError switch
         {
+            _ when fault is ClientTlsException => fault.Message,
             HttpRequestError.NameResolutionError => "cannot be reached: its host name does not resolve in DNS",
-            HttpRequestError.SecureConnectionError =>
-                $"cannot be trusted: {DescribeTlsError(fault.GetBaseException())}",
             HttpRequestError.ResponseEnded => "closed the connection without a response",
             HttpRequestError.ConfigurationLimitExceeded => $"returns more than {BodyBytesMax >> 10} KiB",
             HttpRequestError.InvalidResponse => "does not speak HTTP: is this its REST API?",
             _ => $"cannot be reached: {fault.GetBaseException().Message}",
         };
-
-    static string DescribeTlsError(Exception cause) =>
-        cause is AuthenticationException && cause.Message.Contains("remote certificate", StringComparison.Ordinal)
-            ? $"{cause.Message} (set ca if it is signed by a private authority)"
-            : cause.Message;
 
     AuthenticationHeaderValue? Credentials() =>
         options is { Username: { } name, PasswordFile: { } file }
@@ -138,23 +122,15 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
             )
             : null;
 
-    HttpClient CreateClient() =>
-        new(
-            new SocketsHttpHandler
-            {
-                AllowAutoRedirect = false,
-                UseCookies = false,
-                UseProxy = false,
-                // Reconnects regularly, to notice that a member has moved to another address.
-                PooledConnectionLifetime = TimeSpan.FromMinutes(2),
-                SslOptions = CreateTlsOptions(),
-                ConnectCallback = ConnectAsync,
-            }
-        )
+    static SocketsHttpHandler CreateHandler() =>
+        new()
         {
-            // The caller's token limits the time of the whole query.
-            Timeout = Timeout.InfiniteTimeSpan,
-            MaxResponseContentBufferSize = BodyBytesMax,
+            AllowAutoRedirect = false,
+            UseCookies = false,
+            UseProxy = false,
+            // Reconnects regularly, to notice that a member has moved to another address.
+            PooledConnectionLifetime = TimeSpan.FromMinutes(2),
+            ConnectCallback = ConnectAsync,
         };
 
     /// <summary>Uses the last address while DNS fails. The certificate is still checked against the name.</summary>
@@ -174,22 +150,6 @@ internal sealed class PatroniHttpClient(PatroniOptions options) : IDisposable
             socket.Dispose();
             throw;
         }
-    }
-
-    SslClientAuthenticationOptions CreateTlsOptions()
-    {
-        var tls = new SslClientAuthenticationOptions();
-        if (options.AuthorityFile is { } authority)
-            tls.CertificateChainPolicy = CertificateFiles.TrustOnly(authority);
-        if (options.CertificateFile is { } certificate)
-            tls.ClientCertificates = [CertificateFiles.ReadWithKey(certificate, options.KeyFile, password: null).Own];
-        return tls;
-    }
-
-    void RemoveClient(Uri url)
-    {
-        if (_clients.TryRemove(url, out var client))
-            client.Dispose();
     }
 }
 

@@ -1,10 +1,12 @@
 using System.Buffers;
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Primacy.Web.Access;
 using Primacy.Web.Security;
 
 namespace Primacy.Hosting;
@@ -46,6 +48,33 @@ internal static class KestrelSetup
         var gate = app.Services.GetRequiredService<WebConfigMiddleware>();
         app.Use(next => context => gate.InvokeAsync(context, next));
     }
+}
+
+/// <summary>Serves the <see cref="LocalSocket"/>. The service also starts if it cannot be created.</summary>
+internal sealed partial class LocalListener(ILogger<LocalListener> logger) : IDisposable
+{
+    Socket? _socket;
+
+    public void AddTo(KestrelServerOptions kestrel, string stateDirectory)
+    {
+        try
+        {
+            _socket = LocalSocket.Bind(stateDirectory);
+            kestrel.ListenHandle((ulong)_socket.Handle);
+        }
+        catch (IOException fault)
+        {
+            LogNoSocket(fault.Message);
+        }
+    }
+
+    public void Dispose() => _socket?.Dispose();
+
+    [LoggerMessage(
+        Level = LogLevel.Warning,
+        Message = "Creating the local socket failed, so commands on this host may need --url: {Fault}"
+    )]
+    partial void LogNoSocket(string fault);
 }
 
 /// <summary>

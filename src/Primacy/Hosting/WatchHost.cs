@@ -284,9 +284,14 @@ internal sealed partial class WatchHost : IAsyncDisposable
         {
             kestrel.AddServerHeader = false;
             kestrel.Limits.MaxConcurrentConnections = OpenFiles.ClientsMax;
-            if (options.Listen is { } endpoint)
-                KestrelSetup.Listen(kestrel, endpoint, options.Web);
+            if (options.Listen is not { } endpoint)
+                return;
+            KestrelSetup.Listen(kestrel, endpoint, options.Web);
+            // A disk that hangs must not hold up the start.
+            if (!journal.File.HasHung)
+                kestrel.ApplicationServices.GetRequiredService<LocalListener>().AddTo(kestrel, options.StateDirectory);
         });
+        builder.Services.AddSingleton<LocalListener>();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = TimeSpan.FromSeconds(10));
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, SharedMemoryPoolFactory>();
         LeadershipServices.Add(builder.Services, options);

@@ -8,7 +8,6 @@ namespace Primacy.Notifications;
 /// https://healthchecks.io/docs/http_api/.
 /// </summary>
 internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider time, ILogger<Heartbeat> logger)
-    : IDisposable
 {
     static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
 
@@ -17,7 +16,6 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
-    readonly HttpSender _sender = CreateSender(time);
     volatile HeartbeatOptions? _options;
     (HeartbeatOptions Options, long At)? _last;
     bool _hasStopped;
@@ -25,8 +23,14 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
     /// <summary>Sends one request. Returns the reason for a failure, without the URL; null after a success.</summary>
     public static async Task<string?> TryAsync(HeartbeatOptions options, TimeProvider time)
     {
-        using var sender = CreateSender(time);
-        return await SendAsync(sender, options);
+        if (SecretUrl.Read(options.Url, out var error) is not { } target)
+            return $"its receiver {error}";
+        using var sender = new HttpSender(Timeout, options.Tls, new("heartbeat", null, time));
+        using var request = new HttpRequestMessage(HttpMethod.Get, target.Url);
+        request.Headers.Authorization = BasicLogin.Of(target.Url);
+        return await sender.SendAsync(request, target.Secrets, FindError) is DeliveryOutcome.Undelivered failure
+            ? $"its receiver {failure.Reason}"
+            : null;
     }
 
     public void Use(HeartbeatOptions? options) => _options = options;
@@ -47,28 +51,22 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
         if (lapse is not null && _last is null && liveness.PendingClusters().Count > 0)
             return;
         _last = (options, time.GetTimestamp());
-        Log(lapse ?? await SendAsync(_sender, options));
+        Log(lapse ?? await TryAsync(options, time));
     }
-
-    public void Dispose() => _sender.Dispose();
 
     bool IsDue(HeartbeatOptions options) =>
         _last is not { } last
         || last.Options != options
         || time.GetElapsedTime(last.At) >= (_hasStopped ? RetryInterval : options.Interval);
 
-    static HttpSender CreateSender(TimeProvider time) => new(Timeout, new("heartbeat", null, time));
-
-    static async Task<string?> SendAsync(HttpSender sender, HeartbeatOptions options)
-    {
-        if (SecretUrl.Read(options.Url, out var error) is not { } target)
-            return $"its receiver {error}";
-        using var request = new HttpRequestMessage(HttpMethod.Get, target.Url);
-        request.Headers.Authorization = BasicLogin.Of(target.Url);
-        return await sender.SendAsync(request, target.Secrets) is DeliveryOutcome.Undelivered failure
-            ? $"its receiver {failure.Reason}"
-            : null;
-    }
+    /// <summary>
+    /// For an unknown URL, Uptime Kuma returns its web page and the hosted Healthchecks a fixed text, both with status
+    /// 200. A check that has never got a request raises no alert.
+    /// </summary>
+    static string? FindError(ResponseBody body) =>
+        body.IsPage ? "answered with a web page instead of accepting the request: check the URL"
+        : body.Text.Trim() is "OK (not found)" ? "has no check with this URL"
+        : null;
 
     /// <summary>Logs only the start and the end of a series of failures.</summary>
     void Log(string? fault)

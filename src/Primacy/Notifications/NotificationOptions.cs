@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Files;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Pipeline;
 using Primacy.Notifications.Webhook;
@@ -53,6 +54,9 @@ internal abstract record ReceiverOptions
     public static readonly TimeSpan TimeoutMost = TimeSpan.FromMinutes(2);
 
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>Applies to the kinds that use HTTP.</summary>
+    public ClientTls Tls { get; init; } = ClientTls.None;
 
     public abstract INotifier Open(NotifierContext context);
 }

@@ -37,8 +37,8 @@ internal static class ReceiverKinds
         new("telegram", TelegramOptions.Read),
         new("mattermost", SlackOptions.ReadMattermost, "url"),
         new("http", HttpOptions.Read),
-        new("email", EmailOptions.Read),
-        new("command", CommandOptions.Read, "run"),
+        new("email", EmailOptions.Read) { UsesHttp = false },
+        new("command", CommandOptions.Read, "run") { UsesHttp = false },
     ];
 }
 
@@ -54,6 +54,9 @@ internal sealed record ReceiverKind(
     string? ShorthandKey = null
 )
 {
+    /// <summary>True if it takes the keys ca, cert and key of an HTTP client.</summary>
+    public bool UsesHttp { get; init; } = true;
+
     /// <summary>True if programs parse the messages, so that they cannot be customized by templates.</summary>
     public bool HasFixedFormat { get; init; }
 

@@ -70,15 +70,10 @@ internal sealed class ManagersReader(
         var (username, passwordFile) = (reader.TakeText("username"), reader.TakeText("passwordFile"));
         if ((username is null) != (passwordFile is null))
             problems.Add((username ?? passwordFile)!.At, "'username' and 'passwordFile' require each other");
-        var (certificate, key) = (reader.TakePath("cert"), reader.TakeText("key"));
-        if (key is { } && certificate is null)
-            problems.Add(key.At, "'key' requires 'cert'");
         return new PatroniOptions
         {
             Urls = ReadUrls(reader, "urls"),
-            AuthorityFile = reader.TakePath("ca"),
-            CertificateFile = certificate,
-            KeyFile = reader.ToPath(key),
+            Tls = ClientTlsReader.Read(reader),
             Username = username?.Value,
             PasswordFile = reader.ToPath(passwordFile),
         };

@@ -28,7 +28,7 @@ internal static class NotificationsReader
             Routes = ReadRoutes(file, [.. receivers.Select(one => one.Name)]),
             ExternalUrl = ParseUrl("externalUrl", file.TakeText("externalUrl"), file.Problems),
             Heartbeat = file.TakeMapping("heartbeat", "url") is { } heartbeat
-                ? HeartbeatOptions.Read(reader.KeysOf(heartbeat))
+                ? HeartbeatOptions.Read(reader.KeysOf(heartbeat), ClientTlsReader.Read(heartbeat))
                 : null,
             HasInlineSecret = reader.HasSecretInPlace,
         };

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Primacy.Files;
 using Primacy.Notifications;
 using Primacy.Notifications.Messages;
 using Primacy.Notifications.Pipeline;
@@ -93,7 +94,8 @@ internal sealed class ReceiverReader(Problems problems)
                 return null;
             var timeout = reader.TakeDuration("timeout", ReceiverOptions.TimeoutLeast, ReceiverOptions.TimeoutMost);
             var options = only.Read(KeysOf(reader));
-            return options is null ? null : options with { Timeout = timeout ?? options.Timeout };
+            var tls = only.UsesHttp ? ClientTlsReader.Read(reader) : ClientTls.None;
+            return options is null ? null : options with { Timeout = timeout ?? options.Timeout, Tls = tls };
         }
         var keys = string.Join(", ", ReceiverKinds.All.Select(kind => kind.Key));
         if (given.Length == 0)

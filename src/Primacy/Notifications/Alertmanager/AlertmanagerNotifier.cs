@@ -18,7 +18,7 @@ namespace Primacy.Notifications.Alertmanager;
 /// </summary>
 internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, NotifierContext context) : INotifier
 {
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     /// <summary>The newest incident that was sent for each alert. A step of the clock moves its start.</summary>
     readonly ConcurrentDictionary<WebhookLabels, (string Key, DateTimeOffset Since)> _newest = new();

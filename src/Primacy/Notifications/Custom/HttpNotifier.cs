@@ -7,7 +7,7 @@ namespace Primacy.Notifications.Custom;
 /// <summary>Sends requests that the user has defined, for services without a kind of their own.</summary>
 internal sealed class HttpNotifier(HttpOptions options, NotifierContext context) : IGroupNotifier
 {
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {

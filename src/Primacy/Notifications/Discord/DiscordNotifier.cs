@@ -12,7 +12,7 @@ internal sealed class DiscordNotifier(DiscordOptions options, NotifierContext co
     const int ContentMax = 2000;
     const int DescriptionMax = 4096;
 
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {

@@ -1,3 +1,4 @@
+using Primacy.Files;
 using Primacy.Notifications.Http;
 
 namespace Primacy.Notifications.Email;
@@ -11,7 +12,7 @@ internal sealed class OAuthTokenSource(OAuthOptions options, TimeSpan timeout, N
     static readonly TimeSpan Margin = TimeSpan.FromMinutes(1);
     static readonly TimeSpan LifetimeDefault = TimeSpan.FromMinutes(5);
 
-    readonly HttpSender _sender = new(timeout, context with { Answered = null });
+    readonly HttpSender _sender = new(timeout, ClientTls.None, context with { Answered = null });
     (string Token, DateTimeOffset Until)? _known;
 
     /// <summary>Returns a token, or the reason for which there is none.</summary>

@@ -4,12 +4,13 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Primacy.Files;
 using Primacy.Notifications.Messages;
 
 namespace Primacy.Notifications.Http;
 
 /// <summary>Sends HTTP requests to receivers and maps responses and errors to delivery outcomes.</summary>
-internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : IDisposable
+internal sealed class HttpSender(TimeSpan timeout, ClientTls tls, NotifierContext context) : IDisposable
 {
     /// <summary>Number of bytes read from a response. Telegram repeats the message, in six bytes a character.</summary>
     const int ResponseBytesMax = 64 * 1024;
@@ -17,12 +18,12 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
     static readonly ProductInfoHeaderValue Agent = new("primacy", ProgramVersion.Number);
 
     /// <summary>New connections resolve the host name again, in case the receiver moved.</summary>
-    readonly HttpClient _pooled = CreateClient(TimeSpan.FromMinutes(2));
+    readonly HttpClient _pooled = CreateClient(tls, TimeSpan.FromMinutes(2));
 
     /// <summary>
     /// For HTTP/1.0, whose servers close each connection without a header, while .NET would reuse it.
     /// </summary>
-    readonly HttpClient _unpooled = CreateClient(TimeSpan.Zero);
+    readonly HttpClient _unpooled = CreateClient(tls, TimeSpan.Zero);
 
     bool _isHttp10;
 
@@ -80,15 +81,19 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
         _unpooled.Dispose();
     }
 
-    static HttpClient CreateClient(TimeSpan connectionLifetime) =>
+    static HttpClient CreateClient(ClientTls tls, TimeSpan connectionLifetime) =>
         new(
-            new SocketsHttpHandler
-            {
-                // A redirected POST may become a GET without a body, which looks like a delivery and is none.
-                AllowAutoRedirect = false,
-                PooledConnectionLifetime = connectionLifetime,
-                UseCookies = false,
-            }
+            new ClientTlsHandler(
+                tls,
+                () =>
+                    new SocketsHttpHandler
+                    {
+                        // A redirected POST may become a GET without a body, which looks like a delivery and is none.
+                        AllowAutoRedirect = false,
+                        PooledConnectionLifetime = connectionLifetime,
+                        UseCookies = false,
+                    }
+            )
         )
         {
             Timeout = Timeout.InfiniteTimeSpan,
@@ -130,8 +135,7 @@ internal sealed class HttpSender(TimeSpan timeout, NotifierContext context) : ID
         {
             HttpRequestException { HttpRequestError: HttpRequestError.NameResolutionError } =>
                 "cannot be reached: its host name does not resolve",
-            HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } =>
-                $"cannot be reached: TLS failed: {exception.GetBaseException().Message}",
+            ClientTlsException => exception.Message,
             IOException => $"closed the connection during its response: {exception.Message}",
             // Also a SocketException, which HttpClient does not wrap if a connection ends right after it was made.
             _ => $"cannot be reached: {exception.GetBaseException().Message}",

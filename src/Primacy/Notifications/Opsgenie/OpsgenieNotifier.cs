@@ -25,7 +25,7 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
     /// <summary>Delay after status 429 without Retry-After: the limits apply per minute.</summary>
     static readonly TimeSpan ThrottledDelay = TimeSpan.FromMinutes(1);
 
-    readonly HttpSender _sender = new(options.Timeout, context) { ThrottledDelay = ThrottledDelay };
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context) { ThrottledDelay = ThrottledDelay };
 
     public async Task<DeliveryOutcome> DeliverAsync(Delivery delivery)
     {

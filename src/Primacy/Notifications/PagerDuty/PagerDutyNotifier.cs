@@ -16,7 +16,7 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
     /// <summary>PagerDuty asks for a pause of a few minutes after status 429.</summary>
     static readonly TimeSpan ThrottledDelay = TimeSpan.FromMinutes(2);
 
-    readonly HttpSender _sender = new(options.Timeout, context) { ThrottledDelay = ThrottledDelay };
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context) { ThrottledDelay = ThrottledDelay };
 
     public async Task<DeliveryOutcome> DeliverAsync(Delivery delivery)
     {

@@ -15,7 +15,7 @@ internal sealed class SlackNotifier(SlackOptions options, NotifierContext contex
     const int TextMax = 3000;
     const int ValueMax = 1500;
 
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {

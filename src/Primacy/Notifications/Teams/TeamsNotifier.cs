@@ -10,7 +10,7 @@ namespace Primacy.Notifications.Teams;
 /// </summary>
 internal sealed class TeamsNotifier(TeamsOptions options, NotifierContext context) : IGroupNotifier
 {
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {

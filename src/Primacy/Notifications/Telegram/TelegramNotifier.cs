@@ -9,7 +9,7 @@ internal sealed class TelegramNotifier(TelegramOptions options, NotifierContext 
 {
     const int TextMax = 4096;
 
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {

@@ -6,7 +6,7 @@ namespace Primacy.Notifications.Webhook;
 /// <summary>Posts messages in Alertmanager's webhook format; any 2xx response accepts them.</summary>
 internal sealed class WebhookNotifier(WebhookOptions options, NotifierContext context) : IGroupNotifier
 {
-    readonly HttpSender _sender = new(options.Timeout, context);
+    readonly HttpSender _sender = new(options.Timeout, options.Tls, context);
 
     public async Task<DeliveryOutcome> DeliverAsync(DeliveryGroup group)
     {

@@ -75,7 +75,9 @@ internal sealed class LocalToken : IAuthenticationMethod
             && address.Equals(isWildcard ? IPAddress.Loopback : listener.Address);
     }
 
+    /// <summary>A client of the <see cref="LocalSocket"/> has no IP address.</summary>
     static bool IsFromOwnHost(ConnectionInfo connection) =>
-        connection.RemoteIpAddress is { } client
-        && (IPAddress.IsLoopback(client) || client.Equals(connection.LocalIpAddress));
+        connection.RemoteIpAddress is not { } client
+        || IPAddress.IsLoopback(client)
+        || client.Equals(connection.LocalIpAddress);
 }

@@ -21,6 +21,8 @@ public sealed class ReceiversDocumentationTests
     public void ReceiverKeys_AreDocumentedInTheirSection(string kind)
     {
         var section = ManualText.Section("reference/receivers", kind);
+        if (ReceiverKinds.All.Single(one => one.Key == kind).UsesHttp)
+            section += ManualText.Section("reference/receivers", "TLS");
         var keys = KeysOf(
             $$"""
             receivers: [{ name: r, {{kind}}: { zz: 1 } }]

@@ -316,7 +316,7 @@ public sealed class PatroniResponseTests
         );
         var authority = directory["ca.pem"];
         var url = new UriBuilder(UrlOf(server)) { Scheme = "https", Host = "localhost" }.Uri;
-        var options = new PatroniOptions { Urls = [url], AuthorityFile = authority };
+        var options = new PatroniOptions { Urls = [url], Tls = new(authority) };
         await using var client = new PatroniClient(options, ProbeExtensions.GenerousTimeout, TimeProvider.System);
 
         Assert.Contains(authority, (await client.GetReportAsync(Cancellation)).Error, StringComparison.Ordinal);
@@ -352,7 +352,7 @@ public sealed class PatroniResponseTests
         var urls = new[] { leader, other }.Select(server =>
             new UriBuilder(UrlOf(server)) { Scheme = "https", Host = "localhost" }.Uri
         );
-        var options = new PatroniOptions { Urls = [.. urls], AuthorityFile = authority };
+        var options = new PatroniOptions { Urls = [.. urls], Tls = new(authority) };
         await using var client = new PatroniClient(options, ProbeExtensions.GenerousTimeout, TimeProvider.System);
 
         for (var round = 0; round < 3; round++)

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Files;
 using Primacy.Monitoring;
 using Primacy.Notifications;
 using Primacy.Tests.Cli;
@@ -23,6 +24,7 @@ public sealed class HeartbeatTests : IAsyncLifetime
     WebApplication _server = null!;
     Heartbeat _heartbeat = null!;
     int _status = 200;
+    string? _body;
 
     public async ValueTask InitializeAsync()
     {
@@ -34,7 +36,7 @@ public sealed class HeartbeatTests : IAsyncLifetime
         {
             _requests.Enqueue($"{context.Request.Method} {context.Request.Path}{context.Request.QueryString}");
             context.Response.StatusCode = _status;
-            return context.Response.WriteAsync($"about {context.Request.Path}");
+            return context.Response.WriteAsync(_body ?? $"about {context.Request.Path}");
         });
         await _server.StartAsync();
         _heartbeat = new(
@@ -42,14 +44,16 @@ public sealed class HeartbeatTests : IAsyncLifetime
             _time,
             new Logger<Heartbeat>(new LogLines(_log.Enqueue))
         );
-        _heartbeat.Use(new(ReceiverSecret.Of($"{_server.Urls.Single()}/{Secret}?status=up"), TimeSpan.FromSeconds(30)));
+        _heartbeat.Use(
+            new(
+                ReceiverSecret.Of($"{_server.Urls.Single()}/{Secret}?status=up"),
+                TimeSpan.FromSeconds(30),
+                ClientTls.None
+            )
+        );
     }
 
-    public ValueTask DisposeAsync()
-    {
-        _heartbeat.Dispose();
-        return _server.DisposeAsync();
-    }
+    public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
     public async Task Url_IsRequestedAtItsInterval_WhileClustersAreChecked()
@@ -108,9 +112,11 @@ public sealed class HeartbeatTests : IAsyncLifetime
     [Theory]
     [InlineData(200, "ok +heartbeat")]
     [InlineData(404, "missing +heartbeat +The heartbeat fails: its receiver .*404")]
-    public async Task ConfigCheck_TriesTheUrl(int status, string expected)
+    [InlineData(200, "missing +heartbeat .*has no check", "OK (not found)")]
+    [InlineData(200, "missing +heartbeat .*answered with a web", "<!DOCTYPE html><html></html>")]
+    public async Task ConfigCheck_TriesTheUrl(int status, string expected, string? body = null)
     {
-        _status = status;
+        (_status, _body) = (status, body);
         using var directory = new TemporaryDirectory();
         var file = Path.Combine(directory.Path, "primacy.yaml");
         await File.WriteAllTextAsync(

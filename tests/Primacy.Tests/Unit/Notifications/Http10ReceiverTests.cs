@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Primacy.Files;
 using Primacy.Notifications;
 using Primacy.Notifications.Http;
 using Xunit;
@@ -14,7 +15,11 @@ public sealed class Http10ReceiverTests
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        using var sender = new HttpSender(TimeSpan.FromSeconds(30), new("hook", null, TimeProvider.System));
+        using var sender = new HttpSender(
+            TimeSpan.FromSeconds(30),
+            ClientTls.None,
+            new("hook", null, TimeProvider.System)
+        );
 
         using var first = await DeliverAsync();
         using var second = await DeliverAsync();

@@ -3,6 +3,7 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
+using Primacy.Files;
 using Primacy.Notifications;
 using Primacy.Notifications.Http;
 using Primacy.Notifications.Messages;
@@ -146,7 +147,7 @@ public sealed class HttpSenderTests : IDisposable
     async Task<DeliveryOutcome> SendAsync(string answer, Func<ResponseBody, string?>? objection = null)
     {
         var serving = ServeAsync(answer);
-        using var sender = new HttpSender(TimeSpan.FromSeconds(20), Context);
+        using var sender = new HttpSender(TimeSpan.FromSeconds(20), ClientTls.None, Context);
         var url = new Uri($"http://127.0.0.1:{((IPEndPoint)_listener.LocalEndpoint).Port}/");
         using var request = JsonRequests.Post(url, "{}"u8.ToArray());
         request.Headers.Authorization = new AuthenticationHeaderValue("Basic", Credentials);

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Primacy.Files;
 using Primacy.Peers;
 using Primacy.Tests.Hosting;
+using Primacy.Tests.Web.Security;
 using Primacy.Web.Access;
 using Xunit;
 
@@ -13,6 +14,8 @@ namespace Primacy.Tests.Web;
 [Trait("Category", "Slow")]
 public sealed class LocalTokenTests : IDisposable
 {
+    static readonly string[] Silence = ["silence", "add", "severity=warning", "--for", "1h", "--comment", "test"];
+
     readonly TemporaryDirectory _state = new();
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -38,6 +41,61 @@ public sealed class LocalTokenTests : IDisposable
         Assert.Contains($"--token-file {_state[LocalToken.FileName]}", refused.Error, StringComparison.Ordinal);
         Assert.Contains("\"local\"", await service.AnswerAsync("/api/v1/silences"), StringComparison.Ordinal);
         Assert.Equal(PrivateFile.Mode, new FileInfo(_state[LocalToken.FileName]).UnixFileMode);
+    }
+
+    [Fact]
+    public async Task Command_ListenerWithClientCertificatesAndLogins_NeedsNoOption()
+    {
+        using var certificate = Certificates.SelfSigned("watcher.example");
+        Certificates.Write(certificate, _state["server.crt"], _state["server.key"]);
+        await File.WriteAllTextAsync(
+            _state["web.yaml"],
+            $"{SecuredService.Tls}  client_ca_file: server.crt\n  client_auth_type: RequireAndVerifyClientCert\n"
+                + SecuredService.Users,
+            Cancellation
+        );
+        await File.WriteAllTextAsync(
+            _state["primacy.yaml"],
+            $$"""
+            listen: 127.0.0.1:0
+            webConfigFile: web.yaml
+            web: { read: login }
+            clusters: [{ name: orders, connection: "host={{_state.Path}} user=primacy" }]
+            """,
+            Cancellation
+        );
+        // As after a crash.
+        await File.WriteAllTextAsync(_state[LocalSocket.FileName], "", Cancellation);
+        using var service = TestService.StartProgramIn(
+            [("STATE_DIRECTORY", _state.Path)],
+            "--config",
+            _state["primacy.yaml"]
+        );
+        await service.HoldsAsync(() => Task.FromResult(service.Address is not null), "it listens");
+
+        var silence = await RunAsync(_state.Path, Silence);
+        var status = await RunAsync(_state.Path, "status");
+        var elsewhere = await RunAsync(_state.Path, "status", "--url", $"{service.Address}");
+
+        Assert.Equal((0, "", 0, ""), (silence.Exit, silence.Error, status.Exit, status.Error));
+        Assert.Contains("Use --ca", elsewhere.Error, StringComparison.Ordinal);
+        Assert.Equal(PrivateFile.Mode, new FileInfo(_state[LocalSocket.FileName]).UnixFileMode);
+    }
+
+    [Fact]
+    public void Socket_OfAServiceThatHasEnded_IsSkipped()
+    {
+        using var stale = new TemporaryDirectory();
+        new LocalToken().Create(stale.Path, new(IPAddress.Any, 9432));
+        new LocalToken().Create(_state.Path, new(IPAddress.Any, 9432));
+        using var ended = LocalSocket.Bind(stale.Path);
+        using var running = LocalSocket.Bind(_state.Path);
+        running.Listen();
+
+        var found = LocalSocket.Find([stale.Path, _state.Path]);
+
+        Assert.Equal(File.ReadAllText(_state[LocalToken.FileName]), found?.Token);
+        Assert.Throws<IOException>(() => LocalSocket.Bind(_state[new string('x', 110)]));
     }
 
     [Theory]
@@ -89,10 +147,12 @@ public sealed class LocalTokenTests : IDisposable
         }
     }
 
-    static async Task<(int Exit, string Error)> SilenceAsync(WatchProcess service, string stateDirectory)
+    static Task<(int Exit, string Error)> SilenceAsync(WatchProcess service, string stateDirectory) =>
+        RunAsync(stateDirectory, [.. Silence, "--url", $"{service.Address}"]);
+
+    static async Task<(int Exit, string Error)> RunAsync(string stateDirectory, params string[] arguments)
     {
-        string[] arguments = ["silence", "add", "severity=warning", "--for", "1h", "--comment", "test"];
-        var start = new ProcessStartInfo(TestedProgram.Path, [.. arguments, "--url", $"{service.Address}"])
+        var start = new ProcessStartInfo(TestedProgram.Path, arguments)
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
