@@ -64,7 +64,7 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
     /// 200. A check that has never got a request raises no alert.
     /// </summary>
     static string? FindError(ResponseBody body) =>
-        body.IsPage ? "answered with a web page instead of accepting the request: check the URL"
+        body.IsPage ? "answered with a web page instead of accepting the request"
         : body.Text.Trim() is "OK (not found)" ? "has no check with this URL"
         : null;
 
