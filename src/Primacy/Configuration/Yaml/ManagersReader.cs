@@ -97,19 +97,15 @@ internal sealed class ManagersReader(
         var (username, passwordFile) = (reader.TakeText("username"), reader.TakeText("passwordFile"));
         if ((username is null) != (passwordFile is null))
             problems.Add((username ?? passwordFile)!.At, "'username' and 'passwordFile' require each other");
-        var options = ReadPatroniKeys(reader);
-        if (reader.TakeText("key") is { } key && options.CertificateFile is null)
-            problems.Add(key.At, "'key' requires 'cert'");
-        return options;
+        ClientTlsReader.RequireCertificateOfKey(reader);
+        return ReadPatroniKeys(reader);
     }
 
     static PatroniOptions ReadPatroniKeys(MappingReader reader) =>
         new()
         {
             Urls = ReadUrls(reader, "urls"),
-            AuthorityFile = reader.TakePath("ca"),
-            CertificateFile = reader.TakePath("cert"),
-            KeyFile = reader.TakePath("key"),
+            Tls = ClientTlsReader.ReadKeys(reader),
             Username = reader.TakeText("username")?.Value,
             PasswordFile = reader.TakePath("passwordFile"),
         };

@@ -21,9 +21,7 @@ public sealed class ManagerDefaultsTests
         var expected = new PatroniOptions
         {
             Urls = [new Uri("https://a:8008")],
-            AuthorityFile = "/etc/p/ca.crt",
-            CertificateFile = "/etc/p/c.crt",
-            KeyFile = "/etc/p/c.key",
+            Tls = new("/etc/p/ca.crt", "/etc/p/c.crt", "/etc/p/c.key"),
             Username = user,
             PasswordFile = "/etc/p/pw",
         };
