@@ -131,7 +131,7 @@ tests:
             exp_annotations:
               summary: The split of orders is not known to be over.
               description: >-
-                Primacy or one of the primaries of orders does not answer, or the split has just ended. Primacy shows
+                Primacy or one of the primaries of orders does not respond, or the split has just ended. Primacy shows
                 which one to keep, if that can be determined.
               runbook_url: http://primacy:9432/docs/paged#multiple-primaries
 
@@ -193,7 +193,7 @@ tests:
             exp_annotations:
               summary: The split of orders is not known to be over.
               description: >-
-                Primacy or one of the primaries of orders does not answer, or the split has just ended. Primacy shows
+                Primacy or one of the primaries of orders does not respond, or the split has just ended. Primacy shows
                 which one to keep, if that can be determined.
               runbook_url: http://primacy:9432/docs/paged#multiple-primaries
 

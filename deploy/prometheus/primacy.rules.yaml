@@ -76,7 +76,7 @@ groups:
 
       # The firing alerts whose end is not proven. Each alert continues with its series here, so that a missing series
       # never resolves it. The four parts are:
-      # 1. Primacy's own alert is still open, as when a member does not answer or a split comes and goes.
+      # 1. Primacy's own alert is still open, as when a member does not respond or a split comes and goes.
       # 2. The same for the further alerts about a split.
       # 3. No Primacy reports on the cluster. If its instances have run without it for ten minutes, it was removed.
       #    A scrape may end between two rules, so the cluster has to be there both before and after the recordings above.
@@ -129,7 +129,7 @@ groups:
             {{- else if eq $value 0.0 -}}
             No primary of {{ $labels.cluster }} accepts writes.
             {{- else -}}
-            Primacy or one of the primaries of {{ $labels.cluster }} does not answer, or the split has just ended.
+            Primacy or one of the primaries of {{ $labels.cluster }} does not respond, or the split has just ended.
             {{- end }}
             {{ range query (printf "min by (server) (primacy_instance_fenced{job=%q,cluster=%q}) == 1" $labels.job $labels.cluster) -}}
             {{ .Labels.server }} is fenced. {{ end -}}
@@ -187,7 +187,7 @@ groups:
             {{ if ge $value 2.0 -}}
             {{ $value }} servers of {{ $labels.cluster }} report that they are not in recovery.
             {{- else -}}
-            Primacy or one of the primaries of {{ $labels.cluster }} does not answer, or the split has just ended.
+            Primacy or one of the primaries of {{ $labels.cluster }} does not respond, or the split has just ended.
             {{- end }}
             {{ range query (printf "min by (server) (primacy_instance_fenced{job=%q,cluster=%q}) == 1" $labels.job $labels.cluster) -}}
             {{ .Labels.server }} is fenced, and accepts no writes. {{ end -}}

@@ -58,7 +58,7 @@ internal static class Passes
         // Removes the findings that are expected while Primacy starts, or members are created, replaced or stopped on
         // purpose. Planned work must not cause an alert, also none about protection, so this follows that pass.
         (found, poll) => RoutineChanges.Apply(found, poll.Open, poll.View, poll.Policy, poll.IsStarting),
-        // Keeps a split open while one of its primaries does not answer, but may return or still accept writes.
+        // Keeps a split open while one of its primaries does not respond, but may return or still accept writes.
         // A container that returns as a primary again and again is one incident.
         (found, poll) => UnsettledSplit.Apply(found, poll.Open, poll.View, poll.Policy.RestartTime),
     ];

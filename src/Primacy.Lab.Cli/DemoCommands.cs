@@ -18,7 +18,7 @@ internal static class DemoCommands
         """
         Three PostgreSQL servers and a Primacy service with 'repair: protect' are started. Server 1 is killed, server
         2 takes over, and server 1 returns as a primary, with clients that still use it. Primacy detects the split,
-        fences server 1, saves the rows that only it has, and makes it a standby, all by itself. Then
+        fences server 1, saves the rows that only it has, and makes it a standby, all automatically. Then
         'primacy recover' puts those rows on server 2. All servers and files are removed at the end.
         """
     );

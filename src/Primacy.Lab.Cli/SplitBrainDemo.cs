@@ -54,7 +54,7 @@ internal sealed class SplitBrainDemo(Demo demo)
         Output.WriteEvent(
             "FENCED",
             "green",
-            $"Primacy has fenced {Name(Primary)} by itself, {(fenced.At - detected.At).TotalMilliseconds:0} ms after the detection."
+            $"Primacy has fenced {Name(Primary)} automatically, {(fenced.At - detected.At).TotalMilliseconds:0} ms after the detection."
         );
         if (fenced.Keep is { } keep)
             Output.WriteDetail($"It keeps {keep}: {fenced.KeepReason}.");

@@ -47,7 +47,7 @@ internal static class LabInit
             .Command("env", ["-i", .. environment, .. program, .. arguments])
             .ExecuteBufferedAsync(cancellation);
         // The checklist follows the grants. Its open points, such as a slow answer, also give the exit code 1.
-        if (!result.IsSuccess && !result.StandardOutput.Contains("servers answer", StringComparison.Ordinal))
+        if (!result.IsSuccess && !result.StandardOutput.Contains("servers respond", StringComparison.Ordinal))
             throw new LabException($"'primacy init' failed: {result.StandardError.Trim()}");
     }
 }

@@ -50,7 +50,7 @@ internal sealed class FailoverRoute(LabCluster lab, string output) : IDisposable
             .ExecuteBufferedAsync();
         await File.WriteAllTextAsync($"{output}/init.log", init.StandardOutput + init.StandardError);
         // An open point of the checklist, such as a slow answer, also gives the exit code 1.
-        if (!init.StandardOutput.Contains("servers answer", StringComparison.Ordinal))
+        if (!init.StandardOutput.Contains("servers respond", StringComparison.Ordinal))
             throw new LabException($"'primacy init' has failed: {init.StandardError}");
         foreach (var server in lab.Instances)
             await InstallHookAsync(server);

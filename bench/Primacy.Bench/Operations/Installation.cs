@@ -162,7 +162,7 @@ internal sealed class Installation(Site site)
     /// <summary>Runs a command as root on Primacy's host.</summary>
     public Task<string> RunAsync(string command) => Systems.RootAsync(Site.Watcher, command);
 
-    /// <summary>Returns a cluster as <c>primacy status</c> shows it; null if the service does not answer.</summary>
+    /// <summary>Returns a cluster as <c>primacy status</c> shows it; null if the service does not respond.</summary>
     public async Task<JsonNode?> ReadStatusAsync(string cluster = "orders") =>
         await Systems.RunQuietlyAsync(Site.Watcher, "primacy status --output json 2>/dev/null || true")
             is ['[', ..] json
@@ -182,7 +182,7 @@ internal sealed class Installation(Site site)
     }
 
     Task WaitForServiceAsync() =>
-        site.Hosts.UntilAsync(async () => await ReadStatusAsync() is not null, "the service answers");
+        site.Hosts.UntilAsync(async () => await ReadStatusAsync() is not null, "the service responds");
 
     Task<string> GiveAnswersAsync()
     {

@@ -92,7 +92,7 @@ internal sealed partial class OnCall(Site site)
     [GeneratedRegex(@"primacy plan orders .*--execute \w+.* --reason")]
     private static partial Regex Approval();
 
-    [GeneratedRegex(@"Patroni on (?<node>\w+) does not answer\. [^.]*SIGKILL")]
+    [GeneratedRegex(@"Patroni on (?<node>\w+) does not respond\. [^.]*SIGKILL")]
     private static partial Regex HungPatroni();
 
     [GeneratedRegex(@"Make (?<node>\w+) follow \w+ through its HA manager, or stop it|Stop or rejoin (?<node>\w+)")]

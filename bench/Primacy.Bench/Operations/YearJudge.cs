@@ -97,7 +97,7 @@ internal sealed class YearJudge(Site site)
     public async Task<string?> FindFaultOfStatusAsync()
     {
         if (await site.Installation.ReadStatusAsync() is not { } status)
-            return "the service does not answer";
+            return "the service does not respond";
         if ($"{status["verdict"]}" != "healthy" || $"{status["primaries"]?.AsArray().FirstOrDefault()}" != site.Primary)
             return $"{status["verdict"]}: {status["summary"]}";
         return LevelOf(status) == "protected" && FindMembers(status, "installed").SetEquals(site.Stack.Nodes)

@@ -66,7 +66,7 @@ internal abstract record Detection
 
     /// <summary>Returns absent, or undetermined if there are members whose answers would be needed.</summary>
     public static Detection NoneUnlessSilent(IReadOnlyList<Member> silent) =>
-        silent.Count == 0 ? None : new Undetermined($"no answer from {HumanReadable.List(silent.Select(m => m.Id))}");
+        silent.Count == 0 ? None : new Undetermined($"no response from {HumanReadable.List(silent.Select(m => m.Id))}");
 
     /// <summary>The condition holds.</summary>
     public sealed record Present(Verdict Verdict) : Detection;

@@ -15,7 +15,7 @@ internal sealed record Cause(CauseCode Code, EquatableArray<InstanceId> Subjects
 /// <summary>The kinds of cause. They are stored by name, so a name never changes.</summary>
 internal enum CauseCode
 {
-    /// <summary>no-primary: members do not answer, and one of them may serve the clients on its side.</summary>
+    /// <summary>no-primary: members do not respond, and one of them may serve the clients on its side.</summary>
     MembersUnreachable,
 
     /// <summary>no-primary: the standbys still wait for a primary that is down or cut off.</summary>

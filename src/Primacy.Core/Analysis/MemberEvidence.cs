@@ -59,7 +59,7 @@ internal static class MemberEvidence
         return Describe(histories.Concat(comparisons));
     }
 
-    /// <summary>Lists HA managers that did not answer.</summary>
+    /// <summary>Lists HA managers that did not respond.</summary>
     public static IEnumerable<EvidenceItem> UnavailableManagers(ClusterView view) =>
         view
             .Evidence.ManagerReports.Where(c => c.Error is { })
@@ -71,6 +71,6 @@ internal static class MemberEvidence
             { LastKnown: { } known } => $"; it was a {(known.Role is ServerRole.Primary ? "primary" : "standby")} on "
                 + $"{HumanReadable.Timeline(known.Timeline)} at {known.Lsn} when last reachable at {known.SeenAt:HH:mm:ss} UTC",
             { Newest: null } => "",
-            _ => "; it has not answered yet",
+            _ => "; it has not responded yet",
         };
 }

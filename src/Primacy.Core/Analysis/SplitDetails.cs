@@ -80,7 +80,7 @@ internal sealed record SplitSide
     /// <summary>True if it has a fence, and its count lacks the last moments before that.</summary>
     public bool IsCountBehind { get; init; }
 
-    /// <summary>True if its Patroni does not answer, while that of another side does.</summary>
+    /// <summary>True if its Patroni does not respond, while that of another side does.</summary>
     public bool IsPatroniSilent { get; init; }
 
     public bool AcceptsWrites => !IsFenced || IsLeaking;

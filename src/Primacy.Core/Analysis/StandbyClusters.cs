@@ -13,7 +13,7 @@ internal static class StandbyClusters
 
     /// <summary>
     /// Checks whether the configuration or an HA manager declares a standby cluster. Old reports count too: a manager
-    /// that does not answer has not changed its configuration.
+    /// that does not respond has not changed its configuration.
     /// </summary>
     public static bool IsDeclared(ClusterView view, AnalysisPolicy policy)
     {

@@ -44,7 +44,7 @@ internal sealed record Verdict
     /// <summary>Impact on each side and votes; null if there is no split.</summary>
     public SplitDetails? Split { get; init; }
 
-    /// <summary>True in the notification of a split of which a server no longer answers as a primary.</summary>
+    /// <summary>True in the notification of a split of which a server no longer responds as a primary.</summary>
     public bool IsInterruptedSplit =>
         Code is VerdictCode.MultiplePrimaries && Split is null && Primaries.Count < Subjects.Count;
 

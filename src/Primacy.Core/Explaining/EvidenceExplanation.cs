@@ -117,7 +117,7 @@ internal static class MissingEvidence
         ];
 
     static ExplanationNode ExplainUnreachable(Member member) =>
-        new($"An answer from {member.Id}: it {member.NoAnswerReason}.", ExplanationMark.Doubtful, member.Id);
+        new($"A response from {member.Id}: it {member.NoAnswerReason}.", ExplanationMark.Doubtful, member.Id);
 
     /// <summary>Lists each missing privilege once, with the affected members.</summary>
     static IEnumerable<ExplanationNode> ExplainPrivileges(ClusterView view)

@@ -17,7 +17,7 @@ internal static class MemberExplanation
             : (ExplanationMark.Plain, "");
         var readOnly = MemberEvidence.DescribeRestriction(state);
         return new(
-            $"{member.Id} answers as a {RoleName(state.Role)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}"
+            $"{member.Id} responds as a {RoleName(state.Role)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}"
                 + $"{readOnly}{foreign}.",
             mark,
             member.Id,

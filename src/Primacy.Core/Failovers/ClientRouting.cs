@@ -101,7 +101,7 @@ internal sealed record ClientRouting(Member? Primary, bool IsKnown)
     /// <summary>
     /// Checks whether an operator has overruled the recommendation. For example, db2 was kept and db1 was fenced. Then
     /// db2 failed, and the operator lifted the fence of db1, which must now get the clients. This does not apply if db1
-    /// has restarted since db2 last answered, because a restart can remove a fence without a decision.
+    /// has restarted since db2 last responded, because a restart can remove a fence without a decision.
     /// </summary>
     /// <remarks>
     /// The servers' state decides, and not a record of <c>plan --reopen</c>: a fence can also be lifted with SQL, and

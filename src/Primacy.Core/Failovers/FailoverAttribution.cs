@@ -14,7 +14,7 @@ namespace Primacy.Failovers;
 /// <param name="Successor">The new primary at the time of the record.</param>
 internal sealed record FailoverAttribution(Incident Observed, LastKnownState Former, LastKnownState Successor)
 {
-    /// <summary>A primary that answers for longer after a switchover was due was not stopped by it.</summary>
+    /// <summary>A primary that responds for longer after a switchover was due was not stopped by it.</summary>
     static readonly TimeSpan ScheduleTolerance = TimeSpan.FromMinutes(1);
 
     /// <summary>The cause as a sentence; null while no manager has reported one.</summary>

@@ -29,7 +29,7 @@ internal sealed record FailoverReadiness(ReadinessStatus Status, string Summary)
             ),
             _ when view.Unreachable.Count > 0 => new(
                 ReadinessStatus.Unknown,
-                "No standby that could take over answers."
+                "No standby that could take over responds."
             ),
             _ => new(ReadinessStatus.NotReady, $"No standby can take over from {primary.Id}."),
         };
@@ -39,7 +39,7 @@ internal sealed record FailoverReadiness(ReadinessStatus Status, string Summary)
     static FailoverReadiness WithoutKnownPrimary(ClusterView view) =>
         view.Primaries switch
         {
-            [] => new(ReadinessStatus.Unknown, "No primary answers."),
+            [] => new(ReadinessStatus.Unknown, "No primary responds."),
             [{ State.MissingPrivileges: [var missing, ..] }] => new(
                 ReadinessStatus.Unknown,
                 $"The monitoring role may not see replication: {missing.Grant}"

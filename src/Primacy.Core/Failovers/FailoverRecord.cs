@@ -97,7 +97,7 @@ internal static class FailoverRecord
             { Branch.WasSynchronous: true } => "it has all synchronous commits",
             { Fork: null } => "the loss is not known",
             { Bytes: > 0 } => $"at least {HumanReadable.Bytes(loss.Bytes)} of WAL were lost",
-            _ => $"it has the WAL that {loss.Instance} had at its last answer",
+            _ => $"it has the WAL that {loss.Instance} had at its last response",
         };
 
     static IEnumerable<EvidenceItem> EvidenceOf(
@@ -109,7 +109,7 @@ internal static class FailoverRecord
     {
         yield return new(
             former.Instance,
-            $"{former.Instance} last answered as a primary at {former.SeenAt:HH:mm:ss.fff} UTC, "
+            $"{former.Instance} last responded as a primary at {former.SeenAt:HH:mm:ss.fff} UTC, "
                 + $"and had reached {former.Lsn} on {HumanReadable.Timeline(former.Timeline)}."
         );
         if (failure?.Sentence is { } sentence)

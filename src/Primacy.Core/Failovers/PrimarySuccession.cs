@@ -23,7 +23,7 @@ internal sealed record PrimarySuccession
     public bool WasSplit { get; private init; }
 
     /// <summary>
-    /// The first failed probe of <see cref="Primary"/>, as the end of a sentence; null while it answers.
+    /// The first failed probe of <see cref="Primary"/>, as the end of a sentence; null while it responds.
     /// </summary>
     public string? FirstFailure { get; private init; }
 
@@ -118,7 +118,7 @@ internal sealed record PrimarySuccession
         && (former.StartedAt, former.Timeline) != (member.State!.StartedAt, member.State.Timeline);
 
     /// <summary>
-    /// A fenced primary takes over from no other. An old primary that returns while its successor does not answer lacks
+    /// A fenced primary takes over from no other. An old primary that returns while its successor does not respond lacks
     /// the successor's writes.
     /// </summary>
     bool IsSuccessor(ClusterView view, Member only) =>

@@ -96,7 +96,7 @@ internal static class CurrentAdvice
     static bool HasEnded(ClusterView view, InstanceId primary) =>
         IsGone(view, primary) && !view.Unreachable.Any(silent => silent.Id == primary);
 
-    /// <summary>Describes the servers of a split as they are now, if one no longer answers as a primary.</summary>
+    /// <summary>Describes the servers of a split as they are now, if one no longer responds as a primary.</summary>
     static Verdict WithoutGonePrimaries(Verdict split, ClusterView view)
     {
         var hasOneEnded = split.Subjects.Any(one => HasEnded(view, one));
@@ -107,7 +107,7 @@ internal static class CurrentAdvice
         {
             PrimaryRecommendation.Keep keep when !IsGone(view, keep.Instance) => split.Recommendation,
             _ => new PrimaryRecommendation.Undecidable(
-                "not all servers of the split answer as primaries",
+                "not all servers of the split respond as primaries",
                 Basis: RecommendationBasis.Open
             ),
         };
@@ -127,7 +127,7 @@ internal static class CurrentAdvice
         view[server] switch
         {
             null => "is no longer a member",
-            { State: null } silent => view.IsDown(silent) ? "accepts no connections" : "does not answer",
+            { State: null } silent => view.IsDown(silent) ? "accepts no connections" : "does not respond",
             { State.Role: ServerRole.Standby } => "is a standby",
             { State.IsFenced: true } => "is fenced",
             _ => "accepts writes",

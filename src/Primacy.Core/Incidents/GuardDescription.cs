@@ -67,12 +67,12 @@ internal static class GuardDescription
                 $"If {primary} is the one to keep, send the clients there."
             ),
             GuardReason.OtherPrimarySilent => (
-                "there was another primary, which does not answer the guard now",
+                "there was another primary, which does not respond to the guard now",
                 $"Check that the other primary runs, and that {member} can log in there."
             ),
             GuardReason.NotCompared => ($"it cannot read the WAL of {primary}", $"{log}, and remove the cause."),
             GuardReason.Alone => (
-                "no other member has answered it",
+                "no other member has responded to it",
                 $"Check that {member} can log in to the other members."
             ),
             GuardReason.OtherPrimaryGone => (

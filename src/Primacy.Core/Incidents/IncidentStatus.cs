@@ -47,7 +47,7 @@ internal sealed record IncidentStatus(string Headline, NextAction Action, string
 
     public static IncidentStatus WhileRejoining(InstanceId loser) =>
         new(
-            $"{loser} was fenced, and does not answer while the repair restarts it.",
+            $"{loser} was fenced, and does not respond while the repair restarts it.",
             NextAction.None,
             "Wait for the repair"
         );

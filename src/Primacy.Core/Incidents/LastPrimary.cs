@@ -38,7 +38,7 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
         assessment = JudgeSilence(assessment, view);
         if (!IsArchiveFailing || assessment.Of(VerdictCode.NoPrimary) is not Detection.Present { Verdict: var outage })
             return assessment;
-        var cause = $"{Instance} was failing to archive its WAL before it stopped answering. Check its free space.";
+        var cause = $"{Instance} was failing to archive its WAL before it stopped responding. Check its free space.";
         // The reason why no standby is promoted comes first, because removing it ends the outage.
         var summary = outage.Has(CauseCode.PromotionWithheld)
             ? $"{outage.Summary} {cause}"

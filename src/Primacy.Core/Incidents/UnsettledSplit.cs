@@ -41,7 +41,7 @@ internal static class UnsettledSplit
     }
 
     /// <summary>
-    /// Returns a side that has stopped answering, if only fenced losers make the rest a split. They must not reopen the
+    /// Returns a side that has stopped responding, if only fenced losers make the rest a split. They must not reopen the
     /// choice between it and the other open primary.
     /// </summary>
     static InstanceId? FindSilentSide(Verdict split, Verdict rest, ClusterView view) =>

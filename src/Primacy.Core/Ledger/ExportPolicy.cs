@@ -34,7 +34,7 @@ internal static class ExportPolicy
 
     /// <summary>
     /// Checks whether the work of these sides may be lost. That of the only primary is not: a rewound standby that is
-    /// catching up lacks it, but will get it. A primary that does not answer may still be the one to keep.
+    /// catching up lacks it, but will get it. A primary that does not respond may still be the one to keep.
     /// </summary>
     public static bool MayBeLost(IEnumerable<InstanceId> writers, ClusterView view) =>
         view is not { Primaries: [var only], PossiblyWritablePrimaries.Count: 0 }

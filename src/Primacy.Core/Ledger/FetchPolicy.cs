@@ -29,7 +29,7 @@ internal static class FetchPolicy
             && !(loss.Count.ReachesEnd && (hasRows || loss.Outcome is not null));
     }
 
-    /// <summary>Checks whether a member answers, and may have kept WAL of a branch.</summary>
+    /// <summary>Checks whether a member responds, and may have kept WAL of a branch.</summary>
     public static bool MayAsk(Loss loss, Member member) =>
         member.State is not null
         && loss.IsOfSystem(member.State.System)

@@ -35,7 +35,7 @@ internal static class RetentionPolicy
         if (reason != before?.Reason)
             // A promotion removes the WAL, so a slot that has ended is of no use after it.
             return new(reason, view.At) { IsOver = reason is RetentionReason.Promoted && before is { IsOver: true } };
-        // A lag has no time limit while the member answers.
+        // A lag has no time limit while the member responds.
         if (reason is RetentionReason.Endangered && member.State is not null)
             return new(reason, view.At);
         var age = (view.At - before.Since).Duration();
@@ -81,7 +81,7 @@ internal enum RetentionReason
     /// <summary>A member lacks WAL of the primary. One that was cut off reports a stream for another minute.</summary>
     Endangered,
 
-    /// <summary>It does not stream, so it may be promoted while the primary still answers.</summary>
+    /// <summary>It does not stream, so it may be promoted while the primary still responds.</summary>
     CutOff,
     NoPrimary,
     Promoted,

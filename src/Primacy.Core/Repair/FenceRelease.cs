@@ -4,7 +4,7 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>
-/// Decides when a fence of Primacy has outlived its reason. That the kept primary does not answer is none: it may still
+/// Decides when a fence of Primacy has outlived its reason. That the kept primary does not respond is none: it may still
 /// accept writes.
 /// </summary>
 internal static class FenceRelease

@@ -38,7 +38,7 @@ internal sealed class LoserEvidence(
                 : report.CanBeMoved && RouterCorrection.IsAttached(view, report, loser)
         );
 
-    /// <summary>A recommendation stands while its manager does not answer, which is not enough to act.</summary>
+    /// <summary>A recommendation stands while its manager does not respond, which is not enough to act.</summary>
     bool HasQuorum => ManagerVotes.QuorumChoice(split.Split?.Votes ?? [])?.Instance == keep.Instance;
 
     /// <summary>The pair in which the primary to keep is the newer one; null if the loser is.</summary>

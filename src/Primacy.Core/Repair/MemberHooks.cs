@@ -34,7 +34,7 @@ internal sealed record MemberHooks(InstanceId Instance, HookState Rewind, HookSt
 /// <summary>The state of one hook of a member.</summary>
 internal enum HookState
 {
-    /// <summary>The member does not answer, or Primacy's role may not read its files.</summary>
+    /// <summary>The member does not respond, or Primacy's role may not read its files.</summary>
     Unknown,
     Missing,
 

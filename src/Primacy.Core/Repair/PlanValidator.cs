@@ -74,7 +74,7 @@ internal static class PlanValidator
     {
         var keep = plan.Case.Keep;
         return !IsWritablePrimary(view, keep.Instance, keep.Timeline)
-            ? $"{keep.Instance} does not answer as the primary on timeline {keep.Timeline}."
+            ? $"{keep.Instance} does not respond as the primary on timeline {keep.Timeline}."
             : FindQuorumFor(view, plan.Case.Loser.Instance) ?? FindRelapse(plan, view);
     }
 
@@ -114,7 +114,7 @@ internal static class PlanValidator
         var (keep, loser) = (plan.Case.Keep.Instance, plan.Case.Loser.Instance);
         List<string> missing = [];
         if (view[keep]?.State is not { Role: ServerRole.Primary })
-            missing.Add($"{keep} does not answer as a primary.");
+            missing.Add($"{keep} does not respond as a primary.");
         else
             missing.AddRange(FindCommitObstacles(view, view[keep]!));
         foreach (var other in view.Primaries.Concat(view.UnreachablePrimaries))

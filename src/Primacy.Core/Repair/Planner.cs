@@ -384,7 +384,7 @@ internal sealed class PlanDescription(RepairCase repairCase)
         if (obstacle is not null)
             return $"{obstacle.Reason} {obstacle.Remedy}";
         if (repairCase.LoserSide.IsPatroniSilent)
-            return $"Patroni on {loser} does not answer. {RepairMessages.RestartPatroni(loser)}";
+            return $"Patroni on {loser} does not respond. {RepairMessages.RestartPatroni(loser)}";
         if (selected.Fences.Any(fence => fence.Effect is not FenceEffect.BlocksWrites))
             return $"Check the role of {loser} after its restart. Primacy only verifies that it streams from {keep.Instance}.";
         if (repairCase.LockManager is { } manager)

@@ -124,7 +124,7 @@ internal sealed record ProtectionFacts(
             ),
         ];
 
-    /// <summary>Checks that all declared members answer and replicate.</summary>
+    /// <summary>Checks that all declared members respond and replicate.</summary>
     public static bool IsWhole(Verdict headline) =>
         headline.Code is VerdictCode.Healthy or VerdictCode.ConfigurationFault;
 
@@ -194,7 +194,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             || member.State?.Managers.HasFlag(HaManagers.Patroni) is true
             || view.ReportsOn(member).Any(one => one.Report.CanHaveQuorum);
         return isManaged && view.IsPatroniSilent(member.Id)
-            ? $"Patroni on {member.Id} does not answer, so it cannot confirm {member.Id} as the leader. "
+            ? $"Patroni on {member.Id} does not respond, so it cannot confirm {member.Id} as the leader. "
                 + "Check that it runs, and that 'managers: patroni' has the URL of its REST API."
             : null;
     }
@@ -285,7 +285,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             _ => !requirement.IsOptional || requirement.HasFailed,
         };
 
-    /// <summary>Undeclared members and those that do not answer have alerts of their own.</summary>
+    /// <summary>Undeclared members and those that do not respond have alerts of their own.</summary>
     IEnumerable<ProtectionGap> OfMembers()
     {
         foreach (var fault in ConfigurationFaults.Find(View, facts.Policy))

@@ -35,7 +35,7 @@ internal sealed record RecordingNeed(Lsn From)
     /// <summary>The start of the WAL that no other member has, which comes first when time or space is short.</summary>
     public Lsn UrgentFrom => new(From.Value + SharedBytes);
 
-    /// <summary>Decides about a primary that answers; null if it is not to be recorded.</summary>
+    /// <summary>Decides about a primary that responds; null if it is not to be recorded.</summary>
     /// <param name="current">The need of its recording; null if it has none.</param>
     /// <param name="split">The firing incident of multiple primaries; null if there is none.</param>
     /// <param name="wal">Null where rows may not be exported.</param>

@@ -127,14 +127,14 @@ internal static class RepairCaseFinder
         else if (!HasRecentAnswer(view, kept))
             yield return new(
                 RefusalCode.LastPrimary,
-                $"{kept.Id} has not answered for a few seconds: {loser.Id} may be the last primary.",
+                $"{kept.Id} has not responded for a few seconds: {loser.Id} may be the last primary.",
                 $"Make {kept.Id} reachable, and request a new plan."
             );
         if (!HasRecentAnswer(view, loser))
         {
             yield return new Refusal(
                 RefusalCode.Unreachable,
-                $"{loser.Id} has not answered for a few seconds: Primacy cannot fence an unreachable server.",
+                $"{loser.Id} has not responded for a few seconds: Primacy cannot fence an unreachable server.",
                 "Stop it by other means, such as cutting its power, and request a new plan."
             );
         }
@@ -149,7 +149,7 @@ internal static class RepairCaseFinder
     public static bool HasRecentAnswer(ClusterView view, Member member) =>
         member.Newest is { } newest && (view.At - newest.At).Duration() <= AgeMax;
 
-    /// <summary>Identifies the server of a member; null if it does not answer or is on no timeline.</summary>
+    /// <summary>Identifies the server of a member; null if it does not respond or is on no timeline.</summary>
     public static RepairTarget? Target(ClusterView view, Member member) =>
         member.State?.Timeline is null ? null : TargetOnAnyTimeline(view, member);
 
@@ -183,7 +183,7 @@ internal static class RepairCaseFinder
                 RefusalCode.Unreachable,
                 $"It is unknown whether {view.Cluster} has two primaries: {reason}. Primacy cannot fence an unreachable server.",
                 reopen
-                    ?? $"Stop it by other means, or have it closed as soon as it answers: primacy plan {view.Cluster} --close NAME --reason TEXT"
+                    ?? $"Stop it by other means, or have it closed as soon as it responds: primacy plan {view.Cluster} --close NAME --reason TEXT"
             );
         }
         return new(

@@ -198,7 +198,7 @@ internal static class RepairGate
             else if (report.CanHaveQuorum && !report.IsFresh(view.At) && !hasQuorum)
                 yield return new(
                     ObjectionCodes.ManagerSilent,
-                    $"{report.DisplayName} does not answer, and may support the other primary."
+                    $"{report.DisplayName} does not respond, and may support the other primary."
                 );
         }
         // After a start of Primacy, the first report may still be on its way.

@@ -34,7 +34,7 @@ internal static class RepairMessages
         {
             _ when effect.Authority is RepairAuthority.StandingOrder => new(
                 OrderAction,
-                $"{server} answers as a primary. Closing it {effect.Reason}"
+                $"{server} responds as a primary. Closing it {effect.Reason}"
             ),
             RepairAction.UrgentFence or RepairAction.Fence => new(FenceAction, $"Fencing {server}. {effect.Reason}"),
             RepairAction.Lift => new(ReopenAction, $"Lifting the fence of {server}. {effect.Reason}"),
@@ -157,13 +157,13 @@ internal static class RepairMessages
 
     public static string DescribeDecline(AutomationDecision decision, Verdict? split) =>
         split?.Split?.Sides.FirstOrDefault(side => !side.AcceptsWrites) is { } fenced
-            ? $"{fenced.Instance} stays fenced, and Primacy does not rejoin it by itself. {Reasons(decision)}"
+            ? $"{fenced.Instance} stays fenced, and Primacy does not rejoin it automatically. {Reasons(decision)}"
                 + (
                     fenced.IsPatroniSilent
-                        ? $" Patroni on {fenced.Instance} does not answer. {RestartPatroni(fenced.Instance)}"
+                        ? $" Patroni on {fenced.Instance} does not respond. {RestartPatroni(fenced.Instance)}"
                         : ""
                 )
-            : $"Primacy does not repair this split by itself. {Reasons(decision)}";
+            : $"Primacy does not repair this split automatically. {Reasons(decision)}";
 
     static RepairLogEntry Fenced(EffectResult result, ClusterView view)
     {

@@ -19,7 +19,7 @@ internal sealed record MemberRepairReadiness(InstanceId Instance, EquatableArray
     /// <summary>False if the member was in no state to try its requirements.</summary>
     public bool WasChecked { get; init; } = true;
 
-    /// <summary>Its hooks; null if it was not asked for them, or has not answered.</summary>
+    /// <summary>Its hooks; null if it was not asked for them, or has not responded.</summary>
     public MemberHooks? Hooks { get; init; }
 
     public bool RejectsLogin => Requirements.Any(one => one is { Name: RepairRequirement.Login, IsMet: false });

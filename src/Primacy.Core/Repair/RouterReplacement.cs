@@ -179,7 +179,7 @@ internal sealed record RouterInspection(string Pod, RouterState State, bool? Rea
 /// <summary>The backends of a pgpool, in relation to the right primary.</summary>
 internal enum RouterState
 {
-    /// <summary>Its pcp port is closed or does not answer, or it names no primary among attached backends.</summary>
+    /// <summary>Its pcp port is closed or does not respond, or it names no primary among attached backends.</summary>
     Unknown,
     UsesPrimary,
 

@@ -79,7 +79,7 @@ internal static class SequenceGaps
 
     /// <summary>
     /// Returns the fork of a new primary if a shutdown checkpoint before it would prove a clean switchover; otherwise
-    /// null. A former primary that answered at the fork, or beyond it, was started again after that shutdown.
+    /// null. A former primary that responded at the fork, or beyond it, was started again after that shutdown.
     /// </summary>
     public static Lsn? FindForkOfSwitchover(ClusterView view, InstanceId primary) =>
         view[primary]?.State?.RecoveryEnd is { } fork

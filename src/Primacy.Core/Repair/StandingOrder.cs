@@ -3,7 +3,7 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>
-/// An operator's order to close an unreachable server for clients as soon as it answers as a primary.
+/// An operator's order to close an unreachable server for clients as soon as it responds as a primary.
 /// </summary>
 /// <param name="Keep">The only reachable primary when the order was given.</param>
 /// <param name="Timeline">The timeline of that primary.</param>
@@ -11,7 +11,7 @@ namespace Primacy.Repair;
 internal sealed record StandingOrder(InstanceId Loser, InstanceId Keep, TimelineId Timeline, string By)
 {
     public string Description =>
-        $"By order of {By}, {Loser} is closed as soon as it answers as a primary beside {Keep}.";
+        $"By order of {By}, {Loser} is closed as soon as it responds as a primary beside {Keep}.";
 
     /// <summary>Returns the order for a member, or the reason why there can be none.</summary>
     public static (StandingOrder? Order, string? Refusal) Create(ClusterView view, InstanceId loser, string by)
@@ -19,9 +19,9 @@ internal sealed record StandingOrder(InstanceId Loser, InstanceId Keep, Timeline
         if (view[loser] is not { } member)
             return (null, $"'{loser}' is not a member of {view.Cluster}.");
         if (member.State is not null)
-            return (null, $"{loser} answers. If it is a second primary, request a plan.");
+            return (null, $"{loser} responds. If it is a second primary, request a plan.");
         if (view.Primaries is not [{ State.Timeline: { } timeline } keep])
-            return (null, $"Exactly one primary must answer, got {view.Primaries.Count}.");
+            return (null, $"Exactly one primary must respond, got {view.Primaries.Count}.");
         var order = new StandingOrder(loser, keep.Id, timeline, by);
         return order.FindObjection(view) is { } objection ? (null, objection) : (order, null);
     }

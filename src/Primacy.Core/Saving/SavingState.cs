@@ -64,7 +64,7 @@ internal sealed record SavingState
 
     public bool IsLastAttempt(SavingJob job) => CountFailures(job) >= InterruptionsMax;
 
-    /// <summary>Returns null unless the member answers, and was a primary with standbys at the last step.</summary>
+    /// <summary>Returns null unless the member responds, and was a primary with standbys at the last step.</summary>
     public UnreplicatedWal? FindWal(Member member) =>
         Primaries.GetValueOrDefault(member.Id) is { } known && known.StartedAt == member.State?.StartedAt
             ? known.Wal

@@ -132,7 +132,7 @@ internal static class ServerJobs
         step.TryStart(job, last => last.Outcome is JobOutcome.Done ? TimeSpan.MaxValue : RecordingPause);
     }
 
-    /// <summary>A primary that does not answer keeps its recording: its clients may still commit.</summary>
+    /// <summary>A primary that does not respond keeps its recording: its clients may still commit.</summary>
     static bool IsOver(SavingStep step, RepairTarget target, WantedStream stream)
     {
         if (step.Facts.Ledger.Incidents.Any(HasReverted))

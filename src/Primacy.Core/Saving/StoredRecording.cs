@@ -17,7 +17,7 @@ internal sealed record StoredRecording(SavedCopy Wal, RecordingState State, Date
     public InstanceId? Standby { get; init; }
 
     /// <summary>
-    /// Checks for a precaution whose postmaster still answers as the only primary, and so has all of its commits.
+    /// Checks for a precaution whose postmaster still responds as the only primary, and so has all of its commits.
     /// </summary>
     public bool CanGiveWay(ClusterView view, IReadOnlyList<Loss> losses) =>
         IsPrecaution

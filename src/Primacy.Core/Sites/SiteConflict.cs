@@ -89,7 +89,7 @@ internal static class SiteConflict
             if (primary.LastKnown is { PreviouslyReachableUntil: { } left, ReachableSince: { } back })
                 yield return new(
                     primary.Id,
-                    $"{primary.Id} did not answer from {HumanReadable.Utc(left)} until {HumanReadable.Utc(back)}."
+                    $"{primary.Id} did not respond from {HumanReadable.Utc(left)} until {HumanReadable.Utc(back)}."
                 );
         }
         foreach (var silent in view.Members.Where(one => one.State is null))

@@ -14,13 +14,13 @@ internal enum GuardReason
     /// <summary>No client has committed on the new primary yet.</summary>
     NewPrimaryUnused,
 
-    /// <summary>A standby or an earlier refusal shows another primary, which does not answer.</summary>
+    /// <summary>A standby or an earlier refusal shows another primary, which does not respond.</summary>
     OtherPrimarySilent,
 
     /// <summary>The WAL of the new primary could not be read.</summary>
     NotCompared,
 
-    /// <summary>No member answers, and the operator has chosen not to start then.</summary>
+    /// <summary>No member responds, and the operator has chosen not to start then.</summary>
     Alone,
 
     /// <summary>The other primary of an earlier attempt is fenced or has become a standby.</summary>

@@ -44,6 +44,6 @@ internal sealed record Member(Instance Instance, Observation? Newest, LastKnownS
         {
             ProbeOutcome.Failed { Detail: "" } failed => failed.Failure.Sentence,
             ProbeOutcome.Failed failed => $"{failed.Failure.Sentence} ({failed.Detail})",
-            _ => "has not answered yet",
+            _ => "has not responded yet",
         };
 }

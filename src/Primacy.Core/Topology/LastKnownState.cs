@@ -127,7 +127,7 @@ internal sealed record LastKnownState
     /// </summary>
     public bool IsOutdated { get; init; }
 
-    /// <summary>True if it was fenced at its last answer as a primary. A restart forgets it.</summary>
+    /// <summary>True if it was fenced at its last response as a primary. A restart forgets it.</summary>
     public bool WasFenced { get; init; }
 
     /// <summary>Time of its last answer before a fence that a person has approved; null without such a fence.</summary>

@@ -6,7 +6,7 @@ internal enum ProbeFailure
     /// <summary>The host reported that nothing listens on the port: the server is not running.</summary>
     Refused,
 
-    /// <summary>No answer before the deadline: the server is frozen, overloaded or cut off.</summary>
+    /// <summary>No response before the deadline: the server is frozen, overloaded or cut off.</summary>
     TimedOut,
 
     /// <summary>The network has no route to the host.</summary>
@@ -85,9 +85,9 @@ internal static class ProbeFailures
         failure switch
         {
             ProbeFailure.Refused => ("refused", "refuses connections: no server is listening"),
-            ProbeFailure.TimedOut => ("timed-out", "does not answer in time"),
+            ProbeFailure.TimedOut => ("timed-out", "does not respond in time"),
             ProbeFailure.Unreachable => ("unreachable", "cannot be reached over the network"),
-            ProbeFailure.Disconnected => ("disconnected", "closed the connection while answering"),
+            ProbeFailure.Disconnected => ("disconnected", "closed the connection while responding"),
             ProbeFailure.Authentication => ("authentication", "rejected the login"),
             ProbeFailure.NameNotFound => ("name-not-found", "has a host name that does not resolve"),
             ProbeFailure.Tls => ("tls", "failed the TLS handshake"),
@@ -96,11 +96,11 @@ internal static class ProbeFailures
             ProbeFailure.TooManyClients => ("too-many-clients", "has no free connection slots"),
             ProbeFailure.DatabaseMissing => ("database-missing", "does not have the configured database"),
             ProbeFailure.Permission => ("permission", "denies the monitoring role a required privilege"),
-            ProbeFailure.NotPostgres => ("not-postgres", "answers, but is not PostgreSQL"),
+            ProbeFailure.NotPostgres => ("not-postgres", "responds, but is not PostgreSQL"),
             ProbeFailure.Protocol => ("protocol", "sent an invalid or unsupported response"),
             ProbeFailure.Configuration => ("configuration", "cannot be probed with these settings"),
             ProbeFailure.ServerError => ("server-error", "runs but rejects sessions"),
             ProbeFailure.HotStandbyOff => ("hot-standby-off", "accepts no sessions, because hot_standby is off"),
-            _ => (null, "does not answer"),
+            _ => (null, "does not respond"),
         };
 }

@@ -176,7 +176,7 @@ internal sealed class CatchUpClient : IDisposable
             when (fault is OperationCanceledException or HttpRequestException or IOException or JsonException)
         {
             var reason =
-                silence.HasExpired ? $"no answer within {DurationSyntax.Format(_silenceMax)}"
+                silence.HasExpired ? $"no response within {DurationSyntax.Format(_silenceMax)}"
                 : cancellation.IsCancellationRequested ? "the catch-up has reached its --timeout"
                 : fault.GetBaseException().Message;
             throw new HttpRequestException($"request to {_service} failed: {reason}", fault);

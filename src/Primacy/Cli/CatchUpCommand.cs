@@ -46,7 +46,7 @@ internal static class CatchUpCommand
 
     static readonly Option<bool> DryRun = new("--dry-run")
     {
-        Description = "Only check that the service answers and recognises this member.",
+        Description = "Only check that the service responds and recognises this member.",
     };
 
     static readonly Option<string?> TokenFile = new("--token-file")
@@ -155,7 +155,7 @@ internal static class CatchUpCommand
         var offer = await client.BeginAsync(wal, call.GetValue(Restarted));
         if (call.GetValue(DryRun))
             return (
-                $"The service answers, and knows this server as {offer.Member}."
+                $"The service responds, and knows this server as {offer.Member}."
                     + (offer.StrictArchive ? $" {StrictArchive}" : ""),
                 ExitCodes.Success
             );

@@ -39,7 +39,7 @@ internal static class CheckCommand
         0  healthy
         1  warning: the cluster is degraded, or a switchover is in progress
         2  critical: several primaries, no primary, or a primary of another cluster
-        3  unknown: too few servers answer, or the command line is invalid
+        3  unknown: too few servers respond, or the command line is invalid
         With --ready: 0 ready, 1 at risk, 2 not ready, 3 unknown.
         The first line has the format of Nagios and Icinga plugins.
         """

@@ -19,7 +19,7 @@ namespace Primacy.Cli;
 /// <summary><c>primacy divergence</c> shows the rows that each side of a split has changed.</summary>
 internal static class DivergenceCommand
 {
-    /// <summary>The service answers when it has read the WAL of all sides.</summary>
+    /// <summary>The service responds when it has read the WAL of all sides.</summary>
     static readonly TimeSpan ServiceTimeout = TimeSpan.FromMinutes(3);
 
     static readonly TimeSpan ServerTimeout = TimeSpan.FromSeconds(30);

@@ -39,7 +39,7 @@ internal static class ExitCodes
     /// <summary><c>guard</c>: the server would be a second primary.</summary>
     public const int Superseded = 2;
 
-    /// <summary><c>guard</c>: no other member answers, and the operator has chosen not to start then.</summary>
+    /// <summary><c>guard</c>: no other member responds, and the operator has chosen not to start then.</summary>
     public const int Alone = 3;
 
     /// <summary><c>hooks catch-up</c>: the standby lacks WAL, and the operator has chosen to refuse it then.</summary>

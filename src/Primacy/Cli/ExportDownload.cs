@@ -9,7 +9,7 @@ namespace Primacy.Cli;
 /// <summary>Fetches the saved copies of a cluster from a service.</summary>
 internal static class ExportDownload
 {
-    /// <summary>The service exports the rows of a current split before it answers.</summary>
+    /// <summary>The service exports the rows of a current split before it responds.</summary>
     static readonly TimeSpan Timeout = TimeSpan.FromMinutes(30);
 
     /// <summary>Returns the directories that were fetched; null after printing an error.</summary>

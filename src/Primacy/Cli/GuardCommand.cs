@@ -37,14 +37,14 @@ internal static class GuardCommand
 
     static readonly Option<string?> IfAlone = new("--if-alone")
     {
-        Description = "What to do if no other member answers. Default: start, with a warning.",
+        Description = "What to do if no other member responds. Default: start, with a warning.",
         HelpName = "start|refuse",
     };
 
     static readonly Option<bool> CheckLogin = new("--check-login")
     {
         Description =
-            "Only try the logins that --rejoin needs on each member. Exit with 1 if one is rejected, or if no member answers.",
+            "Only try the logins that --rejoin needs on each member. Exit with 1 if one is rejected, or if no member responds.",
     };
 
     const string Examples = """
@@ -60,7 +60,7 @@ internal static class GuardCommand
         0  the server may start: it is a standby, or a primary that no other has replaced
         1  the data directory cannot be read, the rejoin has failed, or the command line is invalid
         2  the server would be a second primary
-        3  no other member answers, and --if-alone is 'refuse'
+        3  no other member responds, and --if-alone is 'refuse'
         """
     );
 
@@ -242,7 +242,7 @@ internal static class GuardCommand
     static GuardDecision? FindEarlierRefusal(MemberAnswer[] silent, StoredRefusal stored) =>
         silent is [var member, ..]
             ? new(
-                $"an earlier start was refused because of {member.Id}, which does not answer now. If this server is "
+                $"an earlier start was refused because of {member.Id}, which does not respond now. If this server is "
                     + $"the one to keep, delete {stored.FilePath}",
                 GuardReason.OtherPrimarySilent
             )
@@ -257,10 +257,10 @@ internal static class GuardCommand
                 "a rejoin of the server is unfinished. Run 'primacy rejoin' again, or with --undo",
                 GuardReason.RejoinFailed
             ),
-            _ when isAlone && call.GetValue(IfAlone) is "refuse" => new("no other member answers", GuardReason.Alone),
-            _ when isAlone => new("warning: no other member answers, and the server starts as a primary"),
+            _ when isAlone && call.GetValue(IfAlone) is "refuse" => new("no other member responds", GuardReason.Alone),
+            _ when isAlone => new("warning: no other member responds, and the server starts as a primary"),
             _ when answers.Any(one => one.Role is MemberRole.Unknown) => new(
-                "warning: the server starts as a primary, although a member that does not answer may have replaced it"
+                "warning: the server starts as a primary, although a member that does not respond may have replaced it"
             ),
             _ => new() { Note = "No other primary has replaced the server." },
         };

@@ -16,7 +16,7 @@ internal static class GuardLoginCheck
          WHERE NOT has_function_privilege(name, 'EXECUTE')
         """;
 
-    /// <exception cref="RejoinException">A member rejects a login, or none answers.</exception>
+    /// <exception cref="RejoinException">A member rejects a login, or none responds.</exception>
     public static async Task<int> RunAsync(CommandCall call, ClusterOptions cluster)
     {
         var results = await Task.WhenAll(
@@ -27,7 +27,7 @@ internal static class GuardLoginCheck
         var warnings = results.Select(one => one.Warning).OfType<string>().ToArray();
         var names = string.Join(", ", results.Where(one => one.Answers).Select(one => one.Member));
         if (names is "")
-            throw new RejoinException($"no member answers. {string.Join(". ", warnings)}");
+            throw new RejoinException($"no member responds. {string.Join(". ", warnings)}");
         call.Output.WriteLine(ConsoleOutput.Sanitize($"The login works on {names}, also for replication."));
         foreach (var warning in warnings)
             call.Output.WriteLine(ConsoleOutput.Sanitize($"Warning: {warning}."));

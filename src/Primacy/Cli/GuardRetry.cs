@@ -68,7 +68,7 @@ internal sealed class GuardRetry(
         return _hasSeenPrimary && decision is { Refusal: null, Successor: null }
             ? decision with
             {
-                Message = "no other primary answers now. If this server is the one to keep, start it again",
+                Message = "no other primary responds now. If this server is the one to keep, start it again",
                 Refusal = GuardReason.OtherPrimaryGone,
                 Note = null,
             }

@@ -153,7 +153,7 @@ internal sealed class InitCommand(CommandCall call)
         {
             var role = one == survey.Primary ? ", the primary" : "";
             _screen.Sentences(
-                $"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not answer" : role)}"
+                $"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not respond" : role)}"
             );
         }
         _screen.Sentences("If a standby is missing here, run this command again when that standby streams.");

@@ -28,7 +28,7 @@ internal sealed class InitQuestions(CommandCall call)
         What should Primacy do when it finds a second primary?
           propose  alert, and stop the writes on a second primary when you approve (default)
           observe  only alert, with a role that can read no rows
-          protect  alert, and stop those writes by itself if it is clear which primary is wrong
+          protect  alert, and stop those writes automatically if it is clear which primary is wrong
         Your choice
         """;
 

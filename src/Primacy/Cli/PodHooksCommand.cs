@@ -121,5 +121,5 @@ internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions option
         }
     }
 
-    HookException TimedOut() => new($"the API server {connection.Server} did not answer in time: check the network");
+    HookException TimedOut() => new($"the API server {connection.Server} did not respond in time: check the network");
 }

@@ -11,7 +11,7 @@ internal static class RemovedOptions
         ("--server", "--url", "use --url"),
         ("--reason", "--comment", "use --comment"),
         ("--comment", "--reason", "use --reason"),
-        ("--add", "--export", "use the answer 'add TABLE.COLUMN' in the file of recover's --decisions"),
+        ("--add", "--export", "use the decision 'add TABLE.COLUMN' in the file of recover's --decisions"),
     ];
 
     /// <summary>Returns the error for the first such option of a command line; null if it has none.</summary>

@@ -84,7 +84,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         );
         var view = await ObserveAsync(cluster, cancellation);
         var answering = view.Members.Count(member => member.State is not null);
-        screen.Line($"{cluster.Name}: {answering} of {cluster.Instances.Count} servers answer");
+        screen.Line($"{cluster.Name}: {answering} of {cluster.Instances.Count} servers respond");
         var refused = cluster.Instances.Select(one => one.Instance.Id).Zip(refusals).ToDictionary();
         var logins = view.Members.Select(one =>
             refused[one.Id]?.Detail ?? (one.State is null ? one.NoAnswerReason : null)

@@ -58,7 +58,7 @@ internal sealed class ConfigurationSource(CommandLineSettings commandLine, Proce
         return new LoadedConfiguration.Valid(WithWorkingLinks(options), problems.Warnings) { Notes = problems.Notes };
     }
 
-    /// <summary>With TLS, the service's own port no longer answers HTTP. Another port is that of a proxy.</summary>
+    /// <summary>With TLS, the service's own port no longer responds HTTP. Another port is that of a proxy.</summary>
     static WatchOptions WithWorkingLinks(WatchOptions options)
     {
         if (

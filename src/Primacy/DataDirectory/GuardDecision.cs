@@ -32,7 +32,7 @@ internal sealed record GuardDecision(string? Message = null, GuardReason? Refusa
                 GuardReason.NewPrimaryDisputed
             ),
             _ when Has(MemberRole.FollowsSuccessor) => Refuse(
-                "and the new primary does not answer",
+                "and the new primary does not respond",
                 GuardReason.OtherPrimarySilent
             ),
             _ when Has(MemberRole.OtherPrimary) => Refuse(

@@ -16,7 +16,7 @@ internal static class PrimaryFork
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Returns null if the histories are equal.</summary>
-    /// <exception cref="RejoinException">It does not answer, or is not a primary of the same cluster.</exception>
+    /// <exception cref="RejoinException">It does not respond, or is not a primary of the same cluster.</exception>
     public static async Task<HistoryFork?> FindAsync(
         LocalServer local,
         ConnectionSettings primary,

@@ -32,7 +32,7 @@ internal sealed class RefusalSessions(ClusterOptions cluster, int port) : IAsync
             await former.DisposeAsync();
     }
 
-    /// <summary>Returns null if the member does not answer, or if the session would count as a client.</summary>
+    /// <summary>Returns null if the member does not respond, or if the session would count as a client.</summary>
     async Task<PostgresConnection?> OpenAsync(
         ConnectionSettings member,
         GuardReason reason,
@@ -50,7 +50,7 @@ internal sealed class RefusalSessions(ClusterOptions cluster, int port) : IAsync
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
-            // The guard's message names the members that do not answer.
+            // The guard's message names the members that do not respond.
         }
         if (session is not null)
             await session.DisposeAsync();

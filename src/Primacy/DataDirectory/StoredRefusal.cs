@@ -15,7 +15,7 @@ internal sealed class StoredRefusal(string data, ControlData control)
 
     public static string PathIn(string data) => Path.Combine(data, $"{DataFiles.Temporary}.guard-refusal");
 
-    /// <summary>Stores the rivals among the answers, and returns the earlier ones that do not answer now.</summary>
+    /// <summary>Stores the rivals among the answers, and returns the earlier ones that do not respond now.</summary>
     public MemberAnswer[] Update(MemberAnswer[] answers, Action<string> warn)
     {
         string[] lines = File.Exists(FilePath) ? File.ReadAllLines(FilePath) : [];

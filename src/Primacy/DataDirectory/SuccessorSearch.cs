@@ -90,7 +90,7 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
             cancellation.ThrowIfCancellationRequested();
             return $"{member.Port}" == port && await IsThisHostAsync(member.Host, deadline.Token)
                 ? null
-                : Answer(MemberRole.Unknown, $"does not answer: {ConnectionErrors.Describe(fault)}");
+                : Answer(MemberRole.Unknown, $"does not respond: {ConnectionErrors.Describe(fault)}");
         }
 
         MemberAnswer Answer(MemberRole role, string text) => new(name, member, role, $"{name} {text}");
@@ -143,7 +143,7 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
 /// <summary>The role of a member, as it concerns a primary that is about to start.</summary>
 internal enum MemberRole
 {
-    /// <summary>It does not answer, and may have any role.</summary>
+    /// <summary>It does not respond, and may have any role.</summary>
     Unknown,
     Standby,
 

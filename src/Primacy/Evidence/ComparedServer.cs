@@ -8,7 +8,7 @@ namespace Primacy.Evidence;
 /// <summary>One of two servers under comparison: its identity, and its WAL from any position.</summary>
 /// <remarks>
 /// A server that shuts down waits until its WAL has been received, for wal_sender_timeout or forever. So a stream is
-/// closed as soon as it is not read any more, also because the other server does not answer.
+/// closed as soon as it is not read any more, also because the other server does not respond.
 /// </remarks>
 internal sealed class ComparedServer(
     InstanceId instance,

@@ -47,7 +47,7 @@ internal interface IManagerReportFeed
     EquatableArray<ManagerReport> GetReports(string cluster);
 
     /// <summary>Has the reports that can have a quorum confirmed in the background, for a decision.</summary>
-    /// <param name="since">The last promotion, before which no answer counts.</param>
+    /// <param name="since">The last promotion, before which no response counts.</param>
     void RequestQuorum(string cluster, DateTimeOffset since, CancellationToken stop) { }
 }
 

@@ -26,7 +26,7 @@ internal sealed class PatroniClient(
     const int DcsSilenceSecondsMin = 10;
 
     /// <summary>
-    /// The same for the last leader once it no longer answers as such. Patroni 4 reads etcd from a cache until the
+    /// The same for the last leader once it no longer responds as such. Patroni 4 reads etcd from a cache until the
     /// leader steps down, so the longer silence would be complete only after the alert.
     /// </summary>
     const int LeaderSilenceSecondsMin = 4;
@@ -234,7 +234,7 @@ internal sealed class PatroniClient(
 
     string DescribeTimeout(PatroniStatus? own) =>
         own is null
-            ? $"did not answer within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?"
+            ? $"did not respond within {timeout.TotalSeconds:0.###} s: can its REST API be reached from here?"
             : $"did not list its members within {timeout.TotalSeconds:0.###} s";
 
     static bool NamesOneLeader(PatroniResponse response) =>
@@ -303,7 +303,7 @@ internal sealed record PatroniResponse(
     string? Fault
 )
 {
-    /// <summary>The state of the member behind the address; null if it has not answered at all.</summary>
+    /// <summary>The state of the member behind the address; null if it has not responded at all.</summary>
     public PatroniStatus? Status { get; init; }
 
     /// <summary>True if the error is that this member cannot read its DCS.</summary>

@@ -113,7 +113,7 @@ internal sealed class DivergenceBuilder(
             var text = sides is [_]
                 ? $"Database {name} was not exported completely: {ConnectionErrors.Describe(e)}."
                 : $"Database {name} was not compared completely: {ConnectionErrors.Describe(e)}."
-                    + (e is ServerErrorException { Severity: "ERROR" } ? "" : " Try again when both servers answer.");
+                    + (e is ServerErrorException { Severity: "ERROR" } ? "" : " Try again when both servers respond.");
             _gaps.Add(new(GapKind.PartlyReadDatabase, name, text));
         }
     }

@@ -37,7 +37,7 @@ internal sealed class GuardHook(string[] program) : IHook
     public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
         if (member.Manager is not HaManagers.Repmgr)
-            throw new HookException("--guard is only for repmgr: Patroni rejoins an old primary by itself");
+            throw new HookException("--guard is only for repmgr: Patroni rejoins an old primary automatically");
         if (!member.IsRunning)
             return IsExpected(member)
                 ? []

@@ -70,7 +70,7 @@ internal sealed record CommittedMerge(
             .OfType<Decision>()
             .Select(one => new Entry(one, origin));
 
-    /// <summary>Kept answers also have the lines of other losses, which name another fork or time.</summary>
+    /// <summary>Kept decisions also have the lines of other losses, which name another fork or time.</summary>
     static bool IsFor(Decision decision, MergeResult result) =>
         decision switch
         {

@@ -154,10 +154,10 @@ internal sealed record MergeOptions
     /// <summary>The name of that file in error messages.</summary>
     public string DecisionsName { get; init; } = "decisions";
 
-    /// <summary>True for the kept answers, of which one that no longer fits the schema is only a warning.</summary>
+    /// <summary>True for the kept decisions, of which one that no longer fits the schema is only a warning.</summary>
     public bool AreDecisionsKept { get; init; }
 
-    /// <summary>The kept answers that count beside these decisions.</summary>
+    /// <summary>The kept decisions that count beside these decisions.</summary>
     public IReadOnlyList<string> KeptLines { get; init; } = [];
 
     /// <summary>Further lines of decisions, from the dialogue.</summary>

@@ -74,11 +74,11 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     {
         if (error is ServerErrorException rejection)
             return $"answers with the error \"{Evidence.UntrustedText.Sanitize(rejection.MessageText)}\"";
-        var failed = ProbeFailureClassifier.Classify(error, $"no answer within {timeout.TotalSeconds:0.###} s");
+        var failed = ProbeFailureClassifier.Classify(error, $"no response within {timeout.TotalSeconds:0.###} s");
         return failed.Failure switch
         {
             ProbeFailure.Refused => "refuses connections",
-            ProbeFailure.Disconnected => "closes the connection without an answer",
+            ProbeFailure.Disconnected => "closes the connection without a response",
             _ => $"{failed.Failure.Sentence} ({failed.Detail})",
         };
     }

@@ -19,7 +19,7 @@ internal sealed record ClusterOptions
     public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
-    /// Time after which an instance that has not answered counts as unreachable.
+    /// Time after which an instance that has not responded counts as unreachable.
     /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(2);
 

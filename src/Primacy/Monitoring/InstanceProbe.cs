@@ -7,7 +7,7 @@ namespace Primacy.Monitoring;
 /// Probes one instance repeatedly over a persistent connection. A probe fails when the server exceeds the timeout,
 /// but its login or query continues, and later probes wait for it: starting again would add load to a slow server.
 /// </summary>
-/// <param name="timeout">The time after which the instance counts as not answering.</param>
+/// <param name="timeout">The time after which the instance counts as not responding.</param>
 internal sealed class InstanceProbe(
     Instance instance,
     ConnectionSettings settings,
@@ -217,7 +217,7 @@ internal sealed class InstanceProbe(
     ProbeOutcome.Failed TimedOut(TimeSpan waited) =>
         new(
             ProbeFailure.TimedOut,
-            $"no answer within {waited.TotalSeconds:0.###} s while {(Connection is null ? "connecting" : "querying")}"
+            $"no response within {waited.TotalSeconds:0.###} s while {(Connection is null ? "connecting" : "querying")}"
         );
 
     /// <summary>One probe, which the server's response or the timeout completes.</summary>

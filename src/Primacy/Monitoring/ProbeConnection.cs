@@ -301,7 +301,7 @@ internal sealed class ProbeConnection(
             ? await Rollbacks.ReadAsync()
             : null;
 
-    /// <summary>Gives a statement that may hang so little time that the probe still answers.</summary>
+    /// <summary>Gives a statement that may hang so little time that the probe still responds.</summary>
     async Task<long> ReadBrieflyAsync(string statement, Func<ResultRow, long> convert)
     {
         var limit = connection.QueryAsync($"SET statement_timeout = {(int)probeTimeout.TotalMilliseconds / 8}");

@@ -61,10 +61,10 @@ internal enum ObservedRole
     /// <summary>No server accepts connections.</summary>
     Down,
 
-    /// <summary>There is no answer, and the role is unknown.</summary>
+    /// <summary>There is no response, and the role is unknown.</summary>
     Unreachable,
 
-    /// <summary>There is no answer, and the member was a primary before, so it may still be one.</summary>
+    /// <summary>There is no response, and the member was a primary before, so it may still be one.</summary>
     UnreachablePrimary,
 
     /// <summary>The cluster was not monitored at that time.</summary>

@@ -47,7 +47,7 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
         if (_options is not { } options || !IsDue(options))
             return;
         var lapse = liveness.FindLapse();
-        // In the first seconds, the members have not answered yet.
+        // In the first seconds, the members have not responded yet.
         if (lapse is not null && _last is null && liveness.PendingClusters().Count > 0)
             return;
         _last = (options, time.GetTimestamp());

@@ -23,7 +23,7 @@ internal static class ConnectionErrors
 
     /// <summary>Describes an error as a sentence without a full stop.</summary>
     public static string Describe(Exception error) =>
-        ProbeFailureClassifier.Classify(error, "it did not answer in time").Detail;
+        ProbeFailureClassifier.Classify(error, "it did not respond in time").Detail;
 }
 
 /// <summary>A connection error that is already classified.</summary>

@@ -62,7 +62,7 @@ internal sealed class KnownAddresses(Func<string, Task<IPAddress[]>> lookUp, Tim
             if (!_names.TryGetValue(host, out var name))
                 throw new SocketException((int)SocketError.HostNotFound);
             if (!lookup.IsCompleted)
-                name.Failure ??= $"DNS does not answer for {host}";
+                name.Failure ??= $"DNS does not respond for {host}";
             return (name.Addresses, name.Failure);
         }
     }

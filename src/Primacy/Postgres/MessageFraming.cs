@@ -57,7 +57,7 @@ internal static class MessageFraming
 
     /// <summary>Creates an error for a message that is not part of the expected response.</summary>
     public static ConnectionFailureException UnexpectedMessage(char type) =>
-        ProtocolViolation($"it answers with a message of type 0x{(int)type:X2}");
+        ProtocolViolation($"it responds with a message of type 0x{(int)type:X2}");
 
     /// <summary>Creates an error for a row with other columns than expected.</summary>
     public static ConnectionFailureException UnexpectedRow() =>

@@ -300,7 +300,7 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
             var server = RemoteEndPoint?.ToString() ?? "the server";
             _silence = new ConnectionFailureException(
                 ProbeFailure.TimedOut,
-                $"{server} did not answer for {limit.TotalSeconds:0.#} s"
+                $"{server} did not respond for {limit.TotalSeconds:0.#} s"
             );
             Abort();
             await operation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

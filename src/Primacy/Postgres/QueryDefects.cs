@@ -4,7 +4,7 @@ using Primacy.Topology;
 namespace Primacy.Postgres;
 
 /// <summary>
-/// Logs the faults of Primacy itself in queries that it repeats. Their server counts as not answering, so that the
+/// Logs the faults of Primacy itself in queries that it repeats. Their server counts as not responding, so that the
 /// others are still watched.
 /// </summary>
 internal sealed class QueryDefects(ILogger logger, string cluster)

@@ -54,14 +54,14 @@ internal abstract class ReconnectingClient<TConnection, TRequest, TResult> : IAs
     protected abstract bool MayBeStale(Exception error, TRequest request);
 }
 
-/// <summary>Runs single queries. A server that does not answer costs one timeout and no second connection.</summary>
+/// <summary>Runs single queries. A server that does not respond costs one timeout and no second connection.</summary>
 internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSpan timeout, TimeProvider time)
     : ReconnectingClient<PostgresConnection, (string Sql, CancellationToken End), QueryResult>
 {
     /// <summary>The timestamp of the latest login; null if the latest attempt has not succeeded.</summary>
     public long? LoggedInAt { get; private set; }
 
-    /// <exception cref="TimeoutException">The server has not answered in time.</exception>
+    /// <exception cref="TimeoutException">The server has not responded in time.</exception>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellation)
     {
         using var deadline = new Deadline(timeout, time, cancellation);
@@ -103,5 +103,5 @@ internal sealed class ReconnectingConnection(ConnectionSettings settings, TimeSp
     protected override bool MayBeStale(Exception error, (string Sql, CancellationToken End) request) =>
         !request.End.IsCancellationRequested;
 
-    string TimeoutMessage => $"no answer within {timeout.TotalSeconds:0.###} s";
+    string TimeoutMessage => $"no response within {timeout.TotalSeconds:0.###} s";
 }

@@ -108,7 +108,7 @@ internal static class RepairDescription
             { State: not RepairRunState.Running } => new(
                 run.Outcome ?? "",
                 run.IsRetriedOnFailure
-                    ? "Check the cause. While the split lasts, Primacy tries again by itself, and notifies you if it gives up."
+                    ? "Check the cause. While the split lasts, Primacy tries again automatically, and notifies you if it gives up."
                     : $"Correct the cause, and retry: primacy plan {run.Cluster}",
                 RepairPhase.Failed,
                 $"{run.FailedStep?.Slug switch { "fence" => "Fence", "rejoin" => "Rejoin", _ => "Repair" }} failed.",

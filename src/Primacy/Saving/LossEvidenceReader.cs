@@ -31,7 +31,7 @@ internal sealed class LossEvidenceReader(
 
     static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the primary does not answer.</remarks>
+    /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the primary does not respond.</remarks>
     public Task ReadAsync(ClusterSnapshot snapshot, CancellationToken cancellation) =>
         ReadAsync(
             snapshot,

@@ -22,7 +22,7 @@ internal static class MergeHistory
 
     /// <summary>Returns the merges and undos for a fork; null if the database is gone, or refuses the role.</summary>
     /// <param name="timeline">Distinguishes branches with the same fork; null if it is unknown.</param>
-    /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not answer.</remarks>
+    /// <remarks>It throws the errors of <see cref="ConnectionErrors"/> if the server does not respond.</remarks>
     public static async Task<MergeLog?> ReadAsync(
         ConnectionSettings primary,
         string database,

@@ -48,7 +48,7 @@ internal static class EventCause
             split
                 .Split!.Sides.Where(side => side.IsPatroniSilent)
                 .Where(side => split.Find(CauseCode.ReplacedByPatroni)?.Subjects.Contains(side.Instance) is not true)
-                .Select(side => $"Patroni on {side.Instance} does not answer. ")
+                .Select(side => $"Patroni on {side.Instance} does not respond. ")
                 .Append(split.Split.Reason)
         );
 

@@ -32,7 +32,7 @@ internal static class MemberChanges
             (_, null) when now.IsDown(member) => new($"{member.Id} is down: it {member.NoAnswerReason}."),
             (_, null) => new($"{member.Id} is unreachable: it {member.NoAnswerReason}.", ExplanationMark.Doubtful),
             (null, { } state) => new(
-                $"{member.Id} answers: {As(now, state)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}"
+                $"{member.Id} responds: {As(now, state)} on {HumanReadable.Timeline(state.Timeline)} at {state.Lsn}"
                     + $"{Was(former.LastKnown?.Role, state.Role)}.",
                 MarkOf(now, state)
             )

@@ -118,7 +118,7 @@ internal sealed class ObservedEntries(Incident incident, AnalysisPolicy policy, 
         var explanation = Explanation.Of(view, Analyzer.Analyze(view, policy));
         var answering = view.Members.Count(member => member.State is not null);
         return new(
-            $"{prefix}{answering} of {view.Members.Count} declared members answer{(prefix.Length > 0 ? "ed" : "")}."
+            $"{prefix}{answering} of {view.Members.Count} declared members respond{(prefix.Length > 0 ? "ed" : "")}."
         )
         {
             Details = [.. explanation.Observations.Take(view.Members.Count).Select(statement => statement.Text)],

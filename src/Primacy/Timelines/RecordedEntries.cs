@@ -72,7 +72,7 @@ internal static class RecordedEntries
                 AuditEntry.CatchUpAction => $"The catch-up hook reported: {entry.Reason}",
                 "repair.approve" => $"{user} approved a {entry.Reason}",
                 var action when action.StartsWith("repair.", StringComparison.Ordinal) => $"Repair: {entry.Reason}",
-                "merge.decisions" => $"{user} changed the kept answers for merges",
+                "merge.decisions" => $"{user} changed the kept decisions for merges",
                 "configuration.reload" => $"{user} reloaded the configuration",
                 _ => $"{user}: {entry.Action}",
             }

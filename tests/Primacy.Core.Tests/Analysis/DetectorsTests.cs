@@ -29,7 +29,11 @@ public sealed class DetectorsTests
             "b primary tl=1 lsn=0/100 system=9; c primary tl=1 lsn=0/4000000 system=9"
         );
         Assert.Equal(SubKind.Empty, step.Assessment.Headline.SubKind);
-        Assert.StartsWith("b and c answer as primaries of", step.Assessment.Headline.Summary, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "b and c respond as primaries of",
+            step.Assessment.Headline.Summary,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -90,7 +94,7 @@ public sealed class DetectorsTests
         Assert.Equal(VerdictCode.IsolatedPrimarySuspected, headline.Code);
         Assert.Equal(["a", "c"], headline.Subjects.Select(id => id.Name));
         Assert.EndsWith(
-            "a and c, primaries when last reachable, do not answer: "
+            "a and c, primaries when last reachable, do not respond: "
                 + "they may still accept writes from their side of the network.",
             headline.Summary,
             StringComparison.Ordinal

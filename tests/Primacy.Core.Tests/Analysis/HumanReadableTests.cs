@@ -68,6 +68,6 @@ public sealed class HumanReadableTests
     {
         var sentences = Enum.GetValues<ProbeFailure>().Select(failure => failure.Sentence).ToArray();
         Assert.Equal(sentences.Length, sentences.Distinct().Count());
-        Assert.DoesNotContain("does not answer", sentences);
+        Assert.DoesNotContain("does not respond", sentences);
     }
 }

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Primacy.Analysis;
 
-/// <summary>The advice while the only primary that answers is fenced.</summary>
+/// <summary>The advice while the only primary that responds is fenced.</summary>
 public sealed class ReopenAdviceTests
 {
     const string Fence = "sync-names=primacy_fence";

@@ -43,11 +43,11 @@ public sealed class FailoverAttributionTests
 
     [Theory]
     [InlineData("Switchover", "b", 121, "It was a switchover requested through M.")]
-    [InlineData("Switchover", "a", 121, "last answer.")]
-    [InlineData("Switchover", "b", 119, "last answer.")]
+    [InlineData("Switchover", "a", 121, "last response.")]
+    [InlineData("Switchover", "b", 119, "last response.")]
     [InlineData("ScheduledSwitchover", null, 119, "A switchover was scheduled in M for 12:01:59 UTC.")]
-    [InlineData("ScheduledSwitchover", null, 30, "last answer.")]
-    [InlineData("ScheduledSwitchover", "b", 130, "last answer.")]
+    [InlineData("ScheduledSwitchover", null, 30, "last response.")]
+    [InlineData("ScheduledSwitchover", "b", 130, "last response.")]
     public void Cause_IsOnlyNamedIfTimeAndCandidateMatch(string cause, string? candidate, int second, string end)
     {
         var record = Poll(new(Enum.Parse<PromotionCause>(cause), candidate, At(second)), Failover)!;

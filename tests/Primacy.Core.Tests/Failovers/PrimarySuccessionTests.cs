@@ -18,7 +18,7 @@ public sealed class PrimarySuccessionTests
     public PrimarySuccessionTests() => Assert.Equal("a [b,c]", Poll(Old, "b standby of=a", "c standby of=a"));
 
     [Theory]
-    [InlineData("recovered=0/5000 streamed", "it has the WAL that a had at its last answer")]
+    [InlineData("recovered=0/5000 streamed", "it has the WAL that a had at its last response")]
     [InlineData("recovered=0/4F00 streamed", "at least 256 bytes of WAL were lost")]
     [InlineData("recovered=0/5000", "the loss is not known")]
     public void Failover_IsRecordedOnceWithGapAndLoss(string promotion, string loss)

@@ -35,8 +35,8 @@ public sealed class CurrentAdviceTests
 
     [Theory]
     [InlineData("b refused", "a is fenced. b accepts no connections.", "Primacy has fenced a.")]
-    [InlineData("b timed-out", "a is fenced. b does not answer.", "Primacy has fenced a.")]
-    [InlineData($"b timed-out;{Former}", "a accepts writes. b does not answer.", null)]
+    [InlineData("b timed-out", "a is fenced. b does not respond.", "Primacy has fenced a.")]
+    [InlineData($"b timed-out;{Former}", "a accepts writes. b does not respond.", null)]
     public void LateEvent_AfterTheKeptPrimaryHasFailed_DescribesThePresent(string poll, string headline, string? repair)
     {
         var sent = SentAfter(poll.Split(';'));

@@ -235,7 +235,7 @@ public sealed class WriteAddressTests
         Pass(12, target, "claim Patroni silent=a");
 
         Assert.Equal(expected, Sent);
-        Assert.Contains("Patroni on a does not answer", Page.Summary, StringComparison.Ordinal);
+        Assert.Contains("Patroni on a does not respond", Page.Summary, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -82,7 +82,7 @@ sealed class LedgerHistory(int seed)
             Operate(Operator.Recover);
     }
 
-    /// <summary>Returns what the servers answer, as lines of a scenario.</summary>
+    /// <summary>Returns what the servers respond, as lines of a scenario.</summary>
     public IEnumerable<string> Describe() =>
         [
             .. Servers.SelectMany(server => server.Describe(IsSynchronous)),

@@ -140,7 +140,7 @@ static class EvidenceGenerators
             CanHaveQuorum = hasQuorum || canHaveQuorum,
             IsPaused = isPaused,
             Members = members.DistinctBy(member => member.Name).ToEquatableArray(),
-            Error = isSilent ? "does not answer" : null,
+            Error = isSilent ? "does not respond" : null,
         };
 
     static Gen<ReportedMember> MemberReport(EquatableArray<Instance> declared) =>

@@ -91,7 +91,7 @@ public sealed class AutomationPolicyTests
         );
         Assert.Equal("Patroni (etcd) is paused.", Outcome(Idle with { Claims = [Quorum with { IsPaused = true }] }));
         Assert.Equal(
-            "Patroni (etcd) does not answer, and may support the other primary.",
+            "Patroni (etcd) does not respond, and may support the other primary.",
             Outcome(Idle with { Claims = [Quorum with { Error = "is down" }] })
         );
     }
@@ -184,7 +184,7 @@ public sealed class AutomationPolicyTests
 
         Assert.Null(PlanValidator.BeforeRejoin(plan, Idle.With(Silent("a")).View));
         Assert.Equal(
-            "b does not answer as the primary on timeline 4.",
+            "b does not respond as the primary on timeline 4.",
             PlanValidator.BeforeRejoin(plan, Idle.With(Primary("b", 5, 0x5100)).View)
         );
         Assert.Equal(

@@ -64,11 +64,11 @@ public sealed class PlanValidatorTests
         var silent = SplitCluster.Silent("a") with { LastKnown = SplitCluster.Primary("a", 3, 0x5000).LastKnown };
         Assert.Equal(["a may still be a primary.", "a does not stream."], Missing(Rejoined(silent)));
         Assert.Equal(
-            ["b does not answer as a primary."],
+            ["b does not respond as a primary."],
             Missing(Rejoined(SplitCluster.Standby("a", "b"), SplitCluster.Silent("b")))
         );
         Assert.Equal(
-            ["b does not answer as a primary.", "a does not stream from b."],
+            ["b does not respond as a primary.", "a does not stream from b."],
             Missing(Rejoined(SplitCluster.Standby("a", "b"), SplitCluster.Standby("b", "x")))
         );
     }
@@ -101,7 +101,7 @@ public sealed class PlanValidatorTests
 
         Assert.Null(BeforeRejoin(new()));
         Assert.Equal(
-            "b does not answer as the primary on timeline 4.",
+            "b does not respond as the primary on timeline 4.",
             BeforeRejoin(Rejoined(SplitCluster.Silent("b")))
         );
         Assert.Equal(

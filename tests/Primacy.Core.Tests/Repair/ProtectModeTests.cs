@@ -282,7 +282,7 @@ public sealed class ProtectModeTests
             }
         );
         Assert.Equal("no-client-work", Outcome(later, context));
-        var stalled = later with { Claims = [Pgpool with { Error = "does not answer" }] };
+        var stalled = later with { Claims = [Pgpool with { Error = "does not respond" }] };
         Assert.Equal("fence a now", Outcome(stalled, context));
         Assert.NotEmpty(PlanValidator.BeforeFence(plan, reversed.View, reversed.Assessment, reversed.Incidents));
         Assert.Empty(PlanValidator.BeforeFence(plan, fenced.View, fenced.Assessment, fenced.Incidents));

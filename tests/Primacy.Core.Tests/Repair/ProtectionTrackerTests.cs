@@ -351,7 +351,7 @@ public sealed class ProtectionTrackerTests
     }
 
     [Theory]
-    [InlineData(false, 120, "Patroni on b does not answer")]
+    [InlineData(false, 120, "Patroni on b does not respond")]
     [InlineData(true, 3600, "is paused")]
     public void Patroni_SilentOrPaused_WarnsIfThatLasts(bool isPaused, int delay, string advice)
     {
@@ -406,7 +406,7 @@ public sealed class ProtectionTrackerTests
         Assert.Equal("Protected Absent", Poll(122));
     }
 
-    /// <summary>Completes a check in which these requirements fail on every member that answers.</summary>
+    /// <summary>Completes a check in which these requirements fail on every member that responds.</summary>
     string Check(int second, params string[] failing)
     {
         var requirements = failing

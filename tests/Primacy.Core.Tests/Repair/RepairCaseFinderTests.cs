@@ -66,7 +66,7 @@ public sealed class RepairCaseFinderTests
         Assert.Equal(
             [
                 "unreachable: It is unknown whether orders has two primaries: a may still accept writes. Primacy cannot "
-                    + "fence an unreachable server. | Stop it by other means, or have it closed as soon as it answers: "
+                    + "fence an unreachable server. | Stop it by other means, or have it closed as soon as it responds: "
                     + "primacy plan orders --close NAME --reason TEXT",
             ],
             new SplitCluster().With(gone).Refusals()
@@ -145,12 +145,12 @@ public sealed class RepairCaseFinderTests
     {
         string[] last =
         [
-            "last-primary: b has not answered for a few seconds: a may be the last primary. | Make b reachable, and "
+            "last-primary: b has not responded for a few seconds: a may be the last primary. | Make b reachable, and "
                 + "request a new plan.",
         ];
         string[] unreachable =
         [
-            "unreachable: a has not answered for a few seconds: Primacy cannot fence an unreachable server. | Stop it by "
+            "unreachable: a has not responded for a few seconds: Primacy cannot fence an unreachable server. | Stop it by "
                 + "other means, such as cutting its power, and request a new plan.",
         ];
         var (keeps, loses) = (

@@ -104,7 +104,7 @@ public sealed class RouterCorrectionTests
         {
             CanBeMoved = true,
             AcceptsNoClients = true,
-            Error = "does not answer",
+            Error = "does not respond",
             Members = [],
         };
         var promoted = Both.With(Standby("a", "b")) with { Claims = [silent] };
@@ -117,7 +117,7 @@ public sealed class RouterCorrectionTests
     [Fact]
     public void PgpoolOnAHost_AnotherOneMayReachTheSilentFormerPrimary_IsLeftAlone()
     {
-        var silent = Pgpool with { Error = "does not answer", Members = [] };
+        var silent = Pgpool with { Error = "does not respond", Members = [] };
         var stuck = silent with { CanBeMoved = true, AcceptsNoClients = true };
         var former = Silent("a", ProbeFailure.TimedOut) with
         {

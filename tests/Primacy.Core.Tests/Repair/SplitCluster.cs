@@ -140,7 +140,7 @@ sealed record SplitCluster
             }
         );
 
-    /// <summary>A member that does not answer.</summary>
+    /// <summary>A member that does not respond.</summary>
     public static Member Silent(string name, ProbeFailure failure = ProbeFailure.TimedOut) =>
         new(
             new Instance(new(name), name, 5432),

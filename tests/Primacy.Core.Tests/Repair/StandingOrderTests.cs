@@ -16,8 +16,8 @@ public sealed class StandingOrderTests
     {
         Assert.Equal(Order, StandingOrder.Create(Away.View, new("a"), "anna").Order);
         Assert.Equal("'x' is not a member of orders.", Refusal(Away, "x"));
-        Assert.Equal("b answers. If it is a second primary, request a plan.", Refusal(Away, "b"));
-        Assert.Equal("Exactly one primary must answer, got 0.", Refusal(Away.With(Silent("b")), "a"));
+        Assert.Equal("b responds. If it is a second primary, request a plan.", Refusal(Away, "b"));
+        Assert.Equal("Exactly one primary must respond, got 0.", Refusal(Away.With(Silent("b")), "a"));
 
         static string? Refusal(SplitCluster cluster, string name) =>
             StandingOrder.Create(cluster.View, new(name), "anna").Refusal;

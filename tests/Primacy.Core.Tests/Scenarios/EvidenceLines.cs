@@ -170,7 +170,7 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ["standby-cluster"] => (current.Report with { IsStandbyCluster = true }, current.Age),
             ["partial"] => (current.Report with { IsPartial = true }, current.Age),
             ["silent", var member] => (current.Report with { SilentMembers = [new(member)] }, current.Age),
-            ["silent"] => (current.Report with { Error = "does not answer in time" }, current.Age),
+            ["silent"] => (current.Report with { Error = "does not respond in time" }, current.Age),
             ["no-dcs"] => (
                 current.Report with
                 {

@@ -22,7 +22,7 @@ public sealed class ManagerReportsTests
             At = Noon,
         };
         Assert.Equal(isFresh, report.IsFresh(Noon.AddSeconds(age)));
-        Assert.False((report with { Error = "does not answer" }).IsFresh(Noon.AddSeconds(age)));
+        Assert.False((report with { Error = "does not respond" }).IsFresh(Noon.AddSeconds(age)));
     }
 
     [Theory]
@@ -51,7 +51,7 @@ public sealed class ManagerReportsTests
             new(new("d"), "shared", 5432),
             new(new("e"), "shared", 5433),
         ];
-        // The address of b has changed since its last answer, and c no longer answers.
+        // The address of b has changed since its last answer, and c no longer responds.
         var lastKnown = LastKnownCluster.Empty.Update(declared, [Answer("b", "10.9.9.9"), Answer("c", "10.0.0.3")]);
         var view = lastKnown.ToView(
             "orders",

@@ -15,8 +15,8 @@ public sealed class ProbeFailureTests
         );
 
     [Theory]
-    [InlineData("", "does not answer in time")]
-    [InlineData("after 2 s", "does not answer in time (after 2 s)")]
+    [InlineData("", "does not respond in time")]
+    [InlineData("after 2 s", "does not respond in time (after 2 s)")]
     public void Reason_includes_the_message_of_the_server(string detail, string reason) =>
         Assert.Equal(reason, Failed(ProbeFailure.TimedOut, detail).NoAnswerReason);
 
@@ -24,7 +24,7 @@ public sealed class ProbeFailureTests
     public void Unknown_failure_has_a_description_but_no_slug()
     {
         const ProbeFailure unheardOf = (ProbeFailure)999;
-        Assert.Equal("does not answer", Failed(unheardOf, "").NoAnswerReason);
+        Assert.Equal("does not respond", Failed(unheardOf, "").NoAnswerReason);
         Assert.Throws<ArgumentOutOfRangeException>(() => unheardOf.Slug);
     }
 

@@ -19,7 +19,7 @@ internal sealed class ManagerCases(Contenders split)
     public PrimaryRecommendation.Undecidable? AwaitQuorum() =>
         ManagerVotes.PendingQuorum(split.View, split.Primaries) is { } manager
             ? PrimaryRecommendation.Pending(
-                $"{manager} has not been asked since the last of them became a primary, and its answer may decide"
+                $"{manager} has not been asked since the last of them became a primary, and its response may decide"
             )
             : null;
 

@@ -11,8 +11,8 @@ internal static class Blind
         new("blind", Severity.Warning, Detect)
         {
             FiresAfter = TimeSpan.FromSeconds(10),
-            Title = VerdictTitles.Fixed("too few servers answer"),
-            NextStep = _ => "Find out why the servers do not answer; until they do, a split brain cannot be detected.",
+            Title = VerdictTitles.Fixed("too few servers respond"),
+            NextStep = _ => "Find out why the servers do not respond; until they do, a split brain cannot be detected.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
@@ -59,8 +59,8 @@ internal static class Blind
             var (all, none) when all == none =>
                 $"All {all} members are unreachable: the state of the cluster is unknown.",
             (_, 0) when view.Members.Any(m => m.State is { IsReplicationHidden: true }) =>
-                "All members answer, but the monitoring role may not see replication: the cluster may not be healthy.",
-            (_, 0) => "No member is unreachable, but the answers do not show that the cluster is healthy.",
+                "All members respond, but the monitoring role may not see replication: the cluster may not be healthy.",
+            (_, 0) => "No member is unreachable, but the responses do not show that the cluster is healthy.",
             var (all, missing) =>
                 $"Only {all - missing} of {all} members are accounted for: the state of the cluster is unknown.",
         };

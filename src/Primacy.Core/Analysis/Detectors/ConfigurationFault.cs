@@ -52,7 +52,7 @@ internal static class ConfigurationFault
         if (view.Primaries.Count > 0)
             return Detection.None;
         if (!StandbyClusters.IsDeclared(view, policy))
-            return new Detection.Undetermined("no primary answers");
+            return new Detection.Undetermined("no primary responds");
         return Detection.NoneUnlessSilent([.. view.Members.Where(m => m.State is null)]);
     }
 }

@@ -3,7 +3,7 @@ using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
 
-/// <summary>A member answers as the primary of another database system.</summary>
+/// <summary>A member responds as the primary of another database system.</summary>
 internal static class ForeignPrimary
 {
     // Stryker disable once all: a static would keep the mutant alive for later tests (eng/check/mutate).
@@ -49,7 +49,7 @@ internal static class ForeignPrimary
             Code = VerdictCode.ForeignPrimary,
             SubKind = foreignPrimaries.Any(m => m.State!.IsNewlyInitialised) ? SubKind.Empty : null,
             Summary = view.System is { } own
-                ? $"{HumanReadable.List(names)} {(names.Count == 1 ? "answers as the primary" : "answer as primaries")} of another "
+                ? $"{HumanReadable.List(names)} {(names.Count == 1 ? "responds as the primary" : "respond as primaries")} of another "
                     + $"database system than this cluster's ({own}): clients that connect there write to the wrong database."
                     + (best is null ? "" : $" {BetterCopy.Advise(best)}")
                 : $"{HumanReadable.List(names)} belong to different database systems, and it is unknown which one is the cluster's.",

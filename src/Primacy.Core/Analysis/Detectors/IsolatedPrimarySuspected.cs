@@ -6,7 +6,7 @@ namespace Primacy.Analysis.Detectors;
 
 /// <summary>There is a new primary, and the former one is unreachable: it may still accept writes.</summary>
 /// <remarks>
-/// One that was rewound unseen, and has not answered since, stays suspected until its upstream reports that it has
+/// One that was rewound unseen, and has not responded since, stays suspected until its upstream reports that it has
 /// replayed more than it had written.
 /// </remarks>
 internal static class IsolatedPrimarySuspected
@@ -52,11 +52,11 @@ internal static class IsolatedPrimarySuspected
         (suspects.Length, suspects.All(m => m.IsShuttingDown)) switch
         {
             (1, true) => "a primary when last reachable, is still shutting down: its open sessions may still commit.",
-            (1, false) => "a primary when last reachable, does not answer: "
+            (1, false) => "a primary when last reachable, does not respond: "
                 + "it may still accept writes from its side of the network.",
             (_, true) =>
                 "primaries when last reachable, are still shutting down: their open sessions may still commit.",
-            (_, false) => "primaries when last reachable, do not answer: "
+            (_, false) => "primaries when last reachable, do not respond: "
                 + "they may still accept writes from their side of the network.",
         };
 

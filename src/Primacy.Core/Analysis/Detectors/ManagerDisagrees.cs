@@ -96,7 +96,7 @@ internal static class ManagerDisagreements
             disagreements.Add(
                 new(
                     only.Id,
-                    $"Patroni on {only.Id} does not answer, so a load balancer that asks it drops the primary."
+                    $"Patroni on {only.Id} does not respond, so a load balancer that asks it drops the primary."
                 )
             );
         for (var i = 0; i < managers.Count; i++)

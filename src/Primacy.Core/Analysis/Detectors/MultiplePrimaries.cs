@@ -145,7 +145,7 @@ internal static class MultiplePrimaries
     ) =>
         $"{SplitDescription.Writers(sides)}: {SplitDescription.Outcome(divergences)}."
         + string.Concat(
-            sides.Where(side => side.IsPatroniSilent).Select(side => $" Patroni on {side.Instance} does not answer.")
+            sides.Where(side => side.IsPatroniSilent).Select(side => $" Patroni on {side.Instance} does not respond.")
         )
         + (closed is null ? "" : $" The fence was replayed on {closed}, where connections are refused, too.");
 

@@ -50,7 +50,7 @@ internal static class NoPrimary
             return DescribeOutage(view, "", []);
         if (IsLostToStandbys(view))
             return DescribeUnreachable(view, "and no standby streams from there");
-        // A primary that answers with an error is reported as blocked writes.
+        // A primary that responds with an error is reported as blocked writes.
         if (WritesBlocked.FindObstacle(view) is null && AddressFaults.FindBesideSilentPrimary(view) is { } address)
             return DescribeSilence(view, $"and {address.Name} {address.Sentence}", new Cause(CauseCode.AddressFails));
         return view.Members.All(view.IsUnreachable)
@@ -72,7 +72,7 @@ internal static class NoPrimary
         EquatableArray<InstanceId> members = [.. view.Unreachable.Select(m => m.Id)];
         return DescribeOutage(
             view,
-            $"; no answer from {HumanReadable.List(members)}, {detail}",
+            $"; no response from {HumanReadable.List(members)}, {detail}",
             [.. causes, new(CauseCode.MembersUnreachable, members)]
         );
     }
@@ -180,7 +180,7 @@ internal static class MostAdvanced
         return bytes > 0 ? $"{standby.Id} lacks {HumanReadable.Bytes(bytes)}" : null;
     }
 
-    /// <summary>Returns the primary that served last if it does not answer; otherwise null.</summary>
+    /// <summary>Returns the primary that served last if it does not respond; otherwise null.</summary>
     public static Member? FindFormerPrimary(ClusterView view)
     {
         var served = view.Members.Where(m => m.LastKnown is { IsOutdated: false, WasFenced: false }).ToList();

@@ -68,7 +68,7 @@ internal static class OutdatedPrimary
             SubKind = SubKind.Empty,
             Summary =
                 $"{HumanReadable.List(names)} may serve a new, empty database: Primacy's login no longer works there, "
-                + $"and no primary answers. {BetterCopy.Advise(best)}",
+                + $"and no primary responds. {BetterCopy.Advise(best)}",
             Subjects = names,
             LazyEvidence = () => [.. view.Members.Where(one => one.State is null).Select(MemberEvidence.Unanswered)],
         };
@@ -121,7 +121,7 @@ internal static class OutdatedPrimary
     static DateTimeOffset? LedRightlyUntil(Member member) =>
         member.LastKnown is { IsOutdated: true } ? null : LedUntil(member);
 
-    /// <summary>Returns when a member last answered as a primary; null if it never did.</summary>
+    /// <summary>Returns when a member last responded as a primary; null if it never did.</summary>
     internal static DateTimeOffset? LedUntil(Member member) =>
         member.LastKnown is { Role: ServerRole.Primary } known ? known.SeenAt : member.LastKnown?.OtherRoleSeenAt;
 

@@ -90,7 +90,7 @@ internal static class WritesBlocked
             .ToArray();
         var where =
             clients.Length > 0 ? $" Clients are connected to {string.Join(" and ", clients)}."
-            : primary.State!.Clients is 0 ? " Primacy sees no client on any member that answers."
+            : primary.State!.Clients is 0 ? " Primacy sees no client on any member that responds."
             : "";
         var text =
             $"No client has committed on {primary.Id} since it became the primary, although the cluster was writing "
@@ -151,7 +151,7 @@ internal static class WritesBlocked
 
     static Blockage DescribeFence(ClusterView view, Member primary)
     {
-        var which = view.Primaries.Count == 1 ? "the only primary that answers" : "like every primary";
+        var which = view.Primaries.Count == 1 ? "the only primary that responds" : "like every primary";
         return new(
             primary.Id,
             $"No client can write: {primary.Id}, {which}, {FenceDescription.Of(primary.State!)}. "

@@ -50,7 +50,7 @@ internal static class Incumbent
             && view[new(report.Source)] is null
         );
 
-    /// <summary>Checks whether a router is configured, also if it does not answer now.</summary>
+    /// <summary>Checks whether a router is configured, also if it does not respond now.</summary>
     public static bool HasRouter(ClusterView view) =>
         view.Evidence.ManagerReports.Any(report => report.IsRouter) || FindRouters(view).Any();
 

@@ -26,7 +26,7 @@ internal static class SuccessiveTimelinesClassifier
             kind = kind with
             {
                 Reason =
-                    $"Patroni has made {newer.Id} the leader. Patroni on {older.Id} does not answer, and has "
+                    $"Patroni has made {newer.Id} the leader. Patroni on {older.Id} does not respond, and has "
                     + "not demoted its server.",
                 Causes = [new(CauseCode.ReplacedByPatroni, [older.Id])],
             };
@@ -47,7 +47,7 @@ internal static class SuccessiveTimelinesClassifier
             );
         if (WasRestartedDuringPromotion(older, newer))
             return Returned(
-                $"{older.Id} was restarted while {newer.Id} was promoted: its previous postmaster answered until "
+                $"{older.Id} was restarted while {newer.Id} was promoted: its previous postmaster responded until "
                     + $"{older.LastKnown!.PreviousPostmasterSeenAt:HH:mm:ss} UTC, before {newer.Id} was observed as a primary, "
                     + "and the current one was first observed later."
             );
@@ -136,7 +136,7 @@ internal static class SuccessiveTimelinesClassifier
         && promoted - until <= RestartGapMax
         && promoted < since + Takeover.PollGap;
 
-    /// <summary>The followed primary is forgotten as soon as another postmaster answers.</summary>
+    /// <summary>The followed primary is forgotten as soon as another postmaster responds.</summary>
     static bool WasFollowed(Member older, Member newer) =>
         newer.LastKnown?.FollowedPrimary == older.Id && !(older.LastKnown?.StartObservedAt > newer.LastKnown.RoleSince);
 

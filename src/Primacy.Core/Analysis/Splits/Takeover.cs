@@ -156,7 +156,7 @@ internal sealed class Takeover
     bool IsAfterPromotion(DateTimeOffset? answered) =>
         answered >= _latest && !(ForkDetection.IsRoleGapUnknown(_newer) && answered <= _older.ClockSetBackAt);
 
-    /// <summary>After a start of Primacy, the members answer in any order, which is not an absence.</summary>
+    /// <summary>After a start of Primacy, the members respond in any order, which is not an absence.</summary>
     bool WasMissedUntil(DateTimeOffset answered) =>
         answered - _newer.RoleSince
         > (ForkDetection.IsRoleChangeObserved(_newer) ? PollGap : ForkDetection.UnobservedMax);

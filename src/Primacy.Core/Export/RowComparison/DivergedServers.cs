@@ -38,7 +38,7 @@ internal static class DivergedServers
             yield return new(
                 GapKind.UnreadServer,
                 "",
-                "The standbys cannot be compared, because no primary answers. Try again when one does."
+                "The standbys cannot be compared, because no primary responds. Try again when one does."
             );
     }
 

@@ -6,7 +6,7 @@ using Primacy.Topology;
 namespace Primacy.Merge.Decisions;
 
 /// <summary>
-/// The only reader of a line of decisions, whether that comes from a file, the dialogue, the kept answers or an undo
+/// The only reader of a line of decisions, whether that comes from a file, the dialogue, the kept decisions or an undo
 /// log. Earlier releases have stored such lines, so each valid line must keep its meaning.
 /// </summary>
 /// <remarks>

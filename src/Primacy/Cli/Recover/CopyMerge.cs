@@ -89,7 +89,7 @@ internal sealed class CopyMerge(
         if (isDryRun || isDeclined)
             merges.ForEach(one => one.WriteUnkeptAnswers());
         else if (
-            merges.Exists(one => one.HasAnswers) && await dialog.ConfirmAsync("Keep your answers for the next run?")
+            merges.Exists(one => one.HasAnswers) && await dialog.ConfirmAsync("Keep your decisions for the next run?")
         )
         {
             foreach (var merge in merges)

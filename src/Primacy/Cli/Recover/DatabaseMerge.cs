@@ -108,7 +108,11 @@ internal sealed class DatabaseMerge(
             return;
         var heading = DecisionLine.HeadingOf(exported.Database).Text;
         Array.ForEach(
-            ["Your answers are not kept. To use them, put these lines into a file for --decisions:", heading, .. lines],
+            [
+                "Your decisions are not kept. To use them, put these lines into a file for --decisions:",
+                heading,
+                .. lines,
+            ],
             call.Screen.WholeLine
         );
     }

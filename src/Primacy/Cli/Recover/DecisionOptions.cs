@@ -35,7 +35,7 @@ internal sealed class DecisionOptions(CommandCall call)
     /// <summary>Returns the content of the given file; null if there is none.</summary>
     public async Task<DecisionText?> ReadAsync() => File is null ? null : await ReadFileAsync(File);
 
-    /// <summary>Changes the kept answers as the command line requests, and prints them.</summary>
+    /// <summary>Changes the kept decisions as the command line requests, and prints them.</summary>
     /// <param name="given">The result of <see cref="ReadAsync"/>.</param>
     /// <param name="runner">Checks the names in a given file; null if there is no login on the primary.</param>
     public async Task EditAsync(DecisionKeeper keeper, DecisionText? given, MergeRunner? runner)
@@ -69,7 +69,7 @@ internal sealed class DecisionOptions(CommandCall call)
         }
     }
 
-    /// <summary>Unlike an empty file, an empty input is a mistake, and must not replace the kept answers.</summary>
+    /// <summary>Unlike an empty file, an empty input is a mistake, and must not replace the kept decisions.</summary>
     async Task<DecisionText> ReadInputAsync()
     {
         const string Remedy = "Add '< FILE' to the command. With kubectl, use 'exec -i', without -t.";

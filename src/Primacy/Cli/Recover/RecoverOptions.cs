@@ -86,13 +86,13 @@ internal static class RecoverOptions
 
     public static readonly Option<bool> Answers = Flag(
         "--answers",
-        "Print the kept answers. With --decisions, replace them by that file."
+        "Print the kept decisions. With --decisions, replace them by that file."
     );
 
     public static readonly Option<string?> Forget = Text(
         "--forget",
         "TABLE.COLUMN",
-        "Remove the kept answers about a column, or about a transaction with this ID."
+        "Remove the kept decisions about a column, or about a transaction with this ID."
     );
 
     public static readonly Option<string?> Prune = Text(

@@ -106,7 +106,7 @@ internal sealed class RecoveryDialog(CommandCall call)
             return result;
         ReportError($"database {result.Database}: {error}");
         if (result.HasInvalidDecision && call.GetValue(RecoverOptions.Decisions) is null)
-            ReportError("--answers lists the kept answers, and --forget TABLE.COLUMN removes one");
+            ReportError("--answers lists the kept decisions, and --forget TABLE.COLUMN removes one");
         return result;
     }
 

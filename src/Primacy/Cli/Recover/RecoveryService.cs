@@ -40,7 +40,7 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
                     fault
                 );
             call.Report(
-                ConsoleOutput.Sanitize($"continuing without the service and its kept answers: {fault.Message}")
+                ConsoleOutput.Sanitize($"continuing without the service and its kept decisions: {fault.Message}")
             );
             if (!hasFile)
                 call.Report(

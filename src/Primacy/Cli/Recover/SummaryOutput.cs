@@ -37,7 +37,7 @@ internal sealed partial class SummaryOutput(CommandCall call)
 
     public void WriteOverwrites(MergeResult result) =>
         _screen.Section(
-            "By your answers, lost values overwrite newer ones:",
+            "By your decisions, lost values overwrite newer ones:",
             [.. result.Overwritten.Select(one => $"{one.Name} in {HumanReadable.Count(one.Rows, "row")}")]
         );
 

@@ -139,7 +139,7 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
                     $"{one}" == $"{standby}" || (one["identity"] is { } identity && identity == standby["identity"])
                 );
                 if (isKnown || standby.IsSilent)
-                    throw new SetupException($"the standby {link[1]} does not answer at {standby}: {ListAll}");
+                    throw new SetupException($"the standby {link[1]} does not respond at {standby}: {ListAll}");
                 servers.Add(standby with { ApplicationName = link[1] });
             }
         }

@@ -17,7 +17,7 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
         SELECT oid::int8::text, datname FROM pg_database WHERE datallowconn OR NOT datistemplate ORDER BY datname
         """;
 
-    /// <summary>The sides that did not answer in time. Each further database would wait as long.</summary>
+    /// <summary>The sides that did not respond in time. Each further database would wait as long.</summary>
     readonly ConcurrentDictionary<BranchReader, Exception> _timeouts = new();
 
     /// <summary>Everything that was not read.</summary>
@@ -102,7 +102,7 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
                     GapKind.WaitingCommits,
                     $"{side.Instance}/{session.Name}",
                     $"Commits in database {session.Name} of {side.Instance} wait for a synchronous standby. Their rows and "
-                        + "keys cannot be read until it answers or their sessions are ended."
+                        + "keys cannot be read until it responds or their sessions are ended."
                 )
             );
         foreach (var table in await session.ReadUnloggedTablesAsync())

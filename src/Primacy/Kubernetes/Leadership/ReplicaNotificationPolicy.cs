@@ -28,7 +28,7 @@ internal sealed class ReplicaNotificationPolicy(string identity, TimeSpan delay)
 {
     /// <summary>
     /// The time in which the leader can claim an incident before others do. Its next probe may be due only then, and if
-    /// the Lease does not answer within a second, it notifies without a claim, which the others must see in time.
+    /// the Lease does not respond within a second, it notifies without a claim, which the others must see in time.
     /// </summary>
     public static readonly TimeSpan LeaderHeadStart = TimeSpan.FromSeconds(2);
 

@@ -31,7 +31,7 @@ internal sealed class DecisionCheck(
     /// <summary>The commits of all losses of this run, if there are several. One file may decide them all.</summary>
     public IReadOnlyList<LostCommit> OpenCommits { get; init; } = [];
 
-    /// <summary>True if the file replaces the kept answers, except those that last.</summary>
+    /// <summary>True if the file replaces the kept decisions, except those that last.</summary>
     public bool HasOnlyLasting { get; init; }
 
     /// <summary>The kept lines that the server gets.</summary>
@@ -64,7 +64,7 @@ internal sealed class DecisionCheck(
             line.Decision.Verb is Verb.Review || line.Decision.Ids.Any(id => known.Contains((id, line.Time)));
     }
 
-    /// <summary>The kept answers also have lines of other losses, whose transactions may have the same IDs.</summary>
+    /// <summary>The kept decisions also have lines of other losses, whose transactions may have the same IDs.</summary>
     public string? FindInKept() => Find(KeptLines, Judge);
 
     /// <summary>Returns the file's lines that can only be meant for a longer copy or a later loss.</summary>

@@ -4,14 +4,14 @@ using Primacy.Saving.Copies;
 namespace Primacy.Merge.Decisions;
 
 /// <summary>
-/// The owner of a recovery's decisions. It combines the kept answers with a given file, checks them, and stores them.
+/// The owner of a recovery's decisions. It combines the kept decisions with a given file, checks them, and stores them.
 /// docs/reference/recover.md has the table of what each kind survives.
 /// </summary>
 /// <remarks>
 /// A merge also records in the database what it has done: skips in the schema's comment, and accepted sums in its
 /// undo log. An undo or a failover removes those, so whatever must outlast them is stored here.
 /// </remarks>
-/// <param name="file">The name of the file that is used instead of the kept answers; null if there is none.</param>
+/// <param name="file">The name of the file that is used instead of the kept decisions; null if there is none.</param>
 internal sealed class DecisionKeeper(
     Func<Task<DecisionText>> read,
     Func<DecisionText, Task> write,
@@ -19,8 +19,8 @@ internal sealed class DecisionKeeper(
     Action<string> warn
 )
 {
-    /// <summary>The name of the kept answers in an error about one of their lines.</summary>
-    const string KeptName = "the kept answers";
+    /// <summary>The name of the kept decisions in an error about one of their lines.</summary>
+    const string KeptName = "the kept decisions";
 
     const string KeptRemedy =
         "--answers prints them, and --answers --decisions FILE replaces them. "
@@ -29,11 +29,11 @@ internal sealed class DecisionKeeper(
     const string Remedy =
         "Remove that cause, and repeat the command. Without a service, XDG_STATE_HOME can name another directory.";
 
-    /// <summary>The kept answers and the file as they were read, for the line numbers in errors.</summary>
+    /// <summary>The kept decisions and the file as they were read, for the line numbers in errors.</summary>
     DecisionText _kept = new("");
     DecisionText _given = new("");
 
-    /// <summary>The kept answers that count beside <see cref="Current"/>.</summary>
+    /// <summary>The kept decisions that count beside <see cref="Current"/>.</summary>
     DecisionText _further = new("");
 
     /// <summary>Describes a line that names a wrong transaction of the selected copy; null if there is none.</summary>
@@ -129,7 +129,7 @@ internal sealed class DecisionKeeper(
         var replaces = stated is { Replaces: true };
         if (!replaces && file is not null)
             await KeepLinesAsync(result.Database, Current.ListSkipLines(result));
-        // After a lost merge, only the kept answers have the skips that "--skip none" cancels.
+        // After a lost merge, only the kept decisions have the skips that "--skip none" cancels.
         if (!replaces && (stated is null || !result.ChangesChoice))
             return;
         Current = Current.WithSkipsOf(result, replaces);
@@ -145,7 +145,7 @@ internal sealed class DecisionKeeper(
     /// An undo removes the undo log. That has the only record of a waiting pair if the merge could not keep it, or was
     /// one of release 0.7. So the undo must not go on without this.
     /// </summary>
-    /// <exception cref="RecoveryException">The kept answers cannot be read or written.</exception>
+    /// <exception cref="RecoveryException">The kept decisions cannot be read or written.</exception>
     public async Task KeepBeforeUndoAsync(MergeResult result)
     {
         if (ListCautions(result, []) is not [_, ..] lines)
@@ -185,7 +185,7 @@ internal sealed class DecisionKeeper(
         await TryKeepAsync(kept => kept.WithoutFallbacksOf(merge) ?? kept);
     }
 
-    /// <summary>Changes the kept answers as requested, and returns them.</summary>
+    /// <summary>Changes the kept decisions as requested, and returns them.</summary>
     /// <param name="given">Replaces them, except for waiting pairs and refusals; null to keep them all.</param>
     /// <param name="forgotten">The name whose answers are removed; null for none.</param>
     /// <param name="runner">Checks the names in a given file; null if there is no login on the primary.</param>
@@ -220,7 +220,7 @@ internal sealed class DecisionKeeper(
     /// <summary>Each named database must accept its lines. Without a heading, any database may be meant.</summary>
     async Task<DecisionText> CheckAsync(DecisionText given, MergeRunner? runner)
     {
-        const string Unchanged = "The kept answers are unchanged.";
+        const string Unchanged = "The kept decisions are unchanged.";
         if (given.IsFromReport())
             throw new RecoveryException($"{file} has choices for one loss, so apply it without --answers. {Unchanged}");
         if (given.FindError() is { } error)

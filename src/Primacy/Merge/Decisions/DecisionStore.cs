@@ -4,7 +4,7 @@ using Primacy.Files;
 
 namespace Primacy.Merge.Decisions;
 
-/// <summary>The kept answers in a state directory, as one file of decisions for each cluster.</summary>
+/// <summary>The kept decisions in a state directory, as one file of decisions for each cluster.</summary>
 internal sealed class DecisionStore(string stateDirectory)
 {
     readonly string _directory = Path.Combine(stateDirectory, "decisions");

@@ -71,7 +71,7 @@ internal sealed class HttpSender(TimeSpan timeout, ClientTls tls, NotifierContex
         }
         catch (OperationCanceledException)
         {
-            return new DeliveryOutcome.Failed($"did not answer within {timeout.TotalSeconds:0.###} s");
+            return new DeliveryOutcome.Failed($"did not respond within {timeout.TotalSeconds:0.###} s");
         }
     }
 

@@ -309,7 +309,7 @@ internal static class Headline
             ({ ResolvedAt: not null, Code: not (VerdictCode.MultiplePrimaries or VerdictCode.LostCommits) }, _)
             or (_, { Next: null }) => incident.OtherFindings is null
                 ? "No action is needed."
-                : "Check the remaining findings; they alert by themselves if they last.",
+                : "Check the remaining findings; each gets its own alert if they last.",
             (_, var status) => status.Command is null ? status.Next! : $"{status.Next}: {status.Command}",
         };
 }

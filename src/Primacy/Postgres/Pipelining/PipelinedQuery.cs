@@ -86,5 +86,5 @@ internal sealed record QueryFailure(string Message)
     public static QueryFailure TimedOut(TimeSpan limit) =>
         new(TimeoutMessage(limit)) { IsTimeout = true, MayStillRun = true };
 
-    static string TimeoutMessage(TimeSpan limit) => $"no answer within {limit.TotalSeconds:0.###} s";
+    static string TimeoutMessage(TimeSpan limit) => $"no response within {limit.TotalSeconds:0.###} s";
 }

@@ -75,7 +75,7 @@ internal sealed class ClusterStatusReader(
     {
         var headline = snapshot.Assessment.Headline;
         var status = IncidentStatus.Of(snapshot.Cluster, headline, LossesOf(snapshot));
-        // A split stays open while one of its primaries does not answer, and that one may be the one to keep.
+        // A split stays open while one of its primaries does not respond, and that one may be the one to keep.
         if (snapshot.FindSplit() is { Verdict.Recommendation: not PrimaryRecommendation.Keep })
             status = status with { DeferredLoss = null };
         return (MergedStandby.Apply(status, snapshot.View, headline, losses.Of(snapshot.Cluster)), null, null);

@@ -20,7 +20,7 @@ internal sealed record RepairControl(string Name, string Description)
         new("rearm", "Allow automatic repairs again after a failure, a veto or a recent repair.");
 
     public static RepairControl Close { get; } =
-        new("close", "Close an unreachable server for clients as soon as it answers as a second primary.");
+        new("close", "Close an unreachable server for clients as soon as it responds as a second primary.");
 
     public static RepairControl Stop { get; } =
         new("stop", "Run 'stopCommand' for an unreachable server, and close it if it returns as a second primary.");

@@ -32,8 +32,8 @@ internal sealed class CommandFence(ServerLookup lookup, TimeProvider time) : IFe
         if (!result.IsDone)
             return new FenceResult.Unknown(result.Outcome);
         return await server.WaitForEndAsync(StopTimeout, mayBeSilent: true, cancellation)
-            ? new FenceResult.Fenced($"{result.Outcome} The server no longer answers.")
-            : new FenceResult.Unknown($"{result.Outcome} But {loser.Instance} still answers.");
+            ? new FenceResult.Fenced($"{result.Outcome} The server no longer responds.")
+            : new FenceResult.Unknown($"{result.Outcome} But {loser.Instance} still responds.");
     }
 
     RepairCommand CommandFor(RepairTarget server) =>

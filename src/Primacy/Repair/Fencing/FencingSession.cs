@@ -58,7 +58,7 @@ internal static class ServerIdentityCheck
             : FindRestart(row, expected);
     }
 
-    /// <summary>Returns a sentence if another postmaster answers; null if it is the same one, in any role.</summary>
+    /// <summary>Returns a sentence if another postmaster responds; null if it is the same one, in any role.</summary>
     public static async Task<string?> FindRestartAsync(PostgresConnection session, RepairTarget expected) =>
         FindRestart(await session.QueryRowAsync(Sql), expected);
 

@@ -47,7 +47,7 @@ internal static class PartitionCheck
             cancellation.ThrowIfCancellationRequested();
             var (failure, cause) = ProbeFailureClassifier.Classify(
                 fault,
-                $"no answer within {Timeout.TotalSeconds:0} s"
+                $"no response within {Timeout.TotalSeconds:0} s"
             );
             return IsPassing(failure)
                 ? $"{loser.Instance} could not be asked whether it reaches {keep.Instance}: {cause.TrimEnd('.')}. "

@@ -94,7 +94,7 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
                     && await StaysReadyAsync(new(connection, name), cancellation)
                 )
                     return new FenceResult.Refused(
-                        $"The pod {name} is ready, but does not answer. It may be a primary by now. "
+                        $"The pod {name} is ready, but does not respond. It may be a primary by now. "
                             + "Make its server reachable for Primacy, and request a new plan."
                     );
                 companions.Add(new(connection, name, other, time));
@@ -111,11 +111,13 @@ internal sealed class PodFence(ServerLookup lookup, TimeProvider time) : IFence
             // After a forced deletion the pod is gone from the API, but may still run on a node that is cut off.
             var check = await server.CheckAsync(cancellation);
             if (check is ServerCheck.Match)
-                return new FenceResult.Unknown($"The pod {pod} is gone, but its server still answers at {loser.Host}.");
+                return new FenceResult.Unknown(
+                    $"The pod {pod} is gone, but its server still responds at {loser.Host}."
+                );
             var which = check is ServerCheck.Mismatch ? "another" : "no";
             var others = companions.Count > 0 ? $" Deleted with it: {NamesOf(companions)}." : "";
             return new FenceResult.Fenced(
-                $"The pod {pod} with UID {own.Uid} is gone, and {which} server answers at {loser.Host}.{others}"
+                $"The pod {pod} with UID {own.Uid} is gone, and {which} server responds at {loser.Host}.{others}"
             );
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested && IsExpected(fault))

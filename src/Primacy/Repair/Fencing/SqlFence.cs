@@ -135,7 +135,7 @@ internal sealed class SqlFence(
                     await ClientSessions.EndWritersAsync(session, access);
                 return writers is FencedWriters.Overriding;
             },
-            // The probes report a server that does not answer.
+            // The probes report a server that does not respond.
             _ => false,
             cancellation
         );
@@ -231,7 +231,7 @@ internal sealed class SqlFence(
                         ? $"{names} on {loser.Instance} accept connections of clients again."
                     : null;
             },
-            // The probes report a server that does not answer.
+            // The probes report a server that does not respond.
             _ => null,
             cancellation
         );

@@ -6,7 +6,7 @@ namespace Primacy.Repair.Readiness;
 /// <summary>Reads which hooks a member has.</summary>
 internal sealed class HookCheck(ServerLookup lookup, TimeSpan timeout, TimeProvider time)
 {
-    /// <summary>Returns null if the member does not answer, which other requirements report.</summary>
+    /// <summary>Returns null if the member does not respond, which other requirements report.</summary>
     public async Task<MemberHooks?> RunAsync(RepairTarget member, CancellationToken cancellation)
     {
         if (lookup.FindCluster(member.Cluster) is not { } cluster || lookup.FindConnection(member) is not { } own)

@@ -42,7 +42,7 @@ internal static class LoginCheck
     static LoginFailure Describe(Exception fault, ConnectionSettings login, bool inPods)
     {
         var create = $"If the role does not exist, {PlatformAdvice.CreateRole(inPods, login.QuotedUser)}.";
-        var (failure, detail) = ProbeFailureClassifier.Classify(fault, "it did not answer in time");
+        var (failure, detail) = ProbeFailureClassifier.Classify(fault, "it did not respond in time");
         var remedy = fault switch
         {
             ServerErrorException { SqlState: SqlStates.InvalidPassword } =>

@@ -266,7 +266,10 @@ internal sealed class RepairReadinessCheck(
         if (
             view.Evidence.ManagerReports.FirstOrDefault(one => one is { IsRouter: true, Error: not null }) is { } silent
         )
-            return Advice("router", $"{silent.DisplayName} {silent.Error}. A repair is only verified when it answers.");
+            return Advice(
+                "router",
+                $"{silent.DisplayName} {silent.Error}. A repair is only verified when it responds."
+            );
         if (cluster.Managers.Pcp is null)
             return new("router", true, "A plan that deletes pods also restarts each pgpool that does not follow.");
         var (obstacle, isSlow) = await router.TryLoginsAsync(cluster.Name, cancellation);

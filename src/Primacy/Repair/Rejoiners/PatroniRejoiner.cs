@@ -13,7 +13,7 @@ namespace Primacy.Repair.Rejoiners;
 /// </summary>
 internal sealed class PatroniRejoiner(ServerLookup lookup, TimeProvider time) : IRejoiner
 {
-    /// <summary>A member that does not answer must not use up the time for the whole check.</summary>
+    /// <summary>A member that does not respond must not use up the time for the whole check.</summary>
     static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(4);
 
     static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(30);
@@ -114,7 +114,7 @@ internal sealed class PatroniRejoiner(ServerLookup lookup, TimeProvider time) : 
         url is null
             ? new ActionAvailability.Impossible(
                 $"The Patroni of {loser.Instance} was not found.",
-                "Configure the REST API of every member, and check that it answers."
+                "Configure the REST API of every member, and check that it responds."
             )
             : new ActionAvailability.Possible(
                 $"Sends POST {new Uri(url, "reinitialize")}. Patroni deletes the data directory of {loser.Instance} and copies the leader.",

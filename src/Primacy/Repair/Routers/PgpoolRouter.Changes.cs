@@ -46,7 +46,7 @@ internal sealed partial class PgpoolRouter
             if (backends.FirstOrDefault(one => one.Member?.Id == primary) is not { } keep)
                 return Change.Failed(
                     backends.Any(IsSilent)
-                        ? $"gets no answer from {primary}"
+                        ? $"gets no response from {primary}"
                         : $"has no backend for {primary}: use the same host and port as in pgpool.conf"
                 );
             // The report that led here may be older than pgpool's own failover.

@@ -146,7 +146,7 @@ internal sealed partial class PgpoolRouter(ServerLookup lookup, TimeProvider tim
             {
                 { IsAttached: true } => null,
                 // After an attachment, pgpool 4.3 waits for a frozen server, even if that is detached.
-                _ when backends.Any(IsSilent) => "waits for a backend that does not answer",
+                _ when backends.Any(IsSilent) => "waits for a backend that does not respond",
                 null => null,
                 { IsReachable: false } => $"cannot resolve or reach {standby}",
                 { IsReachable: null } =>
@@ -426,7 +426,7 @@ internal sealed partial class PgpoolRouter(ServerLookup lookup, TimeProvider tim
                 remedy = pcp.PasswordFile is null
                     ? "Restart pgpool, so that it reads the password in its Secret"
                     : $"Put {pcp.User} into pcp.conf, with the MD5 hash of the password in {pcp.PasswordFile}";
-            var cause = deadline.HasExpired ? "no answer in time" : e.Message.TrimEnd('.');
+            var cause = deadline.HasExpired ? "no response in time" : e.Message.TrimEnd('.');
             return $"The session with {NameOf(cluster, pgpool)} failed: {cause}. {remedy}.";
         }
     }

@@ -104,7 +104,7 @@ internal sealed class CatchUpService(
             }
             catch (Exception fault) when (deadline.HasExpired || ReplicationErrors.IsExpected(fault))
             {
-                var reason = deadline.HasExpired ? "no answer in time" : ConnectionErrors.Describe(fault);
+                var reason = deadline.HasExpired ? "no response in time" : ConnectionErrors.Describe(fault);
                 faults.Enqueue($" {instance.Instance.Id}: {reason}.");
                 return null;
             }

@@ -38,7 +38,7 @@ internal sealed partial class StandbyReplay(
     public void Add(ulong bytes, Lsn lastRecord) => (_pendingBytes, _lastRecord) = (_pendingBytes + bytes, lastRecord);
 
     /// <summary>Waits until all appended WAL is replayed.</summary>
-    /// <exception cref="CatchUpException">The time is over, or the service does not answer.</exception>
+    /// <exception cref="CatchUpException">The time is over, or the service does not respond.</exception>
     public async Task WaitAsync()
     {
         var began = time.GetTimestamp();

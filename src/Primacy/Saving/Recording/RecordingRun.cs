@@ -22,7 +22,7 @@ internal sealed partial class RecordingRun(
 
     public WalRecording Recording => recording;
 
-    /// <summary>Why WAL is not recorded although the server answers; null if it is.</summary>
+    /// <summary>Why WAL is not recorded although the server responds; null if it is.</summary>
     public string? Failure { get; private set; }
 
     public bool HasEnded { get; private set; }

@@ -57,7 +57,7 @@ internal sealed partial class WalRetainer(IServerLookup lookup, TimeProvider tim
         catch (Exception fault)
         {
             logger.LogIfDefect("Retaining WAL", fault);
-            obstacle = fault is OperationCanceledException ? "it did not answer in time" : fault.Message;
+            obstacle = fault is OperationCanceledException ? "it did not respond in time" : fault.Message;
         }
         if (obstacle is null || stop.IsCancellationRequested)
             return new(JobOutcome.Interrupted);

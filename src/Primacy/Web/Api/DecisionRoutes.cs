@@ -15,10 +15,10 @@ internal sealed class DecisionRoutes(ClusterLookup clusters, DecisionStore store
 
     public static IReadOnlyList<ApiOperation> All { get; } =
     [
-        new ApiOperation("GET", Route, "getDecisions", "Get the kept answers for merges in a cluster.")
+        new ApiOperation("GET", Route, "getDecisions", "Get the kept decisions for merges in a cluster.")
             .Requires(Permission.Approve)
             .Returns((DecisionRoutes routes, ApiRequest request) => routes.Read(request)),
-        new ApiOperation("PUT", Route, "setDecisions", "Replace the kept answers for merges in a cluster.")
+        new ApiOperation("PUT", Route, "setDecisions", "Replace the kept decisions for merges in a cluster.")
         {
             BodyBytesMax = AnswersBytesMax,
         }
@@ -34,7 +34,7 @@ internal sealed class DecisionRoutes(ClusterLookup clusters, DecisionStore store
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            throw new RequestException(503, $"The kept answers cannot be read: {fault.Message}");
+            throw new RequestException(503, $"The kept decisions cannot be read: {fault.Message}");
         }
     }
 
@@ -43,7 +43,7 @@ internal sealed class DecisionRoutes(ClusterLookup clusters, DecisionStore store
         var snapshot = clusters.Get(request.Cluster);
         if (decisions.Text.Contains('\0', StringComparison.Ordinal) || TextFile.IndexOfUndecoded(decisions.Text) >= 0)
             throw new RequestException(422, "'text' must not contain the characters U+0000 and U+FFFD.");
-        log.Write(snapshot, new("merge.decisions", "Change of the kept answers for merges."), actor: request.Actor);
+        log.Write(snapshot, new("merge.decisions", "Change of the kept decisions for merges."), actor: request.Actor);
         try
         {
             store.Write(snapshot.Cluster, decisions);
@@ -51,7 +51,7 @@ internal sealed class DecisionRoutes(ClusterLookup clusters, DecisionStore store
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            throw new RequestException(503, $"The answers cannot be saved: {fault.Message}");
+            throw new RequestException(503, $"The decisions cannot be saved: {fault.Message}");
         }
     }
 }

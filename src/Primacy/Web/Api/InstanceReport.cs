@@ -57,7 +57,7 @@ internal sealed record InstanceReport
     /// <summary>Seconds since the last replayed commit on a standby; 0 if it lacks no WAL, and on a primary.</summary>
     public double? LagSeconds { get; init; }
 
-    /// <summary>The WAL of its primary that a standby has not replayed; null if no primary answers.</summary>
+    /// <summary>The WAL of its primary that a standby has not replayed; null if no primary responds.</summary>
     public ulong? LagBytes { get; init; }
 
     /// <summary>The instance that it receives WAL from, or the host name if that is not a member.</summary>

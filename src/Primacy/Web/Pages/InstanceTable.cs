@@ -13,7 +13,7 @@ internal sealed record InstanceTable(string Cluster, IReadOnlyList<InstanceRow> 
 
     /// <summary>
     /// Orders the instances: each primary with its standbys below it, then standbys without an upstream in the cluster,
-    /// then instances that do not answer.
+    /// then instances that do not respond.
     /// </summary>
     public static InstanceTable Of(ClusterView view, Verdict headline, DateTimeOffset? now)
     {
@@ -65,7 +65,7 @@ internal sealed class InstanceRow(
     public string? Follows => upstream is null ? null : PageText.Name(upstream.Id.Name);
 
     public string Role =>
-        member.State?.Role.Word ?? (member.LastKnown?.Role is ServerRole.Primary ? "was primary" : "no answer");
+        member.State?.Role.Word ?? (member.LastKnown?.Role is ServerRole.Primary ? "was primary" : "no response");
 
     /// <summary>primary, standby or silent: the CSS class of the row.</summary>
     public string Tone => member.State?.Role.Word ?? "silent";
@@ -95,7 +95,7 @@ internal sealed class InstanceRow(
             null => member.State?.Role is ServerRole.Primary ? "" : "unknown",
         };
 
-    /// <summary>The reason why there is no answer; null if there is one.</summary>
+    /// <summary>The reason why there is no response; null if there is one.</summary>
     public string? Failure => member.State is null ? PageText.Sentence(member.NoAnswerReason + Streaming) : null;
 
     public DisplayedTime? SeenAt =>

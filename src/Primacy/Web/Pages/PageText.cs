@@ -38,7 +38,7 @@ internal static class VerdictLabels
     /// <summary>Returns the cause, "twin promotion" or "perhaps partition"; null if unknown.</summary>
     public static string? KindOf(Verdict verdict) =>
         verdict is { SubKind: SubKind.Partition, Split.Sides: var sides } && sides.Any(side => side.IsPatroniSilent)
-            ? "Patroni does not answer"
+            ? "Patroni does not respond"
         : verdict.SubKind?.Slug.Replace('-', ' ') is { } kind
             ? $"{(verdict.Split is { IsProven: false } ? "perhaps " : "")}{kind}{(kind == "partition" ? " or manual promotion" : "")}"
         : null;

@@ -96,8 +96,8 @@ internal static class ObservedRoleText
             ObservedRole.NotStreaming => "standby, not streaming",
             ObservedRole.Foreign => "server of another cluster",
             ObservedRole.Down => "down",
-            ObservedRole.Unreachable => "no answer",
-            ObservedRole.UnreachablePrimary => "no answer, was primary",
+            ObservedRole.Unreachable => "no response",
+            ObservedRole.UnreachablePrimary => "no response, was primary",
             _ => "not monitored",
         };
 
@@ -107,7 +107,7 @@ internal static class ObservedRoleText
         {
             ObservedRole.NotStreaming => "standby",
             ObservedRole.Foreign => "foreign",
-            ObservedRole.Unreachable or ObservedRole.UnreachablePrimary => "no answer",
+            ObservedRole.Unreachable or ObservedRole.UnreachablePrimary => "no response",
             ObservedRole.NotObserved => "",
             _ => Of(seen),
         };

@@ -135,7 +135,7 @@ internal sealed record NodePlacement(Member Member, Member? Upstream = null, str
         return Link switch
         {
             "streams" => $"{name} streams from {upstream}.",
-            "doubtful" => $"{name} does not answer, but {upstream} reports that it is streaming.",
+            "doubtful" => $"{name} does not respond, but {upstream} reports that it is streaming.",
             "parted" => $"{name} streamed from {upstream} until it was promoted.",
             _ => $"{name} used to stream from {upstream}, but no longer does.",
         };
@@ -182,9 +182,9 @@ internal sealed record TopologyEdge(string Path, string Tone, string Description
 }
 
 /// <summary>An instance in the topology diagram.</summary>
-/// <param name="Role">The role: "primary", "standby", "no answer".</param>
+/// <param name="Role">The role: "primary", "standby", "no response".</param>
 /// <param name="Tone">keep, goes, primary, standby, idle, lost, silent or foreign: the CSS class.</param>
-/// <param name="Detail">"timeline 2, 3 clients", or the reason why there is no answer.</param>
+/// <param name="Detail">"timeline 2, 3 clients", or the reason why there is no response.</param>
 internal sealed record TopologyNode(string FullName, string Role, string Tone, string Detail, int X, int Y)
 {
     public const int Width = 158;
@@ -212,8 +212,8 @@ internal sealed record TopologyNode(string FullName, string Role, string Tone, s
         return (member.State, snapshot.Assessment.Headline.Recommendation) switch
         {
             (null, _) when view.IsDown(member) => ("down", "silent"),
-            (null, _) when view.WasPrimary(member) => ("no answer, was primary", "lost"),
-            (null, _) => ("no answer", "silent"),
+            (null, _) when view.WasPrimary(member) => ("no response, was primary", "lost"),
+            (null, _) => ("no response", "silent"),
             _ when view.ForeignMembers.Any(foreigner => foreigner.Id == member.Id) => ("of another cluster", "foreign"),
             ({ Role: ServerRole.Primary }, PrimaryRecommendation.Keep keep) when keep.Instance == member.Id => (
                 "primary, keep",

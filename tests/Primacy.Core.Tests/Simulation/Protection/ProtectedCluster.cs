@@ -129,7 +129,7 @@ sealed class ProtectedCluster : ISimulatedManager
             At = default,
             IsRouter = isPgpool,
             CanBeMoved = Stack is SimulatedStack.Pgpool || HasPcp,
-            Error = Stack is SimulatedStack.Pods && _history.Scheduler.Chance(0.3) ? "did not answer in time" : null,
+            Error = Stack is SimulatedStack.Pods && _history.Scheduler.Chance(0.3) ? "did not respond in time" : null,
             CanHaveQuorum = !isPgpool,
             HasQuorum = !isPgpool && primary.Mode is ServerMode.Primary,
             Members = [new(primary.Name, primary.Name, 5432, ServerRole.Primary, "up"), .. attached],

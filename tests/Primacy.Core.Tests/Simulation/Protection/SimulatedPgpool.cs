@@ -93,7 +93,7 @@ sealed class SimulatedPgpool
             IsRouter = true,
             CanBeMoved = _cluster.HasPcp,
             AcceptsNoClients = !answers,
-            Error = answers ? null : "did not answer in time",
+            Error = answers ? null : "did not respond in time",
             Members = answers ? [.. _cluster.Model.Servers.Select(Describe)] : [],
         };
 

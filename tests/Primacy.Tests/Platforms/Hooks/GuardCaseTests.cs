@@ -25,7 +25,7 @@ public sealed partial class GuardCaseTests
     [
         new("a standby", Start) { Server = 3, Before = lab => lab.StopAsync(3) },
         new("a single server", Start) { Members = [1], Before = lab => lab.StopPrimaryAsync() },
-        new("no member answers", Start) { Members = [1, Lab.Silent] },
+        new("no member responds", Start) { Members = [1, Lab.Silent] },
         new("the standbys wait for it, and repmgrd is paused", Start),
         new("the standbys wait for it, and hold no election", Start) { Before = lab => lab.UnpauseAsync() },
         new("the members belong to another cluster", Refuse) { Server = Lab.Foreign, InPod = (Start, NoRefusal) },
@@ -37,7 +37,7 @@ public sealed partial class GuardCaseTests
             Before = lab => lab.StartLeftBehindAsync(),
             InPod = (Join, TrustsRepmgr),
         },
-        new("only a standby of the new primary answers", Refuse) { Members = [1, 3], InPod = (Join, TrustsRepmgr) },
+        new("only a standby of the new primary responds", Refuse) { Members = [1, 3], InPod = (Join, TrustsRepmgr) },
         new("the new primary is fenced", Start) { Before = lab => lab.SetAsync(Lab.Fence.SetStatements) },
         new("the new primary is read-only without a fence", Join)
         {
@@ -54,7 +54,7 @@ public sealed partial class GuardCaseTests
             Before = lab => lab.StopAsync(3),
             InPod = (Start, NoRefusal),
         },
-        new("only the new primary answers", Join),
+        new("only the new primary responds", Join),
     ];
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -152,7 +152,7 @@ public sealed class GuardHookTests
         await AsRootAsync(hosts, $"echo {version} >data/PG_VERSION");
         var check = $"{TestedProgram.Path} guard -D data --check-login --timeout 20s";
         var stopped = $"user=repmgr dbname=repmgr host={hosts.Address("db1")}";
-        await hosts.RunAsync("db1", $"{check} '{stopped}' 2>&1 | grep 'no member answers'");
+        await hosts.RunAsync("db1", $"{check} '{stopped}' 2>&1 | grep 'no member responds'");
         await hosts.RunAsync(
             "db1",
             $"{check} '{stopped},{hosts.Address("db2")}' >tried && grep 'is not checked' tried"

@@ -216,7 +216,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         await StartAsync(allowsFailover: false);
         await Lab.PartitionAsync(1, Cancellation);
 
-        Assert.Contains("does not answer", await RunProbeAsync(), StringComparison.Ordinal);
+        Assert.Contains("does not respond", await RunProbeAsync(), StringComparison.Ordinal);
         await Lab.HealAsync(1, Cancellation);
     }
 
@@ -384,7 +384,11 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         var port = ((IPEndPoint)silent.LocalEndpoint).Port;
         var managers = _cluster.Managers with { Pcp = pcp with { Port = port } };
         _cluster = _cluster with { Managers = managers, Timeout = TimeSpan.FromMilliseconds(200) };
-        Assert.Contains("no answer", await Router.FindObstacleAsync("orders", Cancellation), StringComparison.Ordinal);
+        Assert.Contains(
+            "no response",
+            await Router.FindObstacleAsync("orders", Cancellation),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -88,11 +88,11 @@ public sealed class ProtectionStateTests
         await service.PageShowsAsync(Page, "The rewind hook is missing on node-1");
 
         await patroni.FreezeManagerAsync(1, Cancellation);
-        await service.PageShowsAsync(Page, "Patroni on node-1 does not answer");
+        await service.PageShowsAsync(Page, "Patroni on node-1 does not respond");
         var leader = await patroni.WaitForFailoverAsync(1, Cancellation);
         await QueryAsync(leader, "INSERT INTO sold VALUES ('kept')");
 
-        await service.NotifiedAsync("Patroni on node-1 does not answer");
+        await service.NotifiedAsync("Patroni on node-1 does not respond");
         await service.PageShowsAsync(Page, "<li class=\"done\">data saved");
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => QueryAsync(1, "INSERT INTO sold VALUES ('late')"));
         await service.PageShowsAsync(Page, "are saved, so kill that Patroni with SIGKILL");

@@ -116,7 +116,7 @@ public sealed class GuardRetryTests
         using var files = new TemporaryDirectory();
         using var service = await WatchAsync(lab, files);
 
-        await ShowsAsync(service, "refused to start db2: no other member has answered it");
+        await ShowsAsync(service, "refused to start db2: no other member has responded to it");
 
         async Task<Npgsql.NpgsqlConnection> RunAsync(string user, string sql)
         {

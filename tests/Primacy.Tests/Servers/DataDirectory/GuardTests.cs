@@ -29,8 +29,8 @@ public sealed class GuardTests
             await GuardAsync(1, [1, 2])
         );
         await AssertAsync(0, "may have replaced it", GuardAsync(1, [1, 2, 3]));
-        await AssertAsync(0, "warning: no other member answers", GuardAsync(1, [1, 3]));
-        await AssertAsync(3, $"{Name(3)} does not answer", GuardAsync(1, [1, 3], "--if-alone", "refuse"));
+        await AssertAsync(0, "warning: no other member responds", GuardAsync(1, [1, 3]));
+        await AssertAsync(3, $"{Name(3)} does not respond", GuardAsync(1, [1, 3], "--if-alone", "refuse"));
         Assert.Equal(0, (await GuardAsync(1, [1, 2], "--wait", "300ms")).Exit);
 
         var waiting = GuardAsync(1, [1, 2, 3], "--wait", "5m");

@@ -45,7 +45,7 @@ public sealed class FailoverServiceTests
         );
         var record = Assert.Single(JsonNode.Parse(await watcher.AnswerAsync("/api/v1/failovers"))!.AsArray())!;
         Assert.EndsWith(
-            "without a primary; it has the WAL that db1 had at its last answer.",
+            "without a primary; it has the WAL that db1 had at its last response.",
             (string?)record["summary"],
             StringComparison.Ordinal
         );

@@ -27,7 +27,7 @@ public sealed class PartitionTests
         await cluster.ExpectNotificationAsync(
             new(VerdictCode.IsolatedPrimarySuspected)
             {
-                Texts = ["node-1, a primary when last reachable", "does not answer"],
+                Texts = ["node-1, a primary when last reachable", "does not respond"],
             }
         );
     }
@@ -79,7 +79,7 @@ public sealed class PartitionTests
         await cluster.ExpectNotificationAsync(
             new(VerdictCode.IsolatedPrimarySuspected)
             {
-                Texts = ["node-1, a primary when last reachable", "does not answer"],
+                Texts = ["node-1, a primary when last reachable", "does not respond"],
             }
         );
     }

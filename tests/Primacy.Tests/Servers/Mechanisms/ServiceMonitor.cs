@@ -81,7 +81,7 @@ internal sealed class ServiceMonitor : IAsyncDisposable
         try
         {
             monitor._watcher = await monitor.WatchAsync(cluster);
-            // A cluster is also healthy with a standby that has not answered yet, if the primary lists it.
+            // A cluster is also healthy with a standby that has not responded yet, if the primary lists it.
             await monitor.WaitForAsync(
                 () => monitor.Newest is { IsComplete: true } now && now.View.Members.All(m => m.State is not null),
                 "every member has answered"

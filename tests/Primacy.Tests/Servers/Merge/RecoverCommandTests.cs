@@ -99,7 +99,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
             1,
             "Apply 1 of 1",
             "ann",
-            "Your answers are not kept",
+            "Your decisions are not kept",
             "No rows were changed"
         );
         Assert.Equal(Before, await ReadShopAsync());

@@ -96,11 +96,11 @@ public sealed class SkipLineTests : IAsyncLifetime
         Expect(await RunAsync([.. Decide("skip ID0 at 20200101000000.000000"), "--yes"]), 1, "another loss");
         Expect(await RunAsync([.. Decide("skip ID at TIME", "[postgers]"), "--yes"]), 1, "under [postgres]");
         Expect(await RunAsync(["--answers", .. Decide("skip ID0 at TIME")]), 0);
-        Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: the copy has no");
+        Expect(await RunAsync(["--yes"]), 1, "the kept decisions, line 2: the copy has no");
         foreach (var mistyped in (string[])[$"{_time[..^6]}000000", $"1{_time[1..]}"])
         {
             Expect(await RunAsync(["--answers", .. Decide($"skip ID at {mistyped}")]), 0);
-            Expect(await RunAsync(["--yes"]), 1, "the kept answers, line 2: it has no effect", $"at {_time}");
+            Expect(await RunAsync(["--yes"]), 1, "the kept decisions, line 2: it has no effect", $"at {_time}");
         }
         Assert.Equal("5 customers, 0 orders", await CountAsync());
 

@@ -38,7 +38,7 @@ public sealed class ConnectionLoadTests
         await using var opened = await walReader;
         Assert.Single(attempts);
         foreach (var probe in probes)
-            await Eventually.Holds(async () => (await probe.ObserveAsync()).State is { }, "the server answers");
+            await Eventually.Holds(async () => (await probe.ObserveAsync()).State is { }, "the server responds");
     }
 
     [Fact]

@@ -86,7 +86,7 @@ public sealed class DnsOutageTests
         ClusterView? view = null;
         await Eventually.Holds(
             () => (view = service.Feed.Newest.GetValueOrDefault("orders")?.View) is { Primaries.Count: 1 },
-            "the server answers"
+            "the server responds"
         );
         var check = service.Services.GetRequiredService<RepairReadinessCheck>();
         return (await check.RunAsync(view!, runsCommands: false, Cancellation)).Members[0].Requirements;

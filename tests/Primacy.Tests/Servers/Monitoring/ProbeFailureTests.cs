@@ -27,7 +27,7 @@ public sealed class ProbeFailureTests(SharedServer shared) : IClassFixture<Share
         servers.Lab.Thaw(1);
 
         Assert.Equal(
-            (ProbeFailure.TimedOut, "no answer within 1 s while querying"),
+            (ProbeFailure.TimedOut, "no response within 1 s while querying"),
             (querying.Failure, querying.Detail)
         );
         Assert.Equal(querying, again);

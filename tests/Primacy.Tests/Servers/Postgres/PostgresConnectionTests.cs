@@ -92,7 +92,7 @@ public sealed class PostgresConnectionTests
                 running.WaitAsync(ProbeExtensions.GenerousTimeout, Cancellation)
             );
 
-            Assert.EndsWith("did not answer for 40 s", ConnectionErrors.Describe(error), StringComparison.Ordinal);
+            Assert.EndsWith("did not respond for 40 s", ConnectionErrors.Describe(error), StringComparison.Ordinal);
             Assert.Same(error, await Record.ExceptionAsync(() => connection.QueryAsync("ROLLBACK")));
         }
     }

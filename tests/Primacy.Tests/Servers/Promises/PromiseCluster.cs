@@ -81,7 +81,7 @@ internal sealed class PromiseCluster(ProbeLab servers) : IAsyncDisposable
         await Eventually.Holds(async () => await servers.QueryAsync(number, Loaded) != before, $"{name} is loaded");
     }
 
-    /// <summary>Returns the value of a condition; null if the server does not answer.</summary>
+    /// <summary>Returns the value of a condition; null if the server does not respond.</summary>
     public async Task<bool?> AskAsync(int number, string condition)
     {
         try

@@ -141,7 +141,7 @@ public sealed class AutomaticRepairTests : IAsyncLifetime
             Lab,
             "mode: propose, stopCommand: [echo, '{instance} is off']"
         );
-        await service.PlanShowsAsync("node-1 answers.", "--close", "node-1", "--reason", "too early");
+        await service.PlanShowsAsync("node-1 responds.", "--close", "node-1", "--reason", "too early");
         await Lab.KillAsync(1, Cancellation);
         await Lab.PromoteAsync(2, Cancellation);
         await service.PlanShowsAsync(

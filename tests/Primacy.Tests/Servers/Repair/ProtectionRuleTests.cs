@@ -222,7 +222,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await SellAsync(2, "test");
 
         await service.PlanShowsAsync("may be a drill");
-        await service.NotifiedAsync("Primacy does not repair this split by itself.");
+        await service.NotifiedAsync("Primacy does not repair this split automatically.");
         Assert.True(await service.RoutesAsync("primary/node-1"));
         await service.RestartAsync();
         await LabPolling.UntilAsync(() => service.RoutesAsync("primary/node-1"));
@@ -277,7 +277,7 @@ public sealed class ProtectionRuleTests : IAsyncLifetime
         await InsistUntilAsync("anna vetoed it.");
         Assert.Null(service.Run);
         await service.PlanShowsAsync("anna re-armed", "--rearm", "--reason", "it may stop");
-        await InsistUntilAsync("The server no longer answers.");
+        await InsistUntilAsync("The server no longer responds.");
 
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => RunAsync(1, Insist, LabCluster.SuperuserRole, "postgres"));
         await SellAsync(2, "again");

@@ -98,7 +98,7 @@ public sealed class EverydayCommandTests
     [InlineData("silence list --server=http://watcher:9432", "--server", "--url")]
     [InlineData("ack --reason restart orders", "--reason", "--comment")]
     [InlineData("plan orders --veto --comment drill", "--comment", "--reason")]
-    [InlineData("divergence orders --export rows --add accounts.balance", "--add", "the answer 'add TABLE.COLUMN'")]
+    [InlineData("divergence orders --export rows --add accounts.balance", "--add", "the decision 'add TABLE.COLUMN'")]
     public async Task RemovedOption_IsAnErrorThatNamesItsReplacement(string command, string removed, string replacement)
     {
         var run = await CliRun.Of(command);

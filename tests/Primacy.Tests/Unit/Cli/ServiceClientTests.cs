@@ -55,7 +55,7 @@ public sealed class ServiceClientTests : IAsyncLifetime
         var verdict = new Verdict
         {
             Code = VerdictCode.IsolatedPrimarySuspected,
-            Summary = "db2 does not answer.",
+            Summary = "db2 does not respond.",
             Primaries = [new("db1")],
         };
         var loss = new Loss(new("db2"), new("db1"), new(1), new(0x5000))

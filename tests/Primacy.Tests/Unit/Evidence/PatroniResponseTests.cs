@@ -65,7 +65,7 @@ public sealed class PatroniResponseTests
     }
 
     /// <summary>
-    /// While a standby cluster has no leader, or Patroni does not answer, it is still a standby cluster.
+    /// While a standby cluster has no leader, or Patroni does not respond, it is still a standby cluster.
     /// </summary>
     [Fact]
     public async Task Report_StandbyCluster_IsRememberedUntilThereIsAnotherLeader()
@@ -205,7 +205,7 @@ public sealed class PatroniResponseTests
         await using var client = new PatroniClient(options, ProbeExtensions.ShortTimeout, TimeProvider.System);
 
         Assert.StartsWith(
-            "did not answer within 0.4 s",
+            "did not respond within 0.4 s",
             (await client.GetReportAsync(Cancellation)).Error,
             StringComparison.Ordinal
         );

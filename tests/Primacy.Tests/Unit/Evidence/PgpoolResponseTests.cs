@@ -97,7 +97,7 @@ public sealed class PgpoolResponseTests
 
         var report = await client.GetReportAsync(Cancellation);
 
-        Assert.Equal("cannot be queried: no answer within 0.4 s", report.Error);
+        Assert.Equal("cannot be queried: no response within 0.4 s", report.Error);
         Assert.False(report.AcceptsNoClients);
         Assert.Equal(0, server.CancelRequests);
         await Eventually.Holds(() => server.Open == 0, "the connection is closed");

@@ -21,7 +21,7 @@ public sealed class ProbeTimeoutTests
         var failure = await probe.ObserveFailureAsync();
 
         Assert.Equal(ProbeFailure.TimedOut, failure.Failure);
-        Assert.Equal("no answer within 0.4 s while connecting", failure.Detail);
+        Assert.Equal("no response within 0.4 s while connecting", failure.Detail);
     }
 
     [Fact]
@@ -42,7 +42,7 @@ public sealed class ProbeTimeoutTests
         await Eventually.Holds(() => server.Open == 0, "the connection is closed");
 
         Assert.Equal(ProbeFailure.TimedOut, failure.Failure);
-        Assert.Equal("no answer within 20 s while querying", failure.Detail);
+        Assert.Equal("no response within 20 s while querying", failure.Detail);
         Assert.Equal(1, server.Queries);
         Assert.Equal(0, server.CancelRequests);
         Assert.Equal(1, server.Accepted);
@@ -188,7 +188,7 @@ public sealed class ProbeTimeoutTests
             "the probe has connected again"
         );
 
-        Assert.All(failures, failure => Assert.Equal("no answer within 0.4 s while connecting", failure.Detail));
+        Assert.All(failures, failure => Assert.Equal("no response within 0.4 s while connecting", failure.Detail));
         await Eventually.Holds(() => server.Open == 0, "all connections are closed");
     }
 

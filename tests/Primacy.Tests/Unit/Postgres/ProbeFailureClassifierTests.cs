@@ -9,7 +9,7 @@ namespace Primacy.Tests.Postgres;
 
 public sealed class ProbeFailureClassifierTests
 {
-    const string TimeoutMessage = "no answer within 2 s while querying";
+    const string TimeoutMessage = "no response within 2 s while querying";
 
     [Theory]
     [InlineData(

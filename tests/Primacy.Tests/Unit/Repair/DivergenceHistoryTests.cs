@@ -103,9 +103,9 @@ public sealed class DivergenceHistoryTests : IDisposable
     public void Save_SameGapInOtherWordsAfterRestart_ReplacesFormerReport()
     {
         _history.Save(Report("a", 5, "c is down."));
-        Restart().Save(Report("a", 6, "c does not answer."));
+        Restart().Save(Report("a", 6, "c does not respond."));
 
-        Assert.Equal(["c does not answer."], _journal.Divergences.Find(Incident)!.NotCovered);
+        Assert.Equal(["c does not respond."], _journal.Divergences.Find(Incident)!.NotCovered);
         Assert.Null(_journal.Divergences.Find($"{Incident}/2"));
     }
 

@@ -67,7 +67,7 @@ public sealed class SplitStoreTests : IDisposable
     public async Task Export_SameGapInOtherWords_ReplacesTheFormerOne_AndACompleteOneReplacesAll()
     {
         await ExportAsync(1, "complete");
-        await ExportAsync(2, "timed out", "Database shop did not answer.");
+        await ExportAsync(2, "timed out", "Database shop did not respond.");
         await ExportAsync(3, "closed", "Database shop is closed.");
         Assert.Equal(["complete", "closed"], SavedRows);
 

@@ -117,8 +117,8 @@ public sealed class TimelineBuilderTests : IDisposable
 
         Assert.Equal(
             [
-                "db2 is unreachable: it does not answer in time.",
-                "db2 answers: it is a primary on timeline 2 at 0/3000180, and was a standby when last seen.",
+                "db2 is unreachable: it does not respond in time.",
+                "db2 responds: it is a primary on timeline 2 at 0/3000180, and was a standby when last seen.",
             ],
             seen
         );
@@ -198,7 +198,7 @@ public sealed class TimelineBuilderTests : IDisposable
         for (var second = 41; second <= 152; second++)
         {
             var report = known with { At = JournaledSplitBrain.Start.AddSeconds(second) };
-            var failure = report with { Source = "u1, u2, u3", Error = $"at u{second % 3 + 1} did not answer" };
+            var failure = report with { Source = "u1, u2, u3", Error = $"at u{second % 3 + 1} did not respond" };
             night.Report(second, second % 2 == 1 ? failure : report);
         }
 
@@ -209,7 +209,7 @@ public sealed class TimelineBuilderTests : IDisposable
 
         Assert.InRange(entries.Count, 2, 16);
         Assert.Equal(
-            ["Patroni at u3 did not answer.", "Patroni at u2 did not answer."],
+            ["Patroni at u3 did not respond.", "Patroni at u2 did not respond."],
             failures.Select(one => one.Text)
         );
         Assert.StartsWith(

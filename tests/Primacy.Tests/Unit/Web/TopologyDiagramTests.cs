@@ -62,7 +62,7 @@ public sealed class TopologyDiagramTests
 
         var edge = Assert.Single(diagram.Edges);
         Assert.Equal(
-            ("doubtful", "b does not answer, but a reports that it is streaming."),
+            ("doubtful", "b does not respond, but a reports that it is streaming."),
             (edge.Tone, edge.Description)
         );
     }

@@ -97,7 +97,7 @@ public sealed class PodFenceTests(ControlPlaneFixture kube) : FenceContract, IAs
         var outcome = await fence.FenceAsync(order, Cancellation);
 
         var why = Assert.IsType<FenceResult.Unknown>(outcome).Reason;
-        Assert.Contains("its server still answers", why, StringComparison.Ordinal);
+        Assert.Contains("its server still responds", why, StringComparison.Ordinal);
     }
 
     [Fact]

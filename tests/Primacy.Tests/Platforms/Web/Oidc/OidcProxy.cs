@@ -142,6 +142,6 @@ sealed class OidcProxy : IDisposable
                     return false;
                 }
             },
-            $"{url} answers"
+            $"{url} responds"
         );
 }

@@ -27,7 +27,7 @@ public sealed class CommandFenceTests
         Assert.IsType<FenceResult.Refused>(await stop.FenceAsync(order with { Objection = () => "No." }, Cancellation));
         Assert.IsType<FenceResult.Refused>(await idle.FenceAsync(order, Cancellation));
         Assert.Equal(
-            new FenceResult.Unknown("The command ended with exit code 0. But node-1 still answers."),
+            new FenceResult.Unknown("The command ended with exit code 0. But node-1 still responds."),
             await idle.FenceAsync(await FenceLab.OrderAsync(idle, target), Cancellation)
         );
         Assert.IsType<FenceResult.Fenced>(await stop.FenceAsync(order, Cancellation));

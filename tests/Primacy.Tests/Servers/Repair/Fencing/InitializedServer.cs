@@ -52,7 +52,7 @@ internal sealed class InitializedServer : IAsyncDisposable
         );
         var superuser = $"host=127.0.0.1 port={fixture.Loser.RealPort} user=postgres password={lab.Password}";
         var run = await CliRun.Of(["init", superuser, "--yes", "--apply", "--dir", lab.Directory]);
-        Assert.True(run.Out.Contains("servers answer", StringComparison.Ordinal), $"{run}");
+        Assert.True(run.Out.Contains("servers respond", StringComparison.Ordinal), $"{run}");
         await fixture.Servers.RunAsync(1, "CREATE DATABASE later");
         await using (var owner = await fixture.ConnectAsync("later"))
             await WalEvidenceLab.RunAsync(owner, "CREATE TABLE sold (x int); GRANT ALL ON sold TO shop");
