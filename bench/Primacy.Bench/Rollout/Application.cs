@@ -49,7 +49,7 @@ internal sealed class Application(Fleet fleet, FleetCluster cluster) : IAsyncDis
         );
     }
 
-    /// <summary>Counts the acknowledged orders that a member lacks, and the orders that it has twice or in part.</summary>
+    /// <summary>Counts the acknowledged orders that a member lacks, and those that it has twice or in part.</summary>
     public async Task<(int Missing, int Wrong)> CompareAsync(string member)
     {
         var acknowledged = Orders.ToArray();

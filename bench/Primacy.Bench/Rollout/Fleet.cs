@@ -65,7 +65,7 @@ internal sealed class Fleet(IReadOnlyList<FleetCluster> clusters, Timeline timel
         (await ControlAsync("power-off", host)).Require();
     }
 
-    /// <summary>Runs a command as root, writes it to the timeline, and returns its output; throws if it fails.</summary>
+    /// <summary>Runs a command as root, logs it, and returns its output; throws if it fails.</summary>
     public async Task<string> RunAsync(string host, string command)
     {
         timeline.Add($"{host}#", command);

@@ -5,7 +5,7 @@ using Primacy.Peers.Stacks;
 
 namespace Primacy.Bench.Rollout;
 
-/// <summary>The user's Ansible project on the control host. Each change is checked first, and repeated afterwards.</summary>
+/// <summary>The user's Ansible project on the control host.</summary>
 internal sealed partial class Playbook(Fleet fleet, string output)
 {
     /// <summary>A part of every password and token.</summary>
@@ -15,7 +15,7 @@ internal sealed partial class Playbook(Fleet fleet, string output)
 
     int _runs;
 
-    /// <summary>The lines of variables that the user writes, with those in the inventory, but not the secrets.</summary>
+    /// <summary>The user's lines of variables, with the two kinds in the inventory, but without the secrets.</summary>
     public static int VariableLines => File.ReadAllLines($"eng/rollout/project/{Variables}").Length + 2;
 
     public async Task CreateAsync(string package)

@@ -198,7 +198,7 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
         await fleet.RunAsync(Fleet.Watcher, "! ls -d /{etc,var/lib,usr/bin}/primacy 2>/dev/null | grep .");
     }
 
-    /// <summary>Cuts the power of a primary whose standbys lag, waits for the failover, and returns that member.</summary>
+    /// <summary>Cuts the power of a primary whose standbys lag, and returns that member after the failover.</summary>
     async Task<string> LoseCommitsAsync(FleetCluster cluster)
     {
         var (application, former) = (_applications[cluster.Name], await Fleet.WaitUntilWholeAsync(cluster));

@@ -118,8 +118,8 @@ internal sealed record PrimarySuccession
         && (former.StartedAt, former.Timeline) != (member.State!.StartedAt, member.State.Timeline);
 
     /// <summary>
-    /// A fenced primary takes over from no other. An old primary that returns while its successor does not respond lacks
-    /// the successor's writes.
+    /// A fenced primary takes over from no other. An old primary that returns while its successor does not respond
+    /// lacks the successor's writes.
     /// </summary>
     bool IsSuccessor(ClusterView view, Member only) =>
         view.Members.All(member => member.Newest is { })

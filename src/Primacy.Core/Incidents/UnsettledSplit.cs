@@ -41,8 +41,8 @@ internal static class UnsettledSplit
     }
 
     /// <summary>
-    /// Returns a side that has stopped responding, if only fenced losers make the rest a split. They must not reopen the
-    /// choice between it and the other open primary.
+    /// Returns a side that has stopped responding, if only fenced losers make the rest a split. They must not reopen
+    /// the choice between it and the other open primary.
     /// </summary>
     static InstanceId? FindSilentSide(Verdict split, Verdict rest, ClusterView view) =>
         rest.Split!.Sides.Count(side => !side.IsFenced) == 1 && rest.Primaries.All(split.Primaries.Contains)

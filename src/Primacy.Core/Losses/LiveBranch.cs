@@ -39,7 +39,9 @@ internal sealed record LiveBranch(InstanceId Instance, SystemIdentifier System, 
     /// <summary>The position up to which each standby was seen to replay it.</summary>
     public EquatableArray<(InstanceId Standby, Lsn Replayed)> Followers { get; init; }
 
-    /// <summary>The time at which its own postmaster responded with an earlier position; null if it never did.</summary>
+    /// <summary>
+    /// The time at which its own postmaster responded with an earlier position; null if it never did.
+    /// </summary>
     public DateTimeOffset? WentBackAt { get; init; }
 
     /// <summary>The branch of the former postmaster, which it continues by its positions. It is not stored.</summary>

@@ -4,8 +4,8 @@ using Primacy.Topology;
 namespace Primacy.Repair;
 
 /// <summary>
-/// Decides when a fence of Primacy has outlived its reason. That the kept primary does not respond is none: it may still
-/// accept writes.
+/// Decides when a fence of Primacy has outlived its reason. That the kept primary does not respond is none: it may
+/// still accept writes.
 /// </summary>
 internal static class FenceRelease
 {

@@ -32,7 +32,7 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
         [
             .. new[] { AuthorityFile, CertificateFile, KeyFile }
                 .OfType<string>()
-                .SelectMany(file => Read(file, InputFile.ReadAllBytes)),
+                .SelectMany(file => Read(file, path => InputFile.ReadAllBytes(path))),
         ];
 
     /// <summary>

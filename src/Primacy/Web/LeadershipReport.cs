@@ -21,7 +21,7 @@ internal sealed record LeadershipReport(string Role, string? Replica, string? Le
             "leading" => $"{Replica} is the leader and notifies.",
             "following" => $"{Replica} is a follower; {Leader ?? "the next leader"} notifies.",
             _ =>
-                $"{Replica} cannot use the lease and notifies of critical incidents without it: {Fault ?? "not read yet"}.",
+                $"{Replica} cannot use the lease, so it sends the critical notifications itself: {Fault ?? "not read yet"}.",
         };
 }
 

@@ -89,8 +89,8 @@ internal static class AddressFaults
 
     /// <summary>
     /// Returns a broken address that shows an outage beside a silent primary; null if there is none. An address that
-    /// does not respond either may be behind the same cut as the primary. So it counts only if standbys answer, and have
-    /// not heard from the primary since.
+    /// does not respond either may be behind the same cut as the primary. So it counts only if standbys respond, and
+    /// have not heard from the primary since.
     /// </summary>
     public static AddressStatus? FindBesideSilentPrimary(ClusterView view)
     {

@@ -46,8 +46,8 @@ internal static class SwitchoverInProgress
     }
 
     /// <summary>
-    /// A primary that hands over responds until shortly before the promotion, and its shutdown writes a last record that
-    /// the new primary has. A primary that has crashed is not stepping down.
+    /// A primary that hands over responds until shortly before the promotion, and its shutdown writes a last record
+    /// that the new primary has. A primary that has crashed is not stepping down.
     /// </summary>
     static bool IsSteppingDown(ClusterView view, Member member, Member primary, AnalysisPolicy policy)
     {

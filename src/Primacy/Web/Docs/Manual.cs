@@ -31,7 +31,9 @@ internal static partial class Manual
 
     static readonly FrozenSet<string> s_files = EmbeddedFiles
         .Names.Where(name =>
-            name.StartsWith("docs/", StringComparison.Ordinal) || name.StartsWith("deploy/", StringComparison.Ordinal)
+            name is "CHANGELOG.md"
+            || name.StartsWith("docs/", StringComparison.Ordinal)
+            || name.StartsWith("deploy/", StringComparison.Ordinal)
         )
         .ToFrozenSet();
 
