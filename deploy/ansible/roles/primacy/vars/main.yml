@@ -12,7 +12,6 @@ _primacy_base_config:
   defaults:
     user: primacy
     repair:
-      user: primacy_repair
       sequenceGap: auto
 
 _primacy_action: "{{ '--dry-run' if ansible_check_mode else '--apply' }}"

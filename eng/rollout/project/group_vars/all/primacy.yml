@@ -4,7 +4,7 @@ primacy_superuser_password: "{{ vault_postgres_password }}"
 primacy_password: "{{ vault_primacy_password }}"
 primacy_repair_password: "{{ vault_repair_password }}"
 primacy_patroni_scheme: https
-primacy_files: "{{ query('fileglob', 'files/*') }}"
+primacy_files: "{{ query('fileglob', playbook_dir ~ '/files/*') }}"
 primacy_config:
   listen: :9432
   externalUrl: https://watcher:9432
