@@ -94,7 +94,7 @@ internal sealed class Installation(Site site)
     public Task WritePasswordAsync() =>
         Systems.RunQuietlyAsync(Site.Watcher, $"umask 077; echo '*:*:*:postgres:{site.SuperuserPassword}' >~/.pgpass");
 
-    /// <summary>Follows "Upgrade" in the manual, and the steps in docs/reference/releases.md.</summary>
+    /// <summary>Follows "Upgrade" in the manual, and the steps in CHANGELOG.md.</summary>
     public async Task UpgradeServiceAsync()
     {
         _package = site.Options.Package;

@@ -11,7 +11,7 @@ using Xunit;
 
 namespace Primacy.Tests.Saving;
 
-/// <summary>A backup from before the fork that replays a recorded branch: see docs/reference/releases.md.</summary>
+/// <summary>A backup from before the fork that replays a recorded branch: see docs/reference/recover.md.</summary>
 internal sealed class RestoredCopy : IAsyncDisposable
 {
     const string Programs = "/usr/lib/postgresql/15/bin";

@@ -14,6 +14,7 @@ public sealed partial class ManualTests
     static readonly string[] TextFiles =
     [
         "README.md",
+        "CHANGELOG.md",
         "SECURITY.md",
         "CONTRIBUTING.md",
         "ARCHITECTURE.md",

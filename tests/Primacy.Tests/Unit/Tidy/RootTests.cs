@@ -15,6 +15,7 @@ public sealed class RootTests
         ".github",
         ".gitignore",
         "ARCHITECTURE.md",
+        "CHANGELOG.md",
         "CONTRIBUTING.md",
         "Directory.Build.props",
         "Directory.Build.targets",
