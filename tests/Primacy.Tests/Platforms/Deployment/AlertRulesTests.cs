@@ -74,7 +74,7 @@ public sealed class AlertRulesTests
         Assert.StartsWith(Manual, alert.Runbook, StringComparison.Ordinal);
         Assert.Contains(
             $"| [`{name}`]({alert.Runbook[Manual.Length..]}) | {alert.Severity} |",
-            ManualText.Pages["reference/alerts"],
+            ManualText.Pages["paged"],
             StringComparison.Ordinal
         );
         Assert.Contains(

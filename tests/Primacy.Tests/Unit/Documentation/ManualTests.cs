@@ -83,7 +83,7 @@ public sealed partial class ManualTests
     [MemberData(nameof(Slugs))]
     public void Verdict_HasSectionThatSaysWhatToDo(string slug)
     {
-        var section = ManualText.Section("reference/alerts", slug);
+        var section = ManualText.Section("paged", slug);
 
         Assert.True(IsServed(Manual.SectionOf(VerdictCodes.FromSlug(slug)!.Value), ""));
         if (VerdictCodes.FromSlug(slug)!.Value.Severity is Severity.Warning or Severity.Critical)
