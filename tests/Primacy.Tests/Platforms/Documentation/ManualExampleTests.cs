@@ -46,10 +46,12 @@ public sealed class ManualExampleTests
         }
     }
 
-    [Fact]
-    public void WebConfiguration_IsValid()
+    [Theory]
+    [InlineData("guides/access")]
+    [InlineData("guides/tls")]
+    public void WebConfiguration_IsValid(string page)
     {
-        var example = Assert.Single(ManualText.Examples("guides/access", "web"));
+        var example = Assert.Single(ManualText.Examples(page, "web"));
         var problems = new Problems();
 
         new WebFileReader("web.yaml", "/", problems).Read(new StringReader(example));
