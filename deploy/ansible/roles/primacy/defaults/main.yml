@@ -22,4 +22,6 @@ primacy_patroni_scheme: http
 primacy_patroni_port: 8008
 primacy_hooks: "{{ primacy_mode != 'observe' }}"
 primacy_hook_options: []
-primacy_local_connection: port={{ primacy_port }}
+primacy_data_directory: ""
+primacy_manager_config: ""
+primacy_socket_directory: /var/run/postgresql

@@ -70,12 +70,19 @@ argument_specs:
         type: int
         default: 8008
       primacy_hooks:
-        description: Whether this member has the hooks. By default, it has them unless the mode is C(observe).
+        description: Whether the hooks are installed on this member. By default, they are unless the mode is C(observe).
         type: bool
       primacy_hook_options:
         description: Further arguments of C(primacy hooks install), such as C(--guard).
         type: list
         elements: str
         default: []
-      primacy_local_connection:
-        description: The connection string with which the user postgres on this member drops the roles at a removal.
+      primacy_data_directory:
+        description: This member's data directory, if the host has several members.
+        default: ""
+      primacy_manager_config:
+        description: The file of this member's Patroni or repmgr, if C(primacy hooks) does not find it.
+        default: ""
+      primacy_socket_directory:
+        description: The directory of the socket through which the user postgres drops the roles at a removal.
+        default: /var/run/postgresql

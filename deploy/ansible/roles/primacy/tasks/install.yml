@@ -11,7 +11,7 @@
   ansible.builtin.apt:
     deb: "{{ _primacy_package_path }}"
   register: _primacy_package_deb
-  when: primacy_package_file.endswith('.deb') and not (ansible_check_mode and _primacy_package_copy.changed)
+  when: primacy_package_file.endswith('.deb') and not (_primacy_is_check and _primacy_package_copy.changed)
 
 - name: Install the .rpm
   ansible.builtin.dnf:
@@ -20,7 +20,7 @@
     # The package is not signed.
     disable_gpg_check: true
   register: _primacy_package_rpm
-  when: primacy_package_file.endswith('.rpm') and not (ansible_check_mode and _primacy_package_copy.changed)
+  when: primacy_package_file.endswith('.rpm') and not (_primacy_is_check and _primacy_package_copy.changed)
 
 - name: Install the package from a repository
   ansible.builtin.package:

@@ -20,20 +20,34 @@
   check_mode: false
   when: _primacy_wants_hooks and not _primacy_is_pending
 
-- name: Start the service
-  ansible.builtin.systemd:
-    name: primacy
-    state: started
-    enabled: true
-  register: _primacy_start
+- name: Run the service with the current files
   when: _primacy_is_present and _primacy_is_service and not _primacy_is_pending
+  block:
+    # The service writes its token at each start. A handler would lose the restart of a run that was interrupted.
+    - name: Find the files that are newer than the service
+      ansible.builtin.command:
+        argv:
+          - find
+          - "{{ _primacy_directory }}"
+          - -type
+          - f
+          - -newer
+          - "{{ primacy_config.state | default('/var/lib/primacy') }}/primacy.token"
+      register: _primacy_newer
+      changed_when: false
+      failed_when: false
+      check_mode: false
 
-- name: Restart the service after a change
-  ansible.builtin.meta: flush_handlers
+    # A reload would ignore some keys, such as 'listen'.
+    - name: Start or restart the service
+      ansible.builtin.systemd:
+        name: primacy
+        state: "{{ 'restarted' if _primacy_newer.stdout else 'started' }}"
+        enabled: true
 
-- name: Remove what is no longer wanted
+- name: Remove Primacy
   ansible.builtin.import_tasks: remove.yml
-  when: _primacy_is_service or _primacy_is_member
+  when: not _primacy_is_present and (_primacy_is_service or _primacy_is_member)
 
 # This comes last, so that a cluster with a fault does not keep the service from watching the others.
 - name: Report the clusters whose set-up is incomplete

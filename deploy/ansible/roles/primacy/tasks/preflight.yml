@@ -5,6 +5,12 @@
     fail_msg: The group '{{ primacy_service_group }}' has no host. Add the host that runs the service to it.
     quiet: true
 
+# The variable ansible_check_mode misses the keyword check_mode of a play.
+- name: Find out whether this is a check
+  ansible.builtin.command: "true"
+  register: _primacy_check_probe
+  changed_when: false
+
 - name: List the clusters of the inventory
   ansible.builtin.set_fact:
     _primacy_inventory: "{{ lookup('ansible.builtin.template', 'clusters.json.j2') | from_yaml }}"
@@ -24,6 +30,18 @@
   any_errors_fatal: true
   when: _primacy_is_service
 
+# Ansible leaves another host's variable as it is if that uses one which the host lacks. It would become the password.
+- name: Require that the passwords are defined for the members
+  ansible.builtin.assert:
+    that: not (hostvars[item.0][item.1] | default('') | string is match('[{][{].*[}][}]$'))
+    fail_msg: The value of {{ item.1 }} uses a variable that {{ item.0 }} lacks. Define that one in the inventory.
+    quiet: true
+  loop: >-
+    {{ _primacy_clusters | map(attribute='member')
+       | product(['primacy_superuser_password', 'primacy_password', 'primacy_repair_password']) | list }}
+  any_errors_fatal: true
+  when: _primacy_is_service
+
 - name: Look for the program
   ansible.builtin.stat:
     path: /usr/bin/primacy
@@ -31,7 +49,7 @@
     get_mime: false
     get_attributes: false
   register: _primacy_program
-  when: not (_primacy_is_present and (_primacy_is_service or _primacy_wants_hooks))
+  when: not _primacy_is_present
 
 # Without its roles and its service, a fence would stay, and lost commits would be forgotten.
 - name: Refuse a removal during an incident

@@ -4,20 +4,18 @@
     name: primacy
     state: stopped
     enabled: false
-  when: not _primacy_is_present and _primacy_is_service and _primacy_program.stat.exists
+  when: _primacy_is_service and _primacy_program.stat.exists
 
 - name: Remove the hooks
   ansible.builtin.command:
-    argv: >-
-      {{ ['primacy', 'hooks', 'remove'] + _primacy_hook_flags
-         + (['--purge'] if primacy_purge | bool and not _primacy_is_present else []) }}
+    argv: "{{ ['primacy', 'hooks', 'remove'] + _primacy_hook_flags + (['--purge'] if primacy_purge | bool else []) }}"
   register: _primacy_hooks_remove
   changed_when: _primacy_hooks_remove.rc == 0 and (_primacy_hooks_remove.stdout | from_json).changed
   check_mode: false
-  when: _primacy_is_managed and not _primacy_wants_hooks and _primacy_program.stat.exists | default(false)
+  when: _primacy_is_managed and _primacy_program.stat.exists
 
 - name: Drop the roles on the primary
-  when: not _primacy_is_present and _primacy_is_member
+  when: _primacy_is_member
   become: true
   become_user: postgres
   block:
@@ -28,7 +26,8 @@
           - --no-psqlrc
           - --tuples-only
           - --no-align
-          - --dbname={{ primacy_local_connection }}
+          - --host={{ primacy_socket_directory }}
+          - --port={{ primacy_port }}
           - >-
             --command=SELECT to_json(array(SELECT datname FROM pg_database
             WHERE datallowconn AND NOT pg_is_in_recovery() AND to_regrole('primacy') IS NOT NULL))
@@ -41,7 +40,8 @@
         argv:
           - psql
           - --no-psqlrc
-          - --dbname={{ primacy_local_connection }}
+          - --host={{ primacy_socket_directory }}
+          - --port={{ primacy_port }}
           - --set=purge={{ primacy_purge | bool }}
           - --set=last={{ ansible_loop.last }}
         stdin: "{{ lookup('ansible.builtin.file', 'remove-roles.sql') }}"
@@ -56,26 +56,23 @@
       ansible.builtin.debug:
         msg: The roles primacy and primacy_repair would be dropped.
       changed_when: true
-      when: ansible_check_mode and _primacy_databases.stdout | from_json | length > 0
+      when: _primacy_is_check and _primacy_databases.stdout | from_json | length > 0
 
-- name: Remove the package
-  when: not _primacy_is_present
-  block:
-    - name: Remove the program
-      ansible.builtin.package:
-        name: primacy
-        state: absent
-      when: _primacy_program.stat.exists
+- name: Remove the program
+  ansible.builtin.package:
+    name: primacy
+    state: absent
+  when: _primacy_program.stat.exists
 
-    - name: Delete the files
-      ansible.builtin.file:
-        path: "{{ item }}"
-        state: absent
-      loop: "{{ [_primacy_directory, _primacy_package_path] + (['/var/lib/primacy'] if primacy_purge | bool else []) }}"
+- name: Delete the files
+  ansible.builtin.file:
+    path: "{{ item }}"
+    state: absent
+  loop: "{{ [_primacy_directory, _primacy_package_path] + (['/var/lib/primacy'] if primacy_purge | bool else []) }}"
 
-    # The user stays while it owns saved copies.
-    - name: Delete the service's user
-      ansible.builtin.user:
-        name: primacy
-        state: absent
-      when: primacy_purge | bool or not _primacy_is_service
+# The user stays while it owns saved copies.
+- name: Delete the service's user
+  ansible.builtin.user:
+    name: primacy
+    state: absent
+  when: primacy_purge | bool or not _primacy_is_service

@@ -14,12 +14,15 @@ _primacy_base_config:
     repair:
       sequenceGap: auto
 
-_primacy_action: "{{ '--dry-run' if ansible_check_mode else '--apply' }}"
-_primacy_hook_flags: "{{ ['--yes', '--output', 'json'] + (['--dry-run'] if ansible_check_mode else []) }}"
+_primacy_is_check: "{{ _primacy_check_probe is skipped }}"
+_primacy_hook_flags: >-
+  {{ ['--yes', '--output', 'json'] + (['--dry-run'] if _primacy_is_check else [])
+     + (['--data-directory', primacy_data_directory] if primacy_data_directory else [])
+     + (['--manager-config', primacy_manager_config] if primacy_manager_config else []) }}
 
 # A check neither installs the package nor writes the files. A command would then report on the old ones, or fail.
 _primacy_is_pending: >-
-  {{ ansible_check_mode and [
+  {{ _primacy_is_check and [
        _primacy_package_copy | default({}), _primacy_package_deb | default({}), _primacy_package_rpm | default({}),
        _primacy_package_named | default({}), _primacy_copied_files | default({}), _primacy_written_config | default({})
      ] | select('changed') | list | length > 0 }}
