@@ -1,6 +1,6 @@
 namespace Primacy.Merge.Decisions;
 
-/// <summary>The first word of a decision. docs/reference/codes.md has the meaning of each.</summary>
+/// <summary>The first word of a decision. docs/reference/recover.md has the meaning of each.</summary>
 internal enum Verb
 {
     Reference,
