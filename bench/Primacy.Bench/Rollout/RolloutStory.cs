@@ -139,12 +139,20 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
         );
         await fleet.RunAsync(Fleet.Watcher, "primacy status || true");
         await RecoverAsync(Billing);
+        // With PostgreSQL's defaults, the WAL that pg_rewind needs may be gone. The manual then advises a clone.
         await fleet.RunAsync(
             former,
             $"""
+            primary='host={Billing.Members[
+                1
+            ]} user=repmgr dbname=repmgr sslmode=verify-full sslrootcert=/etc/tls/ca.crt'
+            repmgr() ( cd / && runuser -u postgres -- repmgr "$@" )
             systemctl stop postgresql@15-{Billing.Name}
-            cd / && runuser -u postgres -- repmgr node rejoin --force-rewind \
-                -d 'host={Billing.Members[1]} user=repmgr dbname=repmgr sslmode=verify-full sslrootcert=/etc/tls/ca.crt'
+            if ! repmgr node rejoin --force-rewind -d "$primary"; then
+                repmgr standby clone --force --fast-checkpoint -d "$primary"
+                systemctl start postgresql@15-{Billing.Name}
+                repmgr standby register --force
+            fi
             systemctl restart repmgrd
             """
         );
@@ -216,14 +224,21 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
         return former;
     }
 
-    /// <summary>Runs <c>recover</c> as the alert prints it, again if the hook's copy arrives later.</summary>
+    /// <summary>
+    /// Runs <c>recover</c> as the alert prints it, again if the hook's copy arrives later. A client can commit on the
+    /// new primary before the gap in its sequences. A lost row with the same ID then waits until new IDs are allowed.
+    /// </summary>
     Task RecoverAsync(FleetCluster cluster) =>
         Fleet.UntilAsync(
             async () =>
             {
                 await fleet.RunAsync(
                     Fleet.Watcher,
-                    $"PGPASSWORD=postgres-s3cret primacy recover {cluster.Name} --yes || echo exit code $?"
+                    $"""
+                    export PGPASSWORD=postgres-s3cret
+                    primacy recover {cluster.Name} --yes || (($? != 3)) ||
+                        echo 'sequence *.* default' | primacy recover {cluster.Name} --yes --decisions - || true
+                    """
                 );
                 var primary = _applications[cluster.Name].Orders.Last().Member;
                 return (await _applications[cluster.Name].CompareAsync(primary)).Missing == 0;
