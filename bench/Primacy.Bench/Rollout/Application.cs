@@ -19,6 +19,9 @@ internal sealed class Application(Fleet fleet, FleetCluster cluster) : IAsyncDis
 
     readonly CancellationTokenSource _stop = new();
 
+    /// <summary>The amounts differ, because a person would have to decide about two orders with the same one.</summary>
+    int _cents;
+
     Task _clients = Task.CompletedTask;
 
     public FleetCluster Cluster => cluster;
@@ -92,7 +95,7 @@ internal sealed class Application(Fleet fleet, FleetCluster cluster) : IAsyncDis
                     """
                 );
                 command.Parameters.AddWithValue(mark);
-                command.Parameters.AddWithValue(Random.Shared.Next(100, 100_000));
+                command.Parameters.AddWithValue(Interlocked.Increment(ref _cents));
                 await command.ExecuteNonQueryAsync(CancellationToken.None);
                 Orders.Enqueue((mark, member, Timeline.Now));
             }

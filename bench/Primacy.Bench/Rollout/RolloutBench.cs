@@ -8,11 +8,12 @@ internal static class RolloutBench
 {
     public static async Task<int> RunAsync(string[] arguments)
     {
-        var (count, system, package, output) = BenchSettings.Read(
+        var (count, skipped, system, package, output) = BenchSettings.Read(
             arguments,
             settings =>
                 (
                     settings.Number("--clusters", 3, least: 3),
+                    settings.Text("--without", "").Split(','),
                     settings.Text("--system", ""),
                     settings.Text("--package", ""),
                     settings.Text("--output", "artifacts/rollout")
@@ -29,7 +30,7 @@ internal static class RolloutBench
         await using var story = new RolloutStory(fleet, new Playbook(fleet, output), timeline);
         try
         {
-            foreach (var (name, run) in story.ListSteps(system, package))
+            foreach (var (name, run) in story.ListSteps(system, package).ExceptBy(skipped, step => step.Name))
             {
                 var start = Timeline.Now;
                 timeline.Add("STEP", name);

@@ -47,7 +47,7 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
             ("read-only", ObserveAsync),
             ("protection", ProtectAsync),
             ("switchover", SwitchOverAsync),
-            ("lossy crash", CrashAsync),
+            ("crash", CrashAsync),
             ("split", SplitAsync),
             ("rotation", RotateAsync),
             ("removal", RemoveAsync),
@@ -115,7 +115,6 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
     async Task CrashAsync()
     {
         var former = await LoseCommitsAsync(Tenants);
-        await Fleet.UntilAsync(() => _onCall.Firing.Any(one => one.IsLoss), "Alertmanager pages the loss");
         var (exitCode, log) = await playbook.PlayAsync($"{Removal} --limit {Fleet.Watcher}");
         Require(
             exitCode != 0 && log.Contains("These incidents are open: ", StringComparison.Ordinal),
@@ -130,6 +129,7 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
     async Task SplitAsync()
     {
         var former = await LoseCommitsAsync(Billing);
+        JudgePages(Billing);
         var returned = Timeline.Now;
         await fleet.BootAsync(former);
         await Fleet.UntilAsync(() => _onCall.Firing.Any(one => one.IsSplit), "Alertmanager pages the split");
@@ -221,6 +221,7 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
         var (missing, _) = await application.CompareAsync(cluster.Members.First(one => one != former));
         Console.WriteLine($"  the failover lost {missing} commits");
         Require(missing > 0, "The failover has lost nothing.");
+        await Fleet.UntilAsync(() => _onCall.Firing.Any(one => one.IsLoss), "Alertmanager pages the loss");
         return former;
     }
 
