@@ -72,7 +72,7 @@ internal sealed class SetupChecklist(ConsoleOutput screen, WatchOptions options,
         if (notifications.Heartbeat is { } heartbeat)
             Write(
                 await Heartbeat.TryAsync(heartbeat, time) is { } fault
-                    ? new("heartbeat", false, $"The heartbeat fails: {fault}. Correct its URL.")
+                    ? new("heartbeat", false, $"The heartbeat fails: {fault}.")
                     : new("heartbeat", true, "Its receiver has accepted a request.")
             );
     }

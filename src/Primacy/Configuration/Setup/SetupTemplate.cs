@@ -61,7 +61,7 @@ internal static class SetupTemplate
               {{managers}}
               repair:
                 mode: {{mode}}   # observe, propose or protect
-                moveSequences: {{(sequences is "no" ? "false" : "true")}}   # beyond the loser's, in a repair
+                moveSequences: {{(sequences is "no" ? "false" : "true")}}   # beyond the second primary's, in a repair
                 sequenceGap: {{gap}}   # numbers to skip after a failover, or auto; not in the mode observe
                 user: {{RepairRole}}
                 passwordFile: {{RepairPasswordOf(name)}}{{(primary["has_patroni"] is "t" ? "" : Rejoin(primary))}}

@@ -131,6 +131,7 @@ public sealed class HeartbeatTests : IAsyncLifetime
         var run = await CliRun.Of(["config", "check", "--connect", file]);
 
         Assert.Matches(expected, run.Out);
+        Assert.DoesNotContain("Correct its URL", run.Out, StringComparison.Ordinal);
         Assert.DoesNotContain(Secret, run.Out + run.Error, StringComparison.Ordinal);
     }
 
