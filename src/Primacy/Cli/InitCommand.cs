@@ -15,11 +15,11 @@ internal sealed class InitCommand(CommandCall call)
     static readonly Argument<string[]> Connection = SharedOptions.Connection("One member, with a superuser.");
     static readonly Option<bool> Apply = new("--apply")
     {
-        Description = "Run the SQL on the primary, and try the receivers. Without it, init only writes its files.",
+        Description = "Run the SQL on the primary, then change the settings in the file, and try the receivers.",
     };
     static readonly Option<bool> DryRun = new("--dry-run")
     {
-        Description = "Report what would change. Write no file, change no server, and send no alert.",
+        Description = "Try the SQL, roll it back, and report what would change. Write no file, and send no alert.",
     };
     static readonly Option<bool> SetPasswords = new("--set-passwords")
     {
@@ -53,7 +53,8 @@ internal sealed class InitCommand(CommandCall call)
         "Files",
         """
         Also without --apply, init writes primacy.yaml, admin.token and a password file for each role to DIR.
-        In an existing primacy.yaml, it only adds clusters and members, and changes what the options ask for.
+        In an existing primacy.yaml, it adds new members. Only with --apply, it also adds a cluster, and
+        changes what the options ask for.
         """
     );
 
@@ -62,6 +63,8 @@ internal sealed class InitCommand(CommandCall call)
 
     /// <summary>A sentence for each change of a file or of the server.</summary>
     readonly List<string> _changes = [];
+
+    bool Applies => call.GetValue(Apply);
 
     bool IsDryRun => call.GetValue(DryRun);
 
@@ -86,7 +89,7 @@ internal sealed class InitCommand(CommandCall call)
                 return ExitCodes.Failed;
             if (call.IsJson)
                 call.Output.WriteLine(JsonSerializer.Serialize(report, InitJson.Default.InitReport));
-            return report.Ready || IsDryRun ? ExitCodes.Success : ExitCodes.Failed;
+            return report.Ready || (IsDryRun && report.Changed) ? ExitCodes.Success : ExitCodes.Failed;
         }
         catch (Exception fault) when (fault is SetupException || ConnectionErrors.IsExpected(fault))
         {
@@ -99,7 +102,7 @@ internal sealed class InitCommand(CommandCall call)
     {
         if (call.GetValue(Connection) is not [var conninfo])
             throw new SetupException("one connection string is required, in quotes: 'host=db1 user=postgres'");
-        if (IsDryRun && call.GetValue(Apply))
+        if (IsDryRun && Applies)
             throw new SetupException("--apply and --dry-run are mutually exclusive");
         var files = LocateFiles();
         if (
@@ -111,31 +114,38 @@ internal sealed class InitCommand(CommandCall call)
         var before = File.Exists(files.Configuration)
             ? await File.ReadAllTextAsync(files.Configuration, call.Cancellation)
             : null;
-        var (draft, name) = await DraftAsync(files.Configuration, before, survey);
-        if (await survey.FindUnlistedAsync(draft[name], draft.Options.Clusters, call.Cancellation) is [_, ..] unlisted)
-            draft.AddMembers(name, survey, unlisted);
-        await WriteFilesAsync(files, before, draft, draft[name]);
-        var unneeded = await SetUpRolesAsync(survey, draft.Options, draft[name]);
-        var report = new InitReport(name, _changes.Count > 0, _changes, false, [], unneeded);
+        var (first, draft, name) = await DraftAsync(files.Configuration, before, survey);
+        await WriteFilesAsync(files, before, first, draft[name]);
+        _changes.AddRange(draft.Changes);
+        var script = await SetUpRolesAsync(survey, draft.Options, draft[name]);
+        var report = new InitReport(name, _changes.Count > 0, _changes, false, [], script?.Unneeded ?? []);
         if (IsDryRun)
             _screen.Section(
                 report.Changed ? "With --apply, init would do this:" : "Result:",
                 report.Changed ? _changes : ["Nothing would change."]
             );
-        // The checklist would only find what a dry run has left out.
+        // The checklist would only find what this run has left out.
         if (IsDryRun && report.Changed)
             return report;
+        if (!Applies && draft.Changes is not [])
+        {
+            _screen.Section("These changes are pending until you add --apply:", draft.Changes);
+            return report with { Missing = [.. draft.Changes.Select(one => $"pending: {one}")] };
+        }
+        await ReplaceAsync(files, first.Text, draft);
         if (call.Load(new() { ConfigFile = files.Configuration }) is not { } options)
             return null;
+        // With other clusters in the file, the installation probably works already.
+        var isFirstSetUp = before is null || (script is { CreatesMonitoringRole: true } && options.Clusters.Count == 1);
         var missing = await CheckAsync(
             files,
             options with
             {
                 Clusters = [options.Clusters.First(one => one.Name == name)],
             },
-            isRepeated: before is not null
+            isRepeated: !isFirstSetUp
         );
-        if (before is not null && draft.Changes is not [])
+        if (before is not null && draft.Text != before)
             _screen.Commands(
                 $"A running service uses the changed file after {(draft.NeedsRestart ? "a restart" : "SIGHUP, or")}:",
                 [draft.NeedsRestart ? "systemctl restart primacy" : "systemctl reload primacy"]
@@ -151,7 +161,7 @@ internal sealed class InitCommand(CommandCall call)
         var survey = await ClusterSurvey.RunAsync(logins, new(declared), call.Cancellation);
         foreach (var one in survey.Members)
         {
-            var role = one == survey.Primary ? ", the primary" : "";
+            var role = one.IsPrimary ? ", the primary" : "";
             _screen.Sentences(
                 $"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not respond" : role)}"
             );
@@ -162,33 +172,48 @@ internal sealed class InitCommand(CommandCall call)
         return survey;
     }
 
-    /// <summary>Returns the configuration with the user's choices, and the name of the surveyed cluster.</summary>
-    async Task<(SetupDraft Draft, string Cluster)> DraftAsync(string path, string? text, ClusterSurvey survey)
+    /// <summary>
+    /// Returns the configuration that is written first, which is a new file or has new members. The second one also has
+    /// the changed settings of an existing file, and is written after the SQL has succeeded.
+    /// </summary>
+    async Task<(SetupDraft First, SetupDraft Final, string Cluster)> DraftAsync(
+        string path,
+        string? text,
+        ClusterSurvey survey
+    )
     {
         var name = call.GetValue(Name);
         if (name is not null && ClusterNames.FindError(name) is { } error)
             throw new SetupException($"--name: {error}");
         if (text is null)
         {
-            var first = await _questions.ChooseAllAsync(name ?? "main", isNewFile: true);
-            return (new(path, SetupTemplate.ForFile(survey, first), call.Services.Environment), first.Name);
+            var chosen = await _questions.ChooseAllAsync(name ?? "main", isNewFile: true);
+            var created = Open(SetupTemplate.ForFile(survey, chosen));
+            return (created, created, chosen.Name);
         }
-        var draft = new SetupDraft(path, text, call.Services.Environment);
-        if (await draft.FindClusterAsync(survey, call.Cancellation) is { } found)
+        var first = Open(text);
+        if (survey.Cluster is { } found)
         {
             if (name is not null && name != found)
                 throw new SetupException(
                     $"these servers are the cluster {found} in {path}: use --name {found}, or rename it there"
                 );
-            draft.Apply(_questions.ReadOptions(found));
-            return (draft, found);
+            var unlisted = await survey.FindUnlistedAsync(first[found], first.Options.Clusters, call.Cancellation);
+            if (unlisted is not [])
+                first.AddMembers(found, survey, unlisted);
+            var changed = Open(first.Text);
+            changed.Apply(_questions.ReadOptions(found));
+            return (first, changed, found);
         }
-        if (name is null || draft.Options.Clusters.Any(one => one.Name == name))
+        if (name is null || first.Options.Clusters.Any(one => one.Name == name))
             throw new SetupException($"no cluster in {path} has {survey.Primary}: to add one, give --name a new name");
         var choices = await _questions.ChooseAllAsync(name, isNewFile: false);
+        var draft = Open(text);
         draft.AddCluster(survey, choices);
         draft.Apply(choices);
-        return (draft, name);
+        return (first, draft, name);
+
+        SetupDraft Open(string content) => new(path, content, call.Services.Environment);
     }
 
     async Task WriteFilesAsync(SetupFiles files, string? before, SetupDraft draft, ClusterOptions cluster)
@@ -209,26 +234,39 @@ internal sealed class InitCommand(CommandCall call)
             await files.CreateAsync(path);
         if (before is null)
             await files.CreateAsync(files.Configuration, draft.Text.TrimEnd());
-        else if (draft.Changes is not [])
-        {
-            await SetupFiles.ReplaceAsync(files.Configuration, before, draft.Text);
-            _screen.Section("These changes are made:", draft.Changes);
-        }
+        else
+            await ReplaceAsync(files, before, draft);
     }
 
-    /// <summary>Runs, tries or prints the SQL. Returns sentences about privileges that are not needed.</summary>
-    async Task<List<string>> SetUpRolesAsync(ClusterSurvey survey, WatchOptions options, ClusterOptions cluster)
+    async Task ReplaceAsync(SetupFiles files, string before, SetupDraft draft)
     {
+        if (draft.Changes is [])
+            return;
+        await SetupFiles.ReplaceAsync(files.Configuration, before, draft.Text);
+        _screen.Section("These changes are made:", draft.Changes);
+    }
+
+    /// <summary>Runs, tries or prints the SQL. Returns null for a standby cluster, which needs none.</summary>
+    async Task<SetupScript?> SetUpRolesAsync(ClusterSurvey survey, WatchOptions options, ClusterOptions cluster)
+    {
+        if (!survey.Primary.IsPrimary)
+        {
+            _screen.Paragraph(
+                $"{cluster.Name} is a standby cluster, so init runs no SQL. Its roles and their passwords replicate "
+                    + "from the other site, and its password files must have the same content as those of that site."
+            );
+            return null;
+        }
         if (cluster.Repair is not RepairMode.Observe)
             _screen.Paragraph(DescribeGap(cluster.RepairOptions));
         var script = new SetupScript(survey.Primary, call.GetValue(SetPasswords));
         var (saving, primary) = (options.Splits.PolicyOf(cluster), survey.NameOf(survey.Primary));
         await script.PrepareAsync(cluster, saving, call.Cancellation);
-        if (call.GetValue(Apply) || IsDryRun || call.IsJson)
+        if (Applies || IsDryRun || call.IsJson)
         {
             var changes = await script.TryAsync(call.Cancellation);
             _changes.AddRange(changes);
-            if (call.GetValue(Apply))
+            if (Applies)
             {
                 _screen.Section(
                     changes is []
@@ -242,7 +280,7 @@ internal sealed class InitCommand(CommandCall call)
         else
             _screen.Commands($"Add --apply, or run this in psql as a superuser on {primary}:", [.. script.Lines]);
         _screen.Section("Privileges that init does not revoke:", script.Unneeded);
-        return script.Unneeded;
+        return script;
     }
 
     /// <summary>Returns the clusters of an existing file; null if that is invalid.</summary>
@@ -292,7 +330,7 @@ internal sealed class InitCommand(CommandCall call)
                 + " numbers, so that lost rows keep their IDs. To prevent that, set sequenceGap to 0 in the file.";
 
     /// <summary>Prints the checklist and the next steps, and returns what is missing.</summary>
-    /// <param name="isRepeated">True if the file existed. Only the receivers of a new file are paged.</param>
+    /// <param name="isRepeated">False for the first set-up, which pages the receivers unless a program runs it.</param>
     async Task<List<string>> CheckAsync(SetupFiles files, WatchOptions options, bool isRepeated)
     {
         var file = ConsoleOutput.ShellQuoted(files.Configuration);
@@ -300,9 +338,10 @@ internal sealed class InitCommand(CommandCall call)
         _screen.Line();
         var checklist = new SetupChecklist(_screen, options, files.Configuration, call.Time)
         {
-            TriesReceivers = call.GetValue(Apply),
+            // A program may run this for each cluster, many times a day.
+            TriesReceivers = Applies && (!call.IsJson || _changes.Count > 0),
         };
-        while (!await checklist.RunAsync(firesAlert: !isRepeated, call.Cancellation))
+        while (!await checklist.RunAsync(firesAlert: !isRepeated && !call.IsJson, call.Cancellation))
         {
             if (await _questions.AskAsync("Add what is missing, and press Enter to check again (q to quit):") is "")
                 continue;
@@ -340,7 +379,7 @@ internal sealed class InitCommand(CommandCall call)
 
 /// <summary>The JSON of <c>primacy init</c>.</summary>
 /// <param name="Changed">True if the run has changed something or, without --apply, would do so.</param>
-/// <param name="Missing">The checklist's missing points. A dry run that finds changes has no checklist.</param>
+/// <param name="Missing">The checklist's missing points, or pending changes. None if a dry run finds changes.</param>
 /// <param name="Unneeded">Sentences about privileges that the roles have, and that the mode does not need.</param>
 internal sealed record InitReport(
     string Cluster,

@@ -8,7 +8,9 @@ using Primacy.Topology;
 namespace Primacy.Configuration.Setup;
 
 /// <summary>The members of a cluster, as a superuser finds them. Only the primary has to admit that user.</summary>
-internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, SurveyedServer Primary)
+/// <param name="Primary">In a declared standby cluster without a primary, a standby that admits the user.</param>
+/// <param name="Cluster">The name of the cluster in the existing file; null if the file does not have it.</param>
+internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, SurveyedServer Primary, string? Cluster)
 {
     const string ListAll = "list all members in CONNINFO, as in 'host=db1,db2,db3 port=5432,5432,5433'";
 
@@ -37,10 +39,17 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             servers = await DiscoverAsync(servers[0], declared, cancellation);
         if (servers.Select(one => one["system"]).OfType<string>().Distinct().Count() > 1)
             throw new SetupException($"{string.Join(", ", servers)} are not of the same cluster: {ListAll}");
-        if (servers.Sum(one => one.Standbys.Count) >= servers.Count)
+        var own = await declared.FindClusterAsync(servers, cancellation);
+        var standbys = 0;
+        foreach (var link in servers.SelectMany(one => one.Standbys))
+            standbys += await declared.IsOutsideAsync(own, link, cancellation) ? 0 : 1;
+        if (standbys >= servers.Count)
             throw new SetupException($"the cluster has more standbys than are listed: {ListAll}");
-        return servers.FindAll(one => one["is_standby"] is "f") is [var primary]
-            ? new(servers, primary)
+        var primaries = servers.FindAll(one => one.IsPrimary);
+        if (primaries is [] && own is { Policy.Analysis.IsStandbyCluster: true })
+            return new(servers, servers.First(one => one.Fault is null), own.Name);
+        return primaries is [var primary]
+            ? new(servers, primary, own?.Name)
             : throw new SetupException(
                 $"exactly one of {string.Join(", ", servers)} must be a primary that admits the user"
             );
@@ -113,9 +122,16 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
         CancellationToken cancellation
     )
     {
+        var own = await declared.FindClusterAsync([top], cancellation);
         for (var hops = 0; hops < 10 && top["sender_host"] is { } host; hops++)
         {
             var port = int.Parse(top["sender_port"]!, CultureInfo.InvariantCulture);
+            // The source of a standby cluster is at the other site.
+            if (
+                own is { Policy.Analysis.IsStandbyCluster: true }
+                && await new DeclaredMembers([own]).FindAsync(host, port, null, cancellation) is null
+            )
+                break;
             var upstream = await ReadAsync(top, host, port, null);
             top = upstream.Fault is not { } fault
                 ? upstream
@@ -123,6 +139,7 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
                     $"{top} is a standby of {upstream}, where the login fails: {ConnectionErrors.Describe(fault)}"
                 );
         }
+        own = await declared.FindClusterAsync([top], cancellation) ?? own;
         List<SurveyedServer> servers = [top];
         for (var i = 0; i < servers.Count; i++)
         {
@@ -130,17 +147,18 @@ internal sealed record ClusterSurvey(IReadOnlyList<SurveyedServer> Members, Surv
             {
                 // PostgreSQL does not know the port of a standby.
                 var standby = await ReadAsync(servers[i], link[0] ?? "localhost", top.Login.Port, link[1]);
-                if (standby.FailsTls)
-                    throw new SetupException(
-                        $"TLS to {link[1]} at {standby} fails: {ConnectionErrors.Describe(standby.Fault!)}. "
-                            + $"With the names in their certificates, {ListAll}"
-                    );
                 var isKnown = servers.Exists(one =>
                     $"{one}" == $"{standby}" || (one["identity"] is { } identity && identity == standby["identity"])
                 );
-                if (isKnown || standby.IsSilent)
-                    throw new SetupException($"the standby {link[1]} does not respond at {standby}: {ListAll}");
-                servers.Add(standby with { ApplicationName = link[1] });
+                if (!isKnown && !standby.IsSilent && !standby.FailsTls)
+                    servers.Add(standby with { ApplicationName = link[1] });
+                else if (!await declared.IsOutsideAsync(own, link, cancellation))
+                    throw new SetupException(
+                        standby.FailsTls
+                            ? $"TLS to {link[1]} at {standby} fails: {ConnectionErrors.Describe(standby.Fault!)}. "
+                                + $"With the names in their certificates, {ListAll}"
+                            : $"the standby {link[1]} does not respond at {standby}: {ListAll}"
+                    );
             }
         }
         return servers;
@@ -186,6 +204,8 @@ internal sealed record SurveyedServer(ConnectionSettings Login, QueryResult? Fac
 
     /// <summary>The host for Primacy's roles, which do not use the superuser's socket.</summary>
     public string Host => Login.IsSocket ? Dns.GetHostName() : Login.ServerName;
+
+    public bool IsPrimary => this["is_standby"] is "f";
 
     public bool LacksPassword => Fault is ConnectionFailureException { Failure: ProbeFailure.Authentication };
 

@@ -1,6 +1,5 @@
 using Primacy.Configuration.Yaml;
 using Primacy.Monitoring;
-using Primacy.Postgres;
 using Primacy.Repair;
 
 namespace Primacy.Configuration.Setup;
@@ -16,7 +15,12 @@ internal sealed class SetupDraft
 
     public SetupDraft(string path, string text, ProcessEnvironment environment)
     {
-        (_path, _environment) = (path, environment);
+        _path = path;
+        // These variables have the superuser's password, which Primacy's roles must not get.
+        _environment = environment with
+        {
+            ReadVariable = name => name is "PGPASSWORD" or "PGSERVICE" ? null : environment.ReadVariable(name),
+        };
         (Text, Options) = (text, Read(text));
     }
 
@@ -31,24 +35,6 @@ internal sealed class SetupDraft
     public bool NeedsRestart { get; private set; }
 
     public ClusterOptions this[string cluster] => Options.Clusters.First(one => one.Name == cluster);
-
-    /// <summary>Returns the name of the cluster that has one of the servers, preferably the primary.</summary>
-    public async Task<string?> FindClusterAsync(ClusterSurvey survey, CancellationToken cancellation)
-    {
-        var candidates =
-            from server in survey.Members
-            from cluster in Options.Clusters
-            from member in cluster.Instances
-            where member.Instance.Port == server.Login.Port
-            orderby !ClusterSurvey.IsAt(server, member.Instance), server != survey.Primary
-            select (cluster.Name, server.Host, member.Instance.Host);
-        foreach (var (name, found, declared) in candidates)
-        {
-            if (found == declared || await HostAddresses.AreOfOneHostAsync(found, declared, cancellation))
-                return name;
-        }
-        return null;
-    }
 
     public void AddCluster(ClusterSurvey survey, SetupChoices choices) =>
         Edit(
@@ -72,7 +58,7 @@ internal sealed class SetupDraft
         if (mode is not null && Enum.Parse<RepairMode>(mode, ignoreCase: true) != before)
         {
             Set(name, "repair", "mode", mode);
-            readsRows ??= mode is "protect" ? true : null;
+            readsRows ??= mode is "propose" ? null : mode is "protect";
             if (before is RepairMode.Observe)
                 CompleteRepair(name, choosesGap: sequences is null);
         }

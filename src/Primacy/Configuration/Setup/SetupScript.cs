@@ -52,6 +52,9 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         from line in one.Prepend(SafeSession).Prepend(connect)
         select line;
 
+    /// <summary>True if the role for monitoring did not exist before the script.</summary>
+    public bool CreatesMonitoringRole { get; private set; }
+
     int Major => int.Parse(primary["version"]!, CultureInfo.InvariantCulture) / 10_000;
 
     /// <summary>Describes the roles in a few sentences. The script itself has the verifiers of passwords.</summary>
@@ -74,6 +77,7 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         var role = own.QuotedUser;
         var attributes = saving.IsReadOnly ? RolePrivileges.ReadOnlyAttributes : RolePrivileges.Attributes;
         await AddRoleAsync(own, name => saving.ReadsRows || name == own.Database || name == repmgr);
+        CreatesMonitoringRole = !_roles[own.User];
         var grants = saving.IsReadOnly
             ? RolePrivileges.ForReadOnly(role)
             : RolePrivileges.ForMonitoring(role, Major, saving.ReadsRows);
@@ -113,6 +117,11 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
                 login.PasswordFile is not { } file ? login.Password
                 : File.Exists(file) ? CredentialFiles.ReadPassword(file)
                 : SetupFiles.CreateSecret();
+            if (setsPasswords && isFirst && password is null)
+                throw new SetupException(
+                    $"the configuration has no password for the role {login.QuotedUser}: "
+                        + "add 'passwordFile' for it, or leave out --set-passwords"
+                );
             var differs =
                 isFirst
                 && password is not null
@@ -165,7 +174,7 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         foreach (var (index, group) in all.GroupBy(one => one.Database, one => one.Sql).Index())
         {
             await using var session = await OpenAsync(group.Key, cancellation);
-            await session.QueryAsync("BEGIN ISOLATION LEVEL REPEATABLE READ");
+            await session.QueryAsync("BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = '5s'");
             // The statements of the first database create the roles, and have been rolled back.
             foreach (var (role, _) in _roles.Where(one => index > 0 && !one.Value))
                 await session.QueryAsync($"CREATE ROLE {QuoteIdentifier(role)}");

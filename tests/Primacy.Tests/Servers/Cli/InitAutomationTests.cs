@@ -1,7 +1,9 @@
 using System.Text.Json.Nodes;
+using Npgsql;
 using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Lab;
+using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
 using Primacy.Tests.Notifications;
 using Xunit;
@@ -24,6 +26,8 @@ public sealed class InitAutomationTests : IAsyncLifetime
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     string Configuration => _files["primacy.yaml"];
+
+    string Both => $"host=127.0.0.1,127.0.0.1 port={string.Join(',', _lab.Instances.Select(one => one.Port))}";
 
     public async ValueTask InitializeAsync()
     {
@@ -54,6 +58,18 @@ public sealed class InitAutomationTests : IAsyncLifetime
 
         await AssertAppliesAsync(["the cluster orders"], "--repair", "observe");
         Assert.Equal("primacy f 1 0", await _lab.QueryScalarAsync<string>(1, Rights, Cancellation));
+        var observing = await File.ReadAllTextAsync(Configuration, Cancellation);
+        var (code, pending) = await InitAsync("--repair", "protect");
+        Assert.Equal(1, code);
+        Assert.Contains("pending: Set", $"{pending["missing"]}", StringComparison.Ordinal);
+        await using (var source = NpgsqlDataSource.Create(_lab.ConnectionString(1, "postgres", "postgres")))
+        await using (var session = await source.OpenConnectionAsync(Cancellation))
+        {
+            await WalEvidenceLab.RunAsync(session, "BEGIN; ALTER ROLE primacy CONNECTION LIMIT 99");
+            var blocked = await RunInitAsync(Both, "--apply", "--repair", "protect");
+            Assert.Contains("lock timeout", blocked.Error, StringComparison.Ordinal);
+        }
+        Assert.Equal(observing, await File.ReadAllTextAsync(Configuration, Cancellation));
         await AssertAppliesAsync(["mode: protect"], "--repair", "protect");
 
         var text = await File.ReadAllTextAsync(Configuration, Cancellation);
@@ -78,6 +94,7 @@ public sealed class InitAutomationTests : IAsyncLifetime
         var (exit, stale) = await InitAsync("--apply");
         Assert.Equal((1, false, false), (exit, (bool)stale["changed"]!, (bool)stale["ready"]!));
         Assert.Contains("login", $"{stale["missing"]}", StringComparison.Ordinal);
+        Assert.Equal(1, (await InitAsync("--dry-run")).Exit);
         await AssertAppliesAsync(["the password of primacy."], "--set-passwords");
         var (_, back) = await InitAsync("--apply", "--repair", "observe");
         Assert.Equal(3, back["unneeded"]!.AsArray().Count);
@@ -85,9 +102,61 @@ public sealed class InitAutomationTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Init_AppliedAfterItHasPrintedTheSql_FiresTheTestAlertOnce()
+    {
+        await RunInitAsync(Both, "--repair", "observe", "--webhook", $"{_receiver.Url}");
+        Assert.Empty(_receiver.Received);
+
+        await RunInitAsync(Both, "--apply");
+        await RunInitAsync(Both, "--apply");
+
+        Assert.Single(_receiver.Received, one => one.EndsWith(" firing", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Init_StandbyOutsideOfTheCluster_IsNotCounted_AndAStandbyClusterGetsNoSql()
+    {
+        await Eventually.Holds(
+            () => _lab.QueryScalarAsync<bool>(1, "SELECT count(replay_lsn) = 1 FROM pg_stat_replication", Cancellation),
+            "the standby streams"
+        );
+        var (east, west) = (_lab.Instances[0].Port, _lab.Instances[1].Port);
+        var (primary, standby) = ($"host=127.0.0.1 port={east}", $"host=127.0.0.1 port={west}");
+        var orders = $"name: orders, instances: [{{ name: node-1, host: 127.0.0.1, port: {east} }}]";
+        await WriteAsync($"{{ {orders} }}");
+        Assert.Contains("list all members", (await RunInitAsync(primary)).Error, StringComparison.Ordinal);
+        await WriteAsync($"{{ {orders}, otherStandbys: [node-2] }}");
+        Assert.Contains("CREATE ROLE primacy", (await RunInitAsync(primary)).Out, StringComparison.Ordinal);
+        var refused = await RunInitAsync(primary, "--apply", "--set-passwords");
+        Assert.Contains("no password for the role primacy", refused.Error, StringComparison.Ordinal);
+        await WriteAsync(
+            $"{{ {orders}, passwordFile: both.password }}, "
+                + "{ name: west, standbyCluster: true, passwordFile: both.password, "
+                + $"instances: [{{ name: node-2, host: 127.0.0.1, port: {west} }}] }}"
+        );
+
+        var first = await RunInitAsync(primary, "--apply");
+        var second = await CliRun.Of(["init", LoginAt(standby), "--name", "west", "--dir", _files.Path, "--apply"]);
+
+        Assert.Contains("orders: 1 of 1 servers respond", $"{first.Out}{first.Error}", StringComparison.Ordinal);
+        Assert.True(second.Exit == 0, $"{second}");
+        Assert.Contains("west is a standby cluster", second.Out, StringComparison.Ordinal);
+        Assert.DoesNotContain(_receiver.Received, one => one.EndsWith(" firing", StringComparison.Ordinal));
+
+        Task WriteAsync(string clusters) =>
+            File.WriteAllTextAsync(
+                Configuration,
+                $"receivers: [{{ name: on-call, webhook: '{_receiver.Url}' }}]\n"
+                    + $"defaults: {{ user: primacy, repair: observe }}\nclusters: [{clusters}]",
+                Cancellation
+            );
+    }
+
+    [Fact]
     public async Task Service_WithTheRoleOfObserve_ReportsASplitAndALoss_AndTriesNoSaving()
     {
         Assert.Equal(0, (await InitAsync("--apply", "--repair", "observe", "--webhook", $"{_receiver.Url}")).Exit);
+        Assert.EndsWith(" resolved", Assert.Single(_receiver.Received), StringComparison.Ordinal);
         var settings = new CommandLineSettings
         {
             ConfigFile = Configuration,
@@ -135,7 +204,9 @@ public sealed class InitAutomationTests : IAsyncLifetime
         await AssertChangesAsync(changes, ["--dry-run", .. options]);
         Assert.Equal(sent, _receiver.Received.Count);
         await AssertChangesAsync(changes, ["--apply", .. options]);
+        sent = _receiver.Received.Count;
         var (exit, again) = await InitAsync(["--apply", .. options]);
+        Assert.Equal(sent, _receiver.Received.Count);
         Assert.True(exit == 0 && !(bool)again["changed"]! && (bool)again["ready"]!, $"{again}");
     }
 
@@ -148,13 +219,16 @@ public sealed class InitAutomationTests : IAsyncLifetime
 
     async Task<(int Exit, JsonNode Report)> InitAsync(params string[] options)
     {
-        var ports = string.Join(',', _lab.Instances.Select(one => one.Port));
-        var login = $"host=127.0.0.1,127.0.0.1 port={ports} user=postgres password={_lab.Password}";
-        var run = await CliRun.Of(["init", login, "--name", "orders", "--dir", _files.Path, "-o", "json", .. options]);
+        var run = await RunInitAsync(Both, ["-o", "json", .. options]);
         Assert.True(run.Out is not "", run.Error);
         Assert.DoesNotContain("SCRAM-SHA-256", run.Out, StringComparison.Ordinal);
         return (run.Exit, JsonNode.Parse(run.Out)!);
     }
+
+    Task<CliRun> RunInitAsync(string servers, params string[] options) =>
+        CliRun.Of(["init", LoginAt(servers), "--name", "orders", "--dir", _files.Path, "--yes", .. options]);
+
+    string LoginAt(string servers) => $"{servers} user=postgres password={_lab.Password}";
 
     Task RunAsync(string sql) => _lab.ExecuteAsync(1, sql, Cancellation);
 }

@@ -29,12 +29,45 @@ public sealed class SetupDraftTests
     }
 
     [Fact]
+    public void Apply_Observe_EndsTheReadingOfRows_ForThatClusterOnly()
+    {
+        const string Text = """
+            splits: { exportRows: true }
+            clusters:
+            - { name: a, host: db1, repair: protect }
+            - { name: b, host: db2, repair: propose }
+            """;
+        var draft = new SetupDraft("/primacy.yaml", Text, TestEnvironment.Nothing);
+
+        draft.Apply(Nothing with { Mode = "observe" });
+
+        Assert.True(draft.Options.Splits.PolicyOf(draft["a"]).IsReadOnly);
+        Assert.True(draft.Options.Splits.PolicyOf(draft["b"]).SavesRows);
+    }
+
+    [Fact]
+    public void Draft_FileWithoutAPassword_DoesNotTakeThatOfTheSuperuser()
+    {
+        var draft = new SetupDraft("/primacy.yaml", Two, TestEnvironment.With(("PGPASSWORD", "of postgres")));
+
+        Assert.Null(draft["a"].Instances[0].Connection.Password);
+    }
+
+    [Fact]
     public void Apply_OptionThatCannotBeApplied_SaysWhatToEdit()
     {
         const string Shared =
             "clusters:\n- { name: a, host: db1, repair: &r { mode: observe } }\n- { name: b, host: db2, repair: *r }";
 
         AssertRefusal("other clusters", Two, Nothing with { ReadsRows = true });
+        AssertRefusal(
+            "--rows yes",
+            "splits: { exportRows: true }\n" + Two.Replace("db1", "db1, repair: protect", StringComparison.Ordinal),
+            Nothing with
+            {
+                Mode = "observe",
+            }
+        );
         AssertRefusal("'receivers'", Two, Nothing with { Webhook = new("https://alerts.invalid/") });
         AssertRefusal("Set 'mode: protect'", Shared, Nothing with { Mode = "protect" });
 
