@@ -146,12 +146,15 @@ internal sealed class InitCommand(CommandCall call)
             isRepeated: !isFirstSetUp
         );
         if (before is not null && draft.Text != before)
-            _screen.Commands(
-                $"A running service uses the changed file after {(draft.NeedsRestart ? "a restart" : "SIGHUP, or")}:",
-                [draft.NeedsRestart ? "systemctl restart primacy" : "systemctl reload primacy"]
-            );
+            AdviseReload(draft.NeedsRestart);
         return report with { Ready = missing is [], Missing = missing };
     }
+
+    void AdviseReload(bool needsRestart) =>
+        _screen.Commands(
+            $"A running service uses the changed file after {(needsRestart ? "a restart" : "SIGHUP, or")}:",
+            [needsRestart ? "systemctl restart primacy" : "systemctl reload primacy"]
+        );
 
     async Task<ClusterSurvey> SurveyAsync(ClusterOptions given, IReadOnlyList<ClusterOptions> declared)
     {

@@ -112,11 +112,7 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
                 );
             var exists = found.Rows is not [];
             var isFirst = _roles.TryAdd(login.User, exists);
-            // A dry run does not write a missing file, whose password would be new.
-            var password =
-                login.PasswordFile is not { } file ? login.Password
-                : File.Exists(file) ? CredentialFiles.ReadPassword(file)
-                : SetupFiles.CreateSecret();
+            var password = ReadPassword(login);
             if (setsPasswords && isFirst && password is null)
                 throw new SetupException(
                     $"the configuration has no password for the role {login.QuotedUser}: "
@@ -135,6 +131,12 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
                 Add($"GRANT CONNECT ON DATABASE {QuoteIdentifier(closed[0]!)} TO {login.QuotedUser};");
         }
     }
+
+    /// <summary>A dry run does not write a missing file, whose password would be new.</summary>
+    static string? ReadPassword(ConnectionSettings login) =>
+        login.PasswordFile is not { } file ? login.Password
+        : File.Exists(file) ? CredentialFiles.ReadPassword(file)
+        : SetupFiles.CreateSecret();
 
     /// <summary>Another service may still use these privileges, so they are named and not revoked.</summary>
     async Task FindUnneededAsync(PostgresConnection session, ClusterOptions cluster, SavingPolicy saving)
