@@ -52,6 +52,9 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         from line in one.Prepend(SafeSession).Prepend(connect)
         select line;
 
+    /// <summary>True if the role for monitoring did not exist before the script.</summary>
+    public bool CreatesMonitoringRole { get; private set; }
+
     int Major => int.Parse(primary["version"]!, CultureInfo.InvariantCulture) / 10_000;
 
     /// <summary>Describes the roles in a few sentences. The script itself has the verifiers of passwords.</summary>
@@ -74,6 +77,7 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         var role = own.QuotedUser;
         var attributes = saving.IsReadOnly ? RolePrivileges.ReadOnlyAttributes : RolePrivileges.Attributes;
         await AddRoleAsync(own, name => saving.ReadsRows || name == own.Database || name == repmgr);
+        CreatesMonitoringRole = !_roles[own.User];
         var grants = saving.IsReadOnly
             ? RolePrivileges.ForReadOnly(role)
             : RolePrivileges.ForMonitoring(role, Major, saving.ReadsRows);
@@ -108,11 +112,12 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
                 );
             var exists = found.Rows is not [];
             var isFirst = _roles.TryAdd(login.User, exists);
-            // A dry run does not write a missing file, whose password would be new.
-            var password =
-                login.PasswordFile is not { } file ? login.Password
-                : File.Exists(file) ? CredentialFiles.ReadPassword(file)
-                : SetupFiles.CreateSecret();
+            var password = ReadPassword(login);
+            if (setsPasswords && isFirst && password is null)
+                throw new SetupException(
+                    $"the configuration has no password for the role {login.QuotedUser}: "
+                        + "add 'passwordFile' for it, or leave out --set-passwords"
+                );
             var differs =
                 isFirst
                 && password is not null
@@ -126,6 +131,12 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
                 Add($"GRANT CONNECT ON DATABASE {QuoteIdentifier(closed[0]!)} TO {login.QuotedUser};");
         }
     }
+
+    /// <summary>A dry run does not write a missing file, whose password would be new.</summary>
+    static string? ReadPassword(ConnectionSettings login) =>
+        login.PasswordFile is not { } file ? login.Password
+        : File.Exists(file) ? CredentialFiles.ReadPassword(file)
+        : SetupFiles.CreateSecret();
 
     /// <summary>Another service may still use these privileges, so they are named and not revoked.</summary>
     async Task FindUnneededAsync(PostgresConnection session, ClusterOptions cluster, SavingPolicy saving)
@@ -165,7 +176,7 @@ internal sealed class SetupScript(SurveyedServer primary, bool setsPasswords)
         foreach (var (index, group) in all.GroupBy(one => one.Database, one => one.Sql).Index())
         {
             await using var session = await OpenAsync(group.Key, cancellation);
-            await session.QueryAsync("BEGIN ISOLATION LEVEL REPEATABLE READ");
+            await session.QueryAsync("BEGIN ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = '5s'");
             // The statements of the first database create the roles, and have been rolled back.
             foreach (var (role, _) in _roles.Where(one => index > 0 && !one.Value))
                 await session.QueryAsync($"CREATE ROLE {QuoteIdentifier(role)}");
