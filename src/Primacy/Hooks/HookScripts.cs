@@ -31,6 +31,9 @@ internal static class HookScripts
     public static string ForDynamicPrePromote(ManagedMember member) =>
         $$"""
             {{StartWithData(member)}}
+            # The dynamic configuration may contain the hook's own line, which calls this script again.
+            [ -z "$HOOK_IN_DYNAMIC" ] || exit 0
+            export HOOK_IN_DYNAMIC=1
             file=$data/patroni.dynamic.json
             [ -f "$file" ] || echo "primacy: $file does not exist, so no pre_promote of it is run" >&2
             grep -qs '"pre_promote"' "$file" || exit 0
@@ -48,9 +51,10 @@ internal static class HookScripts
             programs=$(list_values '{{ManagerConfiguration.FormerPrefixOf("pg_bindir")}} *pg_bindir' | tail -n 1)
             [ -x "$programs/pg_ctl" ] || programs={{ShellWord.Of(member.Programs)}}
             # The former pg_bindir is only a comment, which a major upgrade may have left as it was.
+            # An installation without data may have chosen a newer version than the server's.
             wanted=$(cat "$(list_values data_directory | tail -n 1)/PG_VERSION" 2>/dev/null)
             present=$("$programs/pg_ctl" --version 2>/dev/null | sed -n 's/^[^)]*) \([0-9]*\).*/\1/p')
-            if [ "${present:-0}" -lt "${wanted:-0}" ]; then
+            if [ -n "$wanted" ] && [ "$present" != "$wanted" ]; then
                 for one in "/usr/lib/postgresql/$wanted/bin" "/usr/pgsql-$wanted/bin"; do
                     [ ! -x "$one/pg_ctl" ] || programs=$one
                 done

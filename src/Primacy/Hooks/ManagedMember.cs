@@ -219,11 +219,25 @@ internal sealed record ManagedMember(
 
     string MarkerOf(string hook) => $"{MarkerDirectory}/{hook}";
 
-    /// <summary>Without a server, it takes those in PATH, of the newest package, or of the last installation.</summary>
+    /// <summary>Without a server, it takes those in PATH, of the last installation, or of the newest package.</summary>
     string FindPrograms()
     {
+        var remedy =
+            Manager is HaManagers.Repmgr && TemplatedRewind is not null
+                ? "add its directory to PATH"
+                : $"set its directory in {Configuration.Path} or in PATH";
         if (HasServer)
-            return Path.GetDirectoryName(LocalServer.Open(DataDirectory, null, null).Programs.PathOf("postgres"))!;
+        {
+            var version = LocalServer.ReadVersion(DataDirectory);
+            try
+            {
+                return Path.GetDirectoryName(LocalServer.Open(DataDirectory, null, null).Programs.PathOf("postgres"))!;
+            }
+            catch (RejoinException fault)
+            {
+                throw new HookException($"pg_controldata of PostgreSQL {version} was not found: {remedy}", fault);
+            }
+        }
         string[] packages =
         [
             .. Directory.Exists("/usr/lib/postgresql") ? Directory.GetDirectories("/usr/lib/postgresql") : [],
@@ -231,16 +245,14 @@ internal sealed record ManagedMember(
         ];
         return (Environment.GetEnvironmentVariable("PATH") ?? "")
                 .Split(':')
+                .Append(new FileInfo($"{HookDirectory}/bin/programs").LinkTarget)
                 .Concat(
                     packages
                         .OrderByDescending(one => one.Length)
                         .ThenByDescending(one => one, StringComparer.Ordinal)
                         .Select(one => $"{one}/bin")
                 )
-                .Append(new FileInfo($"{HookDirectory}/bin/programs").LinkTarget)
                 .FirstOrDefault(one => File.Exists($"{one}/pg_rewind"))
-            ?? throw new HookException(
-                $"pg_rewind was not found: set its directory in {Configuration.Path} or in PATH"
-            );
+            ?? throw new HookException($"pg_rewind was not found: {remedy}");
     }
 }

@@ -123,6 +123,7 @@ public sealed class HooksCommandTests : IAsyncLifetime
         // A running member would ask the service.
         await _lab.StopAsync(1, TestContext.Current.CancellationToken);
 
+        await HooksAsync("install --dry-run", 1, "has no token", file);
         Assert.True(await ChangesAsync("install --yes --catch-up --token-file token", file));
         Assert.False(await ChangesAsync("install --yes", file));
         await HooksAsync("check", 0, "The rewind hook works", file);
@@ -166,6 +167,9 @@ public sealed class HooksCommandTests : IAsyncLifetime
         Assert.Equal("cancelled", await PromoteAsync("""{"postgresql": {"pre_promote": "false"}}"""));
         Assert.Equal("promoted", await PromoteAsync("""{"postgresql": {"pre_promote": "touch \"it ran\""}}"""));
         await _host.ShellAsync("[ -e 'it ran' ]");
+        // The second run of this command would fail, which also ends a recursion.
+        await _host.ShellAsync("echo 'mkdir once && p.yml.hooks/dynamic-pre-promote' >again");
+        Assert.Equal("promoted", await PromoteAsync("""{"postgresql": {"pre_promote": "sh again"}}"""));
 
         async Task<string> PromoteAsync(string dynamic)
         {
@@ -236,6 +240,20 @@ public sealed class HooksCommandTests : IAsyncLifetime
         await _host.ShellAsync($"grep '^{key}.*before-promotion.* /new-script' {file}");
         await HooksAsync("remove", 0, "Restore", file);
         Assert.Equal($"{key} /new-script\n", await _host.ShellAsync($"grep '^{key}' {file}"));
+    }
+
+    [Fact]
+    public async Task Repmgr_InAGeneratedFileWithoutData_KeepsTheProgramsOfTheLastInstallation()
+    {
+        await WriteRepmgrFileAsync();
+        await _host.ShellAsync(
+            $"""
+            sed -i s,/programs,/r.conf.hooks/bin, r.conf
+            PATH=$PWD/programs:$PATH {TestedProgram.Path} hooks install --manager-config r.conf
+            PATH=/usr/bin:/bin {TestedProgram.Path} hooks install --manager-config r.conf
+            [ -e /usr/bin/pg_rewind ] || [ "$(readlink r.conf.hooks/bin/programs)" = "$PWD/programs" ]
+            """
+        );
     }
 
     [Fact]
