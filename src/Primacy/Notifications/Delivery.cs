@@ -58,7 +58,7 @@ internal readonly record struct DeliveryBacklog(int Count, DateTimeOffset? Oldes
 
 /// <summary>A receiver for which notifications wait, because an attempt to send them has failed.</summary>
 /// <param name="Waiting">The number of notifications that it has not accepted.</param>
-/// <param name="Since">The creation of the oldest one.</param>
+/// <param name="Since">The creation of the oldest one; for repeats, their first failure.</param>
 /// <param name="Fault">The reason of the last failure, as a phrase whose subject is the receiver.</param>
 internal sealed record FailingReceiver(string Receiver, int Waiting, DateTimeOffset Since, string Fault);
 

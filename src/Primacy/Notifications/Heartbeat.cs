@@ -9,6 +9,8 @@ namespace Primacy.Notifications;
 /// </summary>
 internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider time, ILogger<Heartbeat> logger)
 {
+    const string PageError = "answered with a web page instead of accepting the request";
+
     static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
 
     /// <summary>The pause after a failure. One lost request must not raise an alert.</summary>
@@ -19,6 +21,7 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
     volatile HeartbeatOptions? _options;
     (HeartbeatOptions Options, long At)? _last;
     bool _hasStopped;
+    bool _retriesSoon;
 
     /// <summary>Sends one request. Returns the reason for a failure, without the URL; null after a success.</summary>
     public static async Task<string?> TryAsync(HeartbeatOptions options, TimeProvider time)
@@ -51,20 +54,23 @@ internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider t
         if (lapse is not null && _last is null && liveness.PendingClusters().Count > 0)
             return;
         _last = (options, time.GetTimestamp());
-        Log(lapse ?? await TryAsync(options, time));
+        var fault = lapse ?? await TryAsync(options, time);
+        // A URL that returns a page keeps doing so, and its server may count each request.
+        _retriesSoon = fault is not null && !fault.EndsWith(PageError, StringComparison.Ordinal);
+        Log(fault);
     }
 
     bool IsDue(HeartbeatOptions options) =>
         _last is not { } last
         || last.Options != options
-        || time.GetElapsedTime(last.At) >= (_hasStopped ? RetryInterval : options.Interval);
+        || time.GetElapsedTime(last.At) >= (_retriesSoon ? RetryInterval : options.Interval);
 
     /// <summary>
     /// For an unknown URL, Uptime Kuma returns its web page and the hosted Healthchecks a fixed text, both with status
     /// 200. A check that has never got a request raises no alert.
     /// </summary>
     static string? FindError(ResponseBody body) =>
-        body.IsPage ? "answered with a web page instead of accepting the request"
+        body.IsPage ? PageError
         : body.Text.Trim() is "OK (not found)" ? "has no check with this URL"
         : null;
 

@@ -133,8 +133,11 @@ internal sealed partial class Outbox : IDisposable
             .. from one in Backlogs()
             join worker in Volatile.Read(ref _workers).Workers on one.Receiver equals worker.Receiver
             let failure = worker.LastFailure
-            where failure?.At >= one.Backlog.Oldest
-            select new FailingReceiver(one.Receiver, one.Backlog.Count, one.Backlog.Oldest!.Value, failure!.Reason),
+            let failing = failure?.At >= one.Backlog.Oldest
+                ? new FailingReceiver(one.Receiver, one.Backlog.Count, one.Backlog.Oldest!.Value, failure!.Reason)
+                : worker.FindFailingRepeats()
+            where failing is not null
+            select failing,
         ];
 
     public void Dispose()

@@ -41,6 +41,9 @@ internal sealed class ReceiverWorker(
     /// <inheritdoc cref="SendStage.LastFailure"/>
     public FailedAttempt? LastFailure => sending.LastFailure;
 
+    /// <inheritdoc cref="SendStage.FindFailingRepeats"/>
+    public FailingReceiver? FindFailingRepeats() => sending.FindFailingRepeats();
+
     /// <summary>Makes the worker check the queue now.</summary>
     public void Wake() => _wake.Set();
 

@@ -24,8 +24,17 @@ internal sealed partial class SendStage(
     /// <summary>The time for which a stored notification of a split waits for the first check after a start.</summary>
     static readonly TimeSpan FirstCheckTimeout = TimeSpan.FromSeconds(3);
 
+    /// <summary>The start and the last reason of a series of failed repeats, which no backlog contains.</summary>
+    volatile FailedAttempt? _failedRepeat;
+
     /// <summary>The last failed attempt since the start or the last reload; null if there was none.</summary>
     public FailedAttempt? LastFailure { get; private set; }
+
+    /// <summary>Returns the repeats that are retried, if the last attempt was a failed repeat; else null.</summary>
+    public FailingReceiver? FindFailingRepeats() =>
+        _failedRepeat is { } failure && context.Repeats.All.Count(one => one.Delivery.Attempts > 0) is > 0 and var count
+            ? new(context.Receiver, count, failure.At, failure.Reason)
+            : null;
 
     /// <summary>Makes one attempt to send a group, in one message if it has several incidents.</summary>
     public async Task SendAsync(GroupKey key, IReadOnlyList<ClaimedDelivery> group)
@@ -36,6 +45,7 @@ internal sealed partial class SendStage(
         switch (outcome)
         {
             case DeliveryOutcome.Delivered delivered:
+                _failedRepeat = null;
                 Complete(deliveries, delivered.IsIncomplete);
                 // A repeated warning would fill the log.
                 if (delivered.Warning is { } warning && !deliveries[0].Delivery.IsRepeat)
@@ -43,6 +53,8 @@ internal sealed partial class SendStage(
                 break;
             case DeliveryOutcome.Undelivered failure:
                 LastFailure = new(context.Time.GetUtcNow(), failure.Reason);
+                if (Array.Exists(deliveries, one => one.Delivery.IsRepeat))
+                    _failedRepeat = new(_failedRepeat?.At ?? context.Time.GetUtcNow(), failure.Reason);
                 Retry(deliveries, failure);
                 context.Count(failure is DeliveryOutcome.Rejected ? "refused" : "failed", deliveries.Length);
                 break;

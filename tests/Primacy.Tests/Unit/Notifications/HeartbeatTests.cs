@@ -109,6 +109,17 @@ public sealed class HeartbeatTests : IAsyncLifetime
         Assert.DoesNotContain(Secret, message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task WebPage_IsAFailure_ThatKeepsTheInterval()
+    {
+        _body = "<!DOCTYPE html><html></html>";
+
+        await PassAsync(61, isChecked: true);
+
+        Assert.Equal(3, _requests.Count);
+        Assert.Contains("web page", Assert.Single(_log), StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(200, "ok +heartbeat")]
     [InlineData(404, "missing +heartbeat +The heartbeat fails: its receiver .*404")]

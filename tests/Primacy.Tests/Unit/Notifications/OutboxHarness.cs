@@ -63,6 +63,8 @@ sealed class OutboxHarness : IAsyncDisposable
         _running = _outbox!.RunAsync(_stop.Token);
     }
 
+    public IReadOnlyList<FailingReceiver> FindFailing() => _outbox!.FindFailing();
+
     /// <summary>Creates an outbox without running it.</summary>
     public void Prepare(
         NotificationOptions options,
