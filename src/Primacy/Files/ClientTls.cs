@@ -17,13 +17,13 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
     public SslClientAuthenticationOptions CreateOptions() =>
         new()
         {
-            CertificateChainPolicy = AuthorityFile is null ? null : Read(AuthorityFile, CertificateFiles.TrustOnly),
+            CertificateChainPolicy = AuthorityFile is null ? null : Read(AuthorityFile, ReadTrust),
             ClientCertificateContext = CertificateFile is null ? null : ReadIdentity(CertificateFile),
             // A resumed session carries no chain, so a server that verifies it again would reject the client.
             AllowTlsResume = false,
             // The same rule as without a callback, but its failure has a type of its own.
             RemoteCertificateValidationCallback = (_, _, chain, errors) =>
-                errors is SslPolicyErrors.None ? true : throw new UntrustedServerException(Describe(errors, chain)),
+                errors is SslPolicyErrors.None ? true : throw CreateFault(errors, chain),
         };
 
     /// <summary>Returns the contents of all files, which differ after a renewal.</summary>
@@ -53,6 +53,22 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
         return SslStreamCertificateContext.Create(own, chain, offline: true);
     }
 
+    static X509ChainPolicy ReadTrust(string path) =>
+        CertificateFiles.TrustOnly(path) is { CustomTrustStore.Count: > 0 } trust
+            ? trust
+            : throw new CryptographicException("it contains no certificate in PEM");
+
+    UntrustedServerException CreateFault(SslPolicyErrors errors, X509Chain? chain)
+    {
+        if (AuthorityFile is not null)
+            return new($"{Describe(errors, chain)} (verified with {AuthorityFile})", lacksAuthority: false);
+        var isUnknown = Array.Exists(
+            chain?.ChainStatus ?? [],
+            one => one.Status is X509ChainStatusFlags.UntrustedRoot or X509ChainStatusFlags.PartialChain
+        );
+        return new(Describe(errors, chain), isUnknown);
+    }
+
     static string Describe(SslPolicyErrors errors, X509Chain? chain) =>
         errors is SslPolicyErrors.RemoteCertificateNameMismatch
             ? "its certificate is for another host name"
@@ -64,7 +80,8 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
         {
             return read(path);
         }
-        catch (Exception fault) when (fault is IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception fault)
+            when (fault is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
             throw new IOException($"cannot read '{path}': {fault.Message}", fault);
         }
@@ -72,7 +89,11 @@ internal sealed record ClientTls(string? AuthorityFile = null, string? Certifica
 }
 
 /// <summary>The certificate of a server has failed the verification.</summary>
-internal sealed class UntrustedServerException(string message) : AuthenticationException(message);
+internal sealed class UntrustedServerException(string message, bool lacksAuthority) : AuthenticationException(message)
+{
+    /// <summary>True if the chain has no trusted root, and only those of the system were tried.</summary>
+    public bool LacksAuthority => lacksAuthority;
+}
 
 /// <summary>A request has failed because of TLS. The message is a phrase whose subject is the server.</summary>
 internal sealed class ClientTlsException(string message, Exception cause) : HttpRequestException(message, cause);
@@ -146,8 +167,9 @@ internal sealed class ClientTlsHandler(ClientTls tls, Func<SocketsHttpHandler> c
     string? Describe(Uri server, HttpRequestException fault)
     {
         var cause = fault.GetBaseException();
-        if (cause is UntrustedServerException)
-            return $"cannot be trusted: {cause.Message} (set ca if it is signed by a private authority)";
+        if (cause is UntrustedServerException untrusted)
+            return $"cannot be trusted: {cause.Message}"
+                + (untrusted.LacksAuthority ? " (set ca if it is signed by a private authority)" : "");
         if (ClientTls.MayLackCertificate(server, fault))
             return tls.CertificateFile is { } file
                 ? $"closed the connection, and may have rejected the client certificate in {file}: {cause.Message}"

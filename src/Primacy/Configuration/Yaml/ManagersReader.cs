@@ -97,7 +97,7 @@ internal sealed class ManagersReader(
         var (username, passwordFile) = (reader.TakeText("username"), reader.TakeText("passwordFile"));
         if ((username is null) != (passwordFile is null))
             problems.Add((username ?? passwordFile)!.At, "'username' and 'passwordFile' require each other");
-        ClientTlsReader.RequireCertificateOfKey(reader);
+        ClientTlsReader.Check(reader);
         return ReadPatroniKeys(reader);
     }
 
@@ -203,10 +203,22 @@ internal sealed record ManagerDefaults(YamlNode? Item)
                 Entries =
                 [
                     .. keys.Entries,
-                    .. others.Entries.ExceptBy(keys.Entries.Select(one => one.Key.Value), one => one.Key.Value),
+                    .. others.Entries.ExceptBy(
+                        keys.Entries.SelectMany(one => ListReplaced(one.Key.Value)),
+                        one => one.Key.Value
+                    ),
                 ],
             }
             : own;
+
+    /// <summary>Returns the keys that a cluster's own key replaces: a secret belongs to its identity.</summary>
+    static string[] ListReplaced(string key) =>
+        key switch
+        {
+            "cert" => [key, "key"],
+            "username" or "user" => [key, "passwordFile"],
+            _ => [key],
+        };
 
     /// <summary>Returns a short form as the mapping that it stands for; null if a value has no such form.</summary>
     static YamlNode.Mapping? Expand(string manager, YamlNode? item) =>

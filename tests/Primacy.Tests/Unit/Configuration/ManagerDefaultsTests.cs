@@ -13,7 +13,7 @@ public sealed class ManagerDefaultsTests
 
     [Theory]
     [InlineData("{patroni: [https://a:8008]}", "patroni")]
-    [InlineData("{patroni: {urls: [https://a:8008], username: own}}", "own")]
+    [InlineData("{patroni: {urls: [https://a:8008], username: own, passwordFile: pw}}", "own")]
     public void Cluster_ThatListsPatroni_InheritsItsOtherKeys_AndNoOtherManager(string own, string user)
     {
         var managers = ManagersOf($"{{{Patroni}, repmgr: true}}", own);
@@ -47,6 +47,26 @@ public sealed class ManagerDefaultsTests
             new ManagerOptions { Repmgr = database is null ? null : new(database), IsNone = isNone },
             ManagersOf(defaults, own)
         );
+
+    [Fact]
+    public void Cluster_WithItsOwnCertificate_InheritsNoKey() =>
+        Assert.Equal(
+            new("/etc/p/ca.crt", "/etc/p/own.pem"),
+            ManagersOf($"{{{Patroni}}}", "{patroni: {urls: [https://a:8008], cert: own.pem}}").Patroni!.Tls
+        );
+
+    [Theory]
+    [InlineData("patroni: {urls: [https://a:8008], username: own}")]
+    [InlineData("pgpool: [host=pool], pcp: {user: own}")]
+    public void Cluster_WithItsOwnUser_InheritsNoPassword(string own)
+    {
+        Read(
+            $"defaults: {{managers: {{{Patroni}, pcp: {{user: u, passwordFile: pw}}}}}}\n"
+                + $"clusters: [{{name: a, host: a, managers: {{{own}}}}}]"
+        );
+
+        Assert.Contains("'passwordFile'", Assert.Single(_problems.Errors).Message, StringComparison.Ordinal);
+    }
 
     [Fact]
     public void Cluster_ThatListsPgpool_InheritsItsLogin() =>

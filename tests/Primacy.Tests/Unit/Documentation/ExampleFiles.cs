@@ -16,6 +16,9 @@ static partial class ExampleFiles
             using var root = Certificates.SelfSigned("db1");
             Certificates.Write(root, directory["root.crt"], directory["root.key"]);
         }
+        using var client = Certificates.SelfSigned("watcher");
+        foreach (Match file in TlsFile().Matches(local))
+            Certificates.Write(client, directory[$"{file.Groups[1]}.crt"], directory[$"{file.Groups[1]}.key"]);
         await File.WriteAllTextAsync(directory["primacy.yaml"], local);
         if (OperatingSystem.IsWindows())
             return;
@@ -25,4 +28,7 @@ static partial class ExampleFiles
 
     [GeneratedRegex(@"(?:\w*[fF]ile|sslrootcert): ([\w.-]+)")]
     private static partial Regex NamedFile();
+
+    [GeneratedRegex(@"\b(?:ca|cert): ([\w-]+)\.crt")]
+    private static partial Regex TlsFile();
 }

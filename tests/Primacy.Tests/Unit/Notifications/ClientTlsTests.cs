@@ -47,6 +47,10 @@ public sealed class ClientTlsTests : IDisposable
         Assert.Matches("^cannot be trusted: .*set ca", await SendAsync(untrusting));
         Assert.Matches("may require a client certificate", await SendAsync(anonymous));
         Assert.Matches("cannot read .*client.crt", await SendAsync(sender));
+        using var stranger = Certificates.SelfSigned("stranger");
+        Certificates.Write(stranger, _files["other.crt"], _files["other.key"]);
+        using var misled = CreateSender(new(_files["other.crt"]));
+        Assert.Matches(@"^cannot be trusted: .*other\.crt\)$", await SendAsync(misled));
         var intermediate = WriteClientCertificate();
         Assert.Matches("may have rejected the client certificate in .*client.crt", await SendAsync(sender));
         await File.AppendAllTextAsync(_files["client.crt"], intermediate, Cancellation);
@@ -98,6 +102,29 @@ public sealed class ClientTlsTests : IDisposable
         var run = await CliRun.Of(["config", "check", "--connect", _files["primacy.yaml"]]);
 
         Assert.All(["heartbeat", "on-call", "hook"], name => Assert.Matches($"(?m)^ *ok .*{name}", run.Out));
+    }
+
+    [Theory]
+    [InlineData("ca: typo.crt", "cannot read .*typo.crt")]
+    [InlineData("ca: empty.crt", "empty.crt.*contains no certificate")]
+    [InlineData("cert: ca.crt, key: client.key", "client.key does not contain the private key")]
+    public async Task ConfigCheck_UnusableFile_IsAWarning(string keys, string expected)
+    {
+        WriteClientCertificate();
+        await File.WriteAllTextAsync(_files["empty.crt"], "", Cancellation);
+        await File.WriteAllTextAsync(
+            _files["primacy.yaml"],
+            $$"""
+            heartbeat: { url: "https://localhost/", {{keys}} }
+            clusters: [{ name: orders, connection: "host={{_files.Path}} user=primacy" }]
+            """,
+            Cancellation
+        );
+
+        var run = await CliRun.Of(["config", "check", _files["primacy.yaml"]]);
+
+        Assert.Equal(0, run.Exit);
+        Assert.Matches(expected, run.Error);
     }
 
     static Uri UrlOf(WebApplication server) => new UriBuilder(server.Urls.Single()) { Host = "localhost" }.Uri;
