@@ -83,7 +83,7 @@ internal static class NotifyCommand
 
     static void Write(ConsoleOutput screen, IReadOnlyList<ReceiverTestReport> results) =>
         screen.Table(
-            ["RECEIVER", "EVENT", "RESULT", "ANSWER"],
+            ["RECEIVER", "EVENT", "RESULT", "RESPONSE"],
             results.Select(one => new[] { one.Receiver, one.Event, one.IsAccepted ? "accepted" : "failed", one.Answer })
         );
 }

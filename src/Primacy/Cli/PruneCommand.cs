@@ -39,7 +39,7 @@ internal static class PruneCommand
         primacy prune
             Delete merged rows, and WAL that is not the only copy.
         primacy prune orders --force
-            Also delete the data of dismissed losses and of earlier releases.
+            Also delete unmerged data, such as that of dismissed losses.
         primacy prune -D /var/lib/postgresql/17/main --older-than 30d
             On a member, as its owner: delete old WAL whose rows the hook has exported.
         """;
