@@ -39,7 +39,13 @@ internal sealed class CatchUpClient : IDisposable
         if (_service.Scheme != Uri.UriSchemeHttps && (credential is not null || !isLocal))
             throw new CatchUpException($"WAL is accepted only over https://, got {_service}");
         _http = credential is null
-            ? ServiceConnection.Connect(call.Arguments, _service, Timeout.InfiniteTimeSpan, OpenAsync)
+            ? ServiceConnection.Connect(
+                call.Arguments,
+                _service,
+                ServiceConnection.FindSocket(call.Arguments, _service),
+                Timeout.InfiniteTimeSpan,
+                OpenAsync
+            )
             : Connect(credential);
         _http.DefaultRequestHeaders.Authorization ??= token;
     }

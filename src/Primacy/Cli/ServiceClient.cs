@@ -54,7 +54,9 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
     {
         var (error, cancellation) = (request.Errors ?? call.Error, call.Cancellation);
         var service = url ?? call.GetRequiredValue(SharedOptions.Url);
-        using var client = ServiceConnection.Connect(call.Arguments, service, request.Timeout);
+        var local = ServiceConnection.FindSocket(call.Arguments, service);
+        var name = local?.ToString() ?? $"{service}";
+        using var client = ServiceConnection.Connect(call.Arguments, service, local, request.Timeout);
         client.DefaultRequestHeaders.Authorization ??= ServiceToken.GetAuthorization(call.Arguments, service);
         try
         {
@@ -65,12 +67,12 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
                 await using var body = await response.Content.ReadAsStreamAsync(cancellation);
                 return await read(body, cancellation);
             }
-            await ReportErrorAsync(response, service, request.Path, error);
+            await ReportErrorAsync(response, name, local is null ? service : null, request.Path, error);
         }
         catch (HttpRequestException e) when (e.InnerException is SocketException refused)
         {
             error.WriteLine(
-                $"primacy: cannot connect to {service}: {refused.Message}. Start the service with "
+                $"primacy: cannot connect to {name}: {refused.Message}. Start the service with "
                     + "'systemctl start primacy' or 'primacy watch', or set --url."
             );
         }
@@ -78,8 +80,9 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
         {
             var hint = e switch
             {
-                _ when e.GetBaseException() is UntrustedServerException =>
-                    ". Use --ca if the certificate is signed by a private certificate authority.",
+                _ when e.GetBaseException() is UntrustedServerException untrusted => untrusted.LacksAuthority
+                    ? ". Use --ca if the certificate is signed by a private certificate authority."
+                    : "",
                 _ when ClientTls.MayLackCertificate(service, e) => call.GetValue(ServiceConnection.Certificate) is null
                     ? " Use --cert if the service requires client certificates."
                     : " The service may have rejected the client certificate.",
@@ -87,15 +90,15 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
                     " If the service uses TLS, set --url https://HOST:PORT.",
                 _ => "",
             };
-            error.WriteLine($"primacy: request to {service} failed: {e.GetBaseException().Message}{hint}");
+            error.WriteLine($"primacy: request to {name} failed: {e.GetBaseException().Message}{hint}");
         }
         catch (JsonException)
         {
-            error.WriteLine($"primacy: the response of {service} is not from Primacy's API: check --url");
+            error.WriteLine($"primacy: the response of {name} is not from Primacy's API: check --url");
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            error.WriteLine($"primacy: {service} did not respond within {request.Timeout.TotalSeconds:F0} s");
+            error.WriteLine($"primacy: {name} did not respond within {request.Timeout.TotalSeconds:F0} s");
         }
         return null;
     }
@@ -104,17 +107,18 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
     /// Prints the errors of the response. A response without errors in Primacy's format is probably from another
     /// server.
     /// </summary>
-    async Task ReportErrorAsync(HttpResponseMessage response, Uri service, string path, TextWriter error)
+    /// <param name="web">The address for links to the manual; null for a socket.</param>
+    async Task ReportErrorAsync(HttpResponseMessage response, string name, Uri? web, string path, TextWriter error)
     {
         var errors = Errors(await response.Content.ReadAsStringAsync(call.Cancellation));
-        var manual = $" {service.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped)}/docs/";
+        var manual = $" {web?.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped)}/docs/";
         foreach (var message in errors)
             error.WriteLine($"primacy: {message.Replace(" /docs/", manual, StringComparison.Ordinal)}");
         if (response.StatusCode is HttpStatusCode.Unauthorized)
             error.WriteLine($"primacy: {ServiceToken.HowTo}");
         if (errors.Count == 0)
             error.WriteLine(
-                $"primacy: {service} returned status {(int)response.StatusCode} for {path}: check that --url is a Primacy service"
+                $"primacy: {name} returned status {(int)response.StatusCode} for {path}: check that --url is a Primacy service"
             );
     }
 
@@ -163,22 +167,30 @@ internal static class ServiceConnection
     public static IReadOnlyList<Option> Options { get; } =
     [SharedOptions.Url, PasswordFile, Authority, Certificate, Key, ServiceToken.FileOption];
 
+    /// <summary>
+    /// Returns the socket that a command uses instead of the URL; null if there is none. A given token may be for
+    /// another service at the default address, such as one behind a tunnel.
+    /// </summary>
+    public static LocalSocket? FindSocket(ParseResult arguments, Uri service) =>
+        SharedOptions.IsDefault(service) && !KubectlPlugin.Handles(arguments) && !ServiceToken.IsGiven(arguments)
+            ? LocalSocket.Find(ServiceToken.StateDirectories)
+            : null;
+
+    /// <param name="local">The result of <see cref="FindSocket"/>.</param>
     /// <exception cref="IOException">A file cannot be used.</exception>
     public static HttpClient Connect(
         ParseResult arguments,
         Uri service,
+        LocalSocket? local,
         TimeSpan timeout,
         Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>>? open = null
     )
     {
         if (KubectlPlugin.Handles(arguments))
             return new HttpClient(new KubectlPlugin(arguments)) { Timeout = timeout };
-        if (SharedOptions.IsDefault(service) && LocalSocket.Find(ServiceToken.StateDirectories) is { } local)
+        if (local is not null)
         {
-            var login = new AuthenticationHeaderValue(
-                "Bearer",
-                ServiceToken.ReadGiven(arguments) is [_, ..] given ? given : local.Token
-            );
+            var login = new AuthenticationHeaderValue("Bearer", local.Token);
             return new(local.CreateHandler()) { Timeout = timeout, DefaultRequestHeaders = { Authorization = login } };
         }
         var tls = new ClientTls(
@@ -279,12 +291,16 @@ internal static class ServiceToken
         };
 
     /// <summary>The directories in which a service of this host leaves its token and its socket.</summary>
-    public static string[] StateDirectories =>
-        [DefaultStateDirectory.Of(ProcessEnvironment.Current), DefaultStateDirectory.OfSystem];
+    public static string[] StateDirectories => DefaultStateDirectory.ListForCommands(ProcessEnvironment.Current);
+
+    public static bool IsGiven(ParseResult arguments) =>
+        arguments.GetValue(FileOption) is not null
+        || (ProcessEnvironment.Current.GetVariable(Variable) ?? ProcessEnvironment.Current.GetVariable(FileVariable))
+            is not null;
 
     /// <summary>Returns the token that the user has given; null if there is none.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static string? ReadGiven(ParseResult arguments) =>
+    static string? ReadGiven(ParseResult arguments) =>
         arguments.GetValue(FileOption) is { } file ? Read(file) : FromEnvironment();
 
     /// <summary>Returns the Authorization header; null without a token.</summary>

@@ -57,7 +57,9 @@ internal static class TopCommand
         if (name is not null && await ClusterSelection.ReadAsync(call, name, call.Error) is null)
             return ExitCodes.Failed;
         var (time, cancellation) = (call.Time, call.Cancellation);
-        var state = new TopState(call.GetRequiredValue(SharedOptions.Url), time);
+        var url = call.GetRequiredValue(SharedOptions.Url);
+        var socket = ServiceConnection.FindSocket(call.Arguments, url);
+        var state = new TopState(socket?.ToString() ?? url.GetLeftPart(UriPartial.Authority), time);
         using var live = new LiveScreen(call.Output);
         try
         {
@@ -81,7 +83,7 @@ internal static class TopCommand
 }
 
 /// <summary>The last response of the service, and the time since which it has not responded.</summary>
-internal sealed class TopState(Uri service, TimeProvider time)
+internal sealed class TopState(string service, TimeProvider time)
 {
     /// <summary>Clusters are probed continuously, so an older snapshot means that the service hangs.</summary>
     static readonly TimeSpan StaleAfter = TimeSpan.FromSeconds(30);
@@ -133,8 +135,7 @@ internal sealed class TopState(Uri service, TimeProvider time)
         return lines;
     }
 
-    TopLine Header() =>
-        new($"Primacy at {service.GetLeftPart(UriPartial.Authority)}   {Clock(time.GetUtcNow())} UTC   q quits");
+    TopLine Header() => new($"Primacy at {service}   {Clock(time.GetUtcNow())} UTC   q quits");
 
     string Ago(DateTimeOffset since) => HumanReadable.Elapsed(time.GetUtcNow() - since);
 

@@ -68,7 +68,7 @@ public sealed class TopCommandTests
     public void State_ServiceUnavailableOrStale_IsShown()
     {
         var time = new FakeTimeProvider(Snapshots.Start);
-        var state = new TopState(new Uri("http://watcher:9432"), time);
+        var state = new TopState("http://watcher:9432", time);
         state.Update([ClusterReport.From(Snapshots.Healthy())], "");
         Assert.Equal("Primacy at http://watcher:9432   03:00:00 UTC   q quits", state.Lines(9)[0].Text);
         Assert.Equal("1 cluster, healthy", state.Lines(9)[1].Text);

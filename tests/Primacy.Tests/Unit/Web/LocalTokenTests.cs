@@ -1,8 +1,13 @@
 using System.Diagnostics;
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Http;
+using Primacy.Cli;
+using Primacy.Configuration;
 using Primacy.Files;
 using Primacy.Peers;
+using Primacy.Tests.Cli;
+using Primacy.Tests.Configuration;
 using Primacy.Tests.Hosting;
 using Primacy.Tests.Web.Security;
 using Primacy.Web.Access;
@@ -80,6 +85,34 @@ public sealed class LocalTokenTests : IDisposable
         Assert.Equal((0, "", 0, ""), (silence.Exit, silence.Error, status.Exit, status.Error));
         Assert.Contains("Use --ca", elsewhere.Error, StringComparison.Ordinal);
         Assert.Equal(PrivateFile.Mode, new FileInfo(_state[LocalSocket.FileName]).UnixFileMode);
+    }
+
+    [Fact]
+    public void Command_WithAStateDirectoryOrAToken_UsesNoOtherSocket()
+    {
+        string[] arguments = ["status", "--token-file", "token"];
+
+        Assert.Equal(
+            ["/own"],
+            DefaultStateDirectory.ListForCommands(TestEnvironment.With(("STATE_DIRECTORY", "/own")))
+        );
+        Assert.Contains(DefaultStateDirectory.OfSystem, DefaultStateDirectory.ListForCommands(TestEnvironment.Nothing));
+        Assert.True(ServiceToken.IsGiven(CliRun.RootFor([.. arguments]).Parse(arguments)));
+    }
+
+    [Fact]
+    public async Task Command_SocketThatCloses_NamesIt()
+    {
+        new LocalToken().Create(_state.Path, new(IPAddress.Any, 9432));
+        using var socket = LocalSocket.Bind(_state.Path);
+        socket.Listen();
+
+        var status = RunAsync(_state.Path, "status");
+        // The first connection only checks that the service runs.
+        (await socket.AcceptAsync(Cancellation)).Dispose();
+        socket.Close();
+
+        Assert.Contains(_state[LocalSocket.FileName], (await status).Error, StringComparison.Ordinal);
     }
 
     [Fact]
