@@ -118,7 +118,8 @@ internal sealed class ServiceClient(CommandCall call, Uri? url = null)
             error.WriteLine($"primacy: {ServiceToken.HowTo}");
         if (errors.Count == 0)
             error.WriteLine(
-                $"primacy: {name} returned status {(int)response.StatusCode} for {path}: check that --url is a Primacy service"
+                $"primacy: {name} returned status {(int)response.StatusCode} for {path}: "
+                    + "check that --url is a Primacy service"
             );
     }
 

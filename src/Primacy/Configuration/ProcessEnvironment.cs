@@ -116,7 +116,7 @@ internal static class DefaultStateDirectory
             _ => Path.Combine(environment.HomeDirectory, ".local", "state", "primacy"),
         };
 
-    /// <summary>Returns the directories in which commands search for a service. One that is set is the only one.</summary>
+    /// <summary>Returns the directories in which commands find a service. One that is set is the only one.</summary>
     public static string[] ListForCommands(ProcessEnvironment environment) =>
         environment.GetVariable("STATE_DIRECTORY") is null ? [Of(environment), OfSystem] : [Of(environment)];
 }

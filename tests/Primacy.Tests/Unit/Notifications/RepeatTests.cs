@@ -152,20 +152,20 @@ public sealed class RepeatTests : IAsyncLifetime
     [Fact]
     public async Task Failed_repeat_is_retried()
     {
-        var outbox = _harness.Run(Options(), TestRouting.Clusters);
+        Run();
         await FireAsync();
         Target.Behavior = ReceiverBehavior.FailsTemporarily;
         await _time.WaitForTimerAsync(Interval, Interval);
         _time.Advance(Interval);
         await _time.WaitForTimerAsync(RetryPolicy.InitialDelay / 2, RetryPolicy.InitialDelay);
         Assert.Equal((2, 1), (Target.Attempts, Target.Posts.Count));
-        Assert.Equal([("chat", 1)], outbox.FindFailing().Select(one => (one.Receiver, one.Waiting)));
+        Assert.Equal([("chat", 1)], _harness.FindFailing().Select(one => (one.Receiver, one.Waiting)));
 
         Target.Behavior = ReceiverBehavior.Accepts;
         _time.Advance(RetryPolicy.InitialDelay);
 
         await Eventually.Holds(() => Target.Posts.Count == 2, "the repeat is sent");
-        await Eventually.Holds(() => outbox.FindFailing().Count == 0, "the receiver is no longer listed");
+        await Eventually.Holds(() => _harness.FindFailing().Count == 0, "the receiver is no longer listed");
     }
 
     void Run() => _harness.Run(Options(), TestRouting.Clusters);

@@ -108,9 +108,8 @@ public sealed class LocalTokenTests : IDisposable
         socket.Listen();
 
         var status = RunAsync(_state.Path, "status");
-        // The first connection only checks that the service runs.
-        (await socket.AcceptAsync(Cancellation)).Dispose();
-        socket.Close();
+        while (await Task.WhenAny(status, socket.AcceptAsync(Cancellation).AsTask()) is Task<Socket> accepted)
+            (await accepted).Dispose();
 
         Assert.Contains(_state[LocalSocket.FileName], (await status).Error, StringComparison.Ordinal);
     }
