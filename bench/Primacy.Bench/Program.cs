@@ -1,6 +1,7 @@
 using System.Globalization;
 using BenchmarkDotNet.Running;
 using Primacy.Bench;
+using Primacy.Bench.Commands;
 using Primacy.Bench.KubernetesStory;
 using Primacy.Bench.Merges;
 using Primacy.Bench.Operations;
@@ -26,6 +27,7 @@ try
         ["probe", "address", .. var rest] => await AddressBench.RunAsync(rest),
         ["probe", .. var rest] => await ProbeBench.RunAsync(BenchSettings.Read(rest, ProbeOptions.Read)),
         ["scale", .. var rest] => await ScaleBench.RunAsync(BenchSettings.Read(rest, ScaleOptions.Read)),
+        ["commands", .. var rest] => await CommandsBench.RunAsync(rest),
         ["scrape", .. var rest] => await ScrapeBench.RunAsync(BenchSettings.Read(rest, ScrapeOptions.Read)),
         ["switchovers", .. var rest] => await SwitchoverBench.RunAsync(
             BenchSettings.Read(rest, SwitchoverOptions.Read)

@@ -41,6 +41,10 @@ internal sealed class Fleet(ScrapedServers real) : IDisposable
         $"  - name: {name}\n    password: '{password}'\n"
         + $"    instances: [{string.Join(", ", members.Select(member => $"'{member.Host}:{member.Port}'"))}]";
 
+    /// <summary>Returns the configuration of a replayed cluster without a fault.</summary>
+    public string ConfigureReplayed(string name, int cluster) =>
+        Configure(name, ReplaySession.Password, _fast.Select(server => (ReplayedHost(cluster), server.Port)));
+
     public void Dispose() => Array.ForEach([.. _fast, .. _slow], server => server.Dispose());
 
     static bool IsDown(int instance) => instance >= RealInstances && instance % 100 == 25;
@@ -51,9 +55,14 @@ internal sealed class Fleet(ScrapedServers real) : IDisposable
             return real.Addresses[instance];
         var (cluster, member) = Math.DivRem(instance, Members);
         var port = IsDown(instance) ? _closedPort : (instance % 100 == 75 ? _slow : _fast)[member].Port;
+        return (ReplayedHost(cluster), port);
+    }
+
+    static string ReplayedHost(int cluster)
+    {
         var address = new IPAddress([127, 1, (byte)(cluster / 250), (byte)(1 + (cluster % 250))]);
         ReplaySession.SetPassword(address);
-        return ($"{address}", port);
+        return $"{address}";
     }
 
     static ReplayServer[] Replay(ScrapedServers real, TimeSpan delay) =>
