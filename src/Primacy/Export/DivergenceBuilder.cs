@@ -242,10 +242,17 @@ internal sealed class DivergenceBuilder(
         return definitions.HasChanges;
     }
 
+    /// <summary>
+    /// Leaves out the sequences that neither side has logged since the fork, because each value costs a server a page.
+    /// They cannot have given one value to both sides: a promoted server continues after the last logged value, and
+    /// logs its first draw.
+    /// </summary>
     async Task CompareSequencesAsync(ExportedSide one, ExportedSide other)
     {
-        var ones = await reader.ReadSequencesAsync(one.Session);
-        var others = await reader.ReadSequencesAsync(other.Session);
+        var lists = await Task.WhenAll(ListQuietSequencesAsync(one), ListQuietSequencesAsync(other));
+        var quiet = lists[0].Intersect(lists[1]).ToHashSet();
+        var ones = await reader.ReadSequencesAsync(one.Session, MayHaveChanged);
+        var others = await reader.ReadSequencesAsync(other.Session, MayHaveChanged);
         foreach (var (schema, name) in ones.Keys.Union(others.Keys))
         {
             var own = new SequenceValue(one.Wal.Instance, ones.GetValueOrDefault((schema, name)));
@@ -253,6 +260,18 @@ internal sealed class DivergenceBuilder(
             if (own.Value != counterpart.Value)
                 _sequences.Add(new DivergedSequence(one.Session.Name, schema, name, [own, counterpart]));
         }
+
+        bool MayHaveChanged(SequenceState sequence) => !IsCompared || !quiet.Contains(sequence);
+    }
+
+    /// <summary>Returns the sequences of a side whose files do not occur in its WAL.</summary>
+    static async Task<IEnumerable<SequenceState>> ListQuietSequencesAsync(ExportedSide side)
+    {
+        var written = side
+            .Wal.Changes.Files.Keys.Where(file => file.Database == side.Session.Oid)
+            .Select(file => file.Number)
+            .ToHashSet();
+        return (await side.Session.ListSequencesAsync()).Where(sequence => !written.Contains(sequence.File));
     }
 
     /// <summary>Returns null if the kept primary does not have the database, or does not let us read it.</summary>

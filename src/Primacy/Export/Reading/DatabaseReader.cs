@@ -129,9 +129,15 @@ internal sealed class DatabaseReader(TimeSpan timeout, TimeProvider time, Reserv
         return relations;
     }
 
-    public async Task<Dictionary<(string Schema, string Name), long?>> ReadSequencesAsync(DatabaseSession session)
+    /// <param name="isSelected">Selects the sequences whose values are read; null for all.</param>
+    public async Task<Dictionary<(string Schema, string Name), long?>> ReadSequencesAsync(
+        DatabaseSession session,
+        Func<SequenceState, bool>? isSelected = null
+    )
     {
-        var sequences = await session.ReadSequencesAsync();
+        var sequences = isSelected is null
+            ? await session.ReadSequencesAsync()
+            : await session.ReadSequencesAsync(isSelected);
         var hidden = sequences.Count(sequence => !sequence.IsReadable);
         if (hidden > 0)
             Gaps.Add(

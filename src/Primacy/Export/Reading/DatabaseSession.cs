@@ -256,14 +256,20 @@ internal sealed class DatabaseSession(PostgresConnection connection, IAsyncDispo
     {
         if (_sequencesWithValues is { } known)
             return known;
+        if (!isTrial)
+            return _sequencesWithValues = await ReadSequencesAsync(_ => true);
         var all = await ListSequencesAsync();
-        var batches = all.Where(one => one.IsReadable).Chunk(SequencesPerQuery);
-        if (isTrial)
-            return await ReadValuesAsync(batches.FirstOrDefault([]));
+        return await ReadValuesAsync([.. all.Where(one => one.IsReadable).Take(SequencesPerQuery)]);
+    }
+
+    /// <summary>Returns the selected sequences with their values, and all that the role may not read.</summary>
+    public async Task<List<SequenceState>> ReadSequencesAsync(Func<SequenceState, bool> isSelected)
+    {
+        var all = await ListSequencesAsync();
         List<SequenceState> read = [.. all.Where(one => !one.IsReadable)];
-        foreach (var batch in batches)
+        foreach (var batch in all.Where(one => one.IsReadable && isSelected(one)).Chunk(SequencesPerQuery))
             read.AddRange(await ReadValuesAsync(batch));
-        return _sequencesWithValues = read;
+        return read;
     }
 
     /// <summary>

@@ -152,6 +152,26 @@ public sealed class DivergenceReaderTests
         Assert.Equal("invoices", Assert.Single((await ReadAsync(servers, 1, 2)).Sequences).Name);
     }
 
+    /// <summary>A promoted server skips up to 32 values of each sequence, so even unused ones differ.</summary>
+    [Fact]
+    public async Task Read_SequenceUsedOnlyBeforeFork_IsNotListed()
+    {
+        string[] names = ["dropped", "on_new", "on_old", "quiet", "restarted"];
+        await using var servers = await WalEvidenceLab.StartAsync(segmentMebibytes: 16);
+        await servers.RunAsync(1, [.. names.Select(name => $"CREATE SEQUENCE {name}; SELECT nextval('{name}')")]);
+        // The WAL that is read must not contain their creation.
+        await servers.RunAsync(1, "SELECT pg_switch_wal()", "CHECKPOINT");
+        await servers.SplitAsync(2);
+        await servers.RunAsync(1, "SELECT nextval('on_old') FROM generate_series(1, 40)");
+        await servers.RunAsync(2, "SELECT nextval('on_new')", "DROP SEQUENCE dropped");
+        await servers.RunAsync(2, "ALTER SEQUENCE restarted RESTART");
+
+        var result = await ReadAsync(servers, 1, 2);
+
+        Assert.Equal(["dropped", "on_new", "on_old", "restarted"], result.Sequences.Select(one => one.Name));
+        Assert.Equal("41 33", string.Join(' ', result.Sequences[2].Sides.Select(side => side.Value)));
+    }
+
     /// <summary>A row of a child table has the same position as one of its parent.</summary>
     [Fact]
     public async Task Read_InheritedTable_ComparesOnlyItsOwnKeys()
