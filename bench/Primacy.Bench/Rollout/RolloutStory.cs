@@ -139,7 +139,7 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
         );
         await fleet.RunAsync(Fleet.Watcher, "primacy status || true");
         await RecoverAsync(Billing);
-        // With PostgreSQL's defaults, the WAL that pg_rewind needs may be gone. The manual then advises a clone.
+        // With PostgreSQL's defaults, either server may have removed the WAL that a rewind needs, so this clones.
         await fleet.RunAsync(
             former,
             $"""
@@ -148,11 +148,9 @@ internal sealed class RolloutStory(Fleet fleet, Playbook playbook, Timeline time
             ]} user=repmgr dbname=repmgr sslmode=verify-full sslrootcert=/etc/tls/ca.crt'
             repmgr() ( cd / && runuser -u postgres -- repmgr "$@" )
             systemctl stop postgresql@15-{Billing.Name}
-            if ! repmgr node rejoin --force-rewind -d "$primary"; then
-                repmgr standby clone --force --fast-checkpoint -d "$primary"
-                systemctl start postgresql@15-{Billing.Name}
-                repmgr standby register --force
-            fi
+            repmgr standby clone --force --fast-checkpoint -d "$primary"
+            systemctl start postgresql@15-{Billing.Name}
+            repmgr standby register --force
             systemctl restart repmgrd
             """
         );
