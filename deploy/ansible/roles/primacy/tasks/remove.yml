@@ -70,9 +70,16 @@
     state: absent
   loop: "{{ [_primacy_directory, _primacy_package_path] + (['/var/lib/primacy'] if primacy_purge | bool else []) }}"
 
-# The user stays while it owns saved copies.
-- name: Delete the service's user
-  ansible.builtin.user:
-    name: primacy
-    state: absent
+# The user stays while it owns the state directory, and dpkg's purge would delete the journal.
+- name: Delete what belongs to the state directory
   when: primacy_purge | bool or not _primacy_is_service
+  block:
+    - name: Let dpkg forget the package
+      ansible.builtin.command:
+        cmd: dpkg --purge primacy
+        removes: /var/lib/dpkg/info/primacy.list
+
+    - name: Delete the service's user
+      ansible.builtin.user:
+        name: primacy
+        state: absent
