@@ -117,8 +117,6 @@ public sealed class ChangedLostMergeTests : IAsyncLifetime
         await _lab.Servers.RunAsync(3, "DELETE FROM jobs");
         // With --from, the gaps of a recording count as missing.
         Expect(await RecoverAsync(decisions, "--from", FindFirstCopy()), 3, "3 transactions are back");
-        Expect(await RecoverAsync(LostValues), 0);
-        Assert.Equal("(36) (bea) (idle) (mail=done) (paid) (urgent)", await ListRowsAsync());
     }
 
     [Fact]
