@@ -104,8 +104,6 @@ internal static class MergeStatements
             var ids = skips.Transactions.Select(id => id.ToString(CultureInfo.InvariantCulture));
             yield return new($"INSERT INTO merge_choice VALUES ({SqlText.ArrayOf(ids, "int8")}, {skips.Replaces})");
         }
-        if (options.Deferred.Count > 0)
-            yield return new("COPY merge_deferred FROM STDIN", options.Deferred.Select(one => $"{one.Id}\t{one.Time}"));
         yield return new(
             $"""
             INSERT INTO merge_options (dry_run, definitions_applied, trust_functions, other_branch, other_cluster,
@@ -173,9 +171,6 @@ internal sealed record MergeOptions
 
     /// <summary>The transactions that stay out for good; null if no choice was stated.</summary>
     public MergeSkips? Skips { get; init; }
-
-    /// <summary>The transactions that come back with a later loss, which has changed their merged rows.</summary>
-    public IReadOnlyList<LostCommit> Deferred { get; init; } = [];
 }
 
 /// <param name="Transactions">The IDs in all databases.</param>

@@ -223,20 +223,16 @@ internal sealed class RecoverCommand(
         var runner = CreateRunner(primary);
         await answers.LoadAsync(given, await runner.ListDatabasesAsync());
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
-        var saved = losses.Length > 1 ? await ReadCommitsAsync(losses, finder, scratch) : [];
-        if (answers.HasTypedTransactions)
-            answers.OpenCommits = [.. saved.SelectMany(one => one.Commits)];
-        answers.Deferred = [.. saved.SelectMany(one => one.ChangedOriginals)];
+        if (losses.Length > 1 && answers.HasTypedTransactions)
+            answers.OpenCommits = [.. (await ReadCommitsAsync(losses, finder, scratch)).SelectMany(one => one.Commits)];
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
         if (RecoverOptions.HasFrom(call) && await finder.FindAsync() is [_, ..] found)
             copies.AddRange(await merge.RunAsync(found, choice).ToListAsync());
         LossReport[] chosen =
-            choice is not null && losses.Length > 1 ? [FindLoss(choice, saved, losses.Length)] : losses;
-        var last = saved.FindAll(one => IsDeferred(one.Commits, answers, chosen.Contains(one.Loss) ? choice : null));
-        // The later loss brings back the deferred transactions, so their own loss can close in the same run.
-        foreach (var loss in losses.OrderBy(loss => last.Exists(one => one.Loss == loss)))
+            choice is not null && losses.Length > 1 ? [await FindLossAsync(choice, losses, finder, scratch)] : losses;
+        foreach (var loss in losses)
         {
             copies.AddRange(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));
             scratch.Clear();
@@ -253,47 +249,41 @@ internal sealed class RecoverCommand(
     }
 
     /// <summary>Branches use the same IDs, and a choice for one loss must not release another one's restore.</summary>
-    static LossReport FindLoss(TransactionChoice choice, List<SavedCommits> saved, int open)
+    async Task<LossReport> FindLossAsync(
+        TransactionChoice choice,
+        LossReport[] open,
+        CopyFinder finder,
+        ScratchDirectory scratch
+    )
     {
         LossReport[] matching =
         [
-            .. from one in saved
+            .. from one in await ReadCommitsAsync(open, finder, scratch)
             where choice.FindUnknown(one.Commits.Select(commit => commit.Id).ToHashSet()) is []
             select one.Loss,
         ];
         return matching is [var only]
             ? only
             : throw new RecoveryException(
-                $"--skip: {matching.Length} of the {open} open losses have these transactions. Name those of "
+                $"--skip: {matching.Length} of the {open.Length} open losses have these transactions. Name those of "
                     + "one loss, which --dry-run lists, or select its copy with --from DIR."
             );
     }
 
-    /// <summary>Checks whether some transactions of a loss come back with a later one.</summary>
-    /// <exception cref="RecoveryException">The later loss would apply one that a person leaves out.</exception>
-    static bool IsDeferred(LostCommit[] loss, DecisionKeeper answers, TransactionChoice? choice)
-    {
-        HashSet<long> ids = [.. loss.Intersect(answers.Deferred).Select(one => one.Id)];
-        long[] leftOut = [.. ids.Intersect([.. answers.ListLeftOut(loss), .. choice?.Select(ids).Transactions ?? []])];
-        return leftOut is []
-            ? ids.Count > 0
-            : throw new RecoveryException(
-                $"transaction {leftOut[0]} cannot be skipped yet: it comes back with a later loss, which has merged "
-                    + "it. First skip that merge and what depends on it; --dry-run lists them."
-            );
-    }
-
     /// <summary>Returns the commits in the longest copy of each loss that can be fetched.</summary>
-    async Task<List<SavedCommits>> ReadCommitsAsync(LossReport[] open, CopyFinder finder, ScratchDirectory scratch)
+    async Task<List<(LossReport Loss, LostCommit[] Commits)>> ReadCommitsAsync(
+        LossReport[] open,
+        CopyFinder finder,
+        ScratchDirectory scratch
+    )
     {
-        List<SavedCommits> all = [];
+        List<(LossReport, LostCommit[])> all = [];
         foreach (var loss in open)
         {
             try
             {
-                var databases = (await finder.FetchAsync(service!, loss))[^1].ReadDatabases();
-                LostCommit[] originals = [.. databases.SelectMany(LostCommit.ReadChangedOriginals)];
-                all.Add(new(loss, [.. databases.SelectMany(LostCommit.ReadAll)], originals));
+                var copy = (await finder.FetchAsync(service!, loss))[^1];
+                all.Add((loss, [.. copy.ReadDatabases().SelectMany(LostCommit.ReadAll)]));
             }
             // The recovery of that loss reports the cause.
             catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested) { }
@@ -389,7 +379,4 @@ internal sealed class RecoverCommand(
             return report;
         }
     }
-
-    /// <param name="ChangedOriginals">The commits of other losses that come back with this one.</param>
-    sealed record SavedCommits(LossReport Loss, LostCommit[] Commits, LostCommit[] ChangedOriginals);
 }

@@ -50,18 +50,6 @@ internal sealed class DecisionKeeper(
     /// <inheritdoc cref="DecisionCheck.OpenCommits"/>
     public IReadOnlyList<LostCommit> OpenCommits { get; set; } = [];
 
-    /// <inheritdoc cref="MergeOptions.Deferred"/>
-    public IReadOnlyList<LostCommit> Deferred { get; set; } = [];
-
-    /// <summary>Returns the IDs that typed lines of the file leave out of a loss.</summary>
-    public IEnumerable<long> ListLeftOut(LostCommit[] loss) =>
-        from line in _given.Parse()
-        let decision = line.Transactions
-        where decision is { Verb: Verb.Skip or Verb.Same or Verb.Redone }
-        where Array.Exists(loss, one => one.Time == decision.Time && decision.Ids.Contains(one.Id))
-        from id in decision.Ids
-        select id;
-
     /// <summary>Loads the decisions for a merge, and warns of those that no database would get.</summary>
     /// <param name="given">The content of the file; null if there is none.</param>
     public async Task LoadAsync(DecisionText? given, IReadOnlyList<string> databases)
@@ -121,7 +109,6 @@ internal sealed class DecisionKeeper(
             DecisionsName = file ?? KeptName,
             AreDecisionsKept = file is null,
             KeptLines = _further.For(database).Split('\n'),
-            Deferred = [.. Deferred.Where(one => one.Database == database)],
         };
 
     /// <summary>Adds answers. They count for this run even if they cannot be kept, as beside a file.</summary>

@@ -198,15 +198,15 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
     CaseDraft OfReason(WaitingTransaction[] group)
     {
         var (first, ids) = (group[0], Array.ConvertAll(group, one => one.Id));
-        // The later loss would apply this work despite a skip.
-        var isDeferred = first.Code is "later-loss";
-        var title = isDeferred ? "This lost work comes back with a later loss." : Explain(first.Code);
         var rows = work.ListRows(ids).Select(row => row with { IsCause = row.Table == first.Table });
         return new(
-            new(ReviewCase.Other, TableOf(first.Id), title, ids) { Notes = [$"The reason in detail: {first.Reason}."] },
+            new(ReviewCase.Other, TableOf(first.Id), Explain(first.Code), ids)
+            {
+                Notes = [$"The reason in detail: {first.Reason}."],
+            },
             "reason",
             [.. rows.OrderBy(row => (!row.IsCause, row.Key is null)).Take(FurtherRowsMax)],
-            result.NeedsChoice || isDeferred ? [] : _skips.Offer(ids)
+            result.NeedsChoice ? [] : _skips.Offer(ids)
         );
     }
 

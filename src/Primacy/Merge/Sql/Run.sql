@@ -25,7 +25,6 @@ BEGIN
     CALL read_reviews();
     CALL read_pair_answers();
     CALL hold_repeated_merges();
-    CALL hold_deferred();
     CALL hold_transactions();
     CALL hold_skipped();
     CALL leave_out_repeated();

@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
 using Primacy.Export.Writing;
 using Primacy.Merge;
-using Primacy.Merge.Decisions;
 using Primacy.Peers;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Export;
@@ -282,18 +281,10 @@ public sealed partial class MergeCoverageTests : IAsyncLifetime
     {
         const string Database = "remerged";
         await ExpectAsync("lost-undo unnamed-merge", Kept, "undone", Script("undone"));
-        var deferring = Adding with
-        {
-            IsDryRun = true,
-            Deferred = LostCommit.ReadChangedOriginals(new(_lab.FindExport(Database), Database)),
-        };
-        var codes = await _recorder.RunAsync(Kept, Database, Script(Database, First, "first"), deferring);
-        Assert.Equal("later-loss", Assert.Single(codes.Values));
-        Assert.Empty(Assert.Single(_recorder.LastDryRun!.Cases).Choices);
         await ExpectAsync("applied", Kept, Database, Script(Database));
         await _lab.ExportAsync([First, Lost], "longer");
-        await ExpectAsync("applied carried", Kept, Database, Script(Database, First, "longer"));
-        Assert.Equal("(1) (39) (changed)", await ListOrdersAsync(Kept, Database));
+        await ExpectAsync("carried merged-indirectly", Kept, Database, Script(Database, First, "longer"));
+        Assert.Equal("(39) (changed)", await ListOrdersAsync(Kept, Database));
 
         await ExpectAsync("carried repeated-merge", First, Database, Script(Database, export: "longer"));
         await _lab.Servers.Lab.StopAsync(First, Cancellation);

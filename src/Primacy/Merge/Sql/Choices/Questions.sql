@@ -20,8 +20,7 @@ CREATE TEMP TABLE merge_doubts (
 -- The transactions that an answer could bring back. One that waits as a pair has its own question.
 CREATE TEMP VIEW merge_open AS
 SELECT g, id, committed FROM merge_transactions JOIN merge_held USING (g)
- WHERE state = 'held' AND code NOT IN ('repeated-merge', 'later-loss', 'unconfirmed')
-   AND id NOT IN (TABLE merge_skipped);
+ WHERE state = 'held' AND code NOT IN ('repeated-merge', 'unconfirmed') AND id NOT IN (TABLE merge_skipped);
 
 -- Describes the changes of transactions to a table, by the first row of each kind.
 CREATE FUNCTION describe_changes(t merge_tables, ids int8[]) RETURNS TABLE (id int8, change "char", content text)

@@ -19,7 +19,8 @@ SELECT unnest(ids) AS id, anchor FROM merge_own_transaction_lines WHERE verb = '
 
 -- The transactions for which such a line comes too late.
 CREATE TEMP VIEW merge_applied_skips AS
-SELECT DISTINCT id FROM merge_kept_skips JOIN merge_applied USING (id);
+SELECT DISTINCT id FROM merge_kept_skips JOIN merge_transactions USING (id) JOIN merge_held USING (g)
+ WHERE state = 'earlier';
 
 CREATE TEMP VIEW merge_skip_line AS
 SELECT 'skip ' || string_agg(id::text, ' ' ORDER BY id) || ' at ' || exact_time(min(committed)) AS line
@@ -65,7 +66,9 @@ DECLARE
     applied text;
 BEGIN
     INSERT INTO merge_skipped SELECT id FROM merge_stated_skips WHERE id IN (SELECT id FROM merge_transactions);
-    WITH earlier AS (DELETE FROM merge_skipped WHERE id IN (TABLE merge_applied) RETURNING id)
+    WITH earlier AS (
+        DELETE FROM merge_skipped
+         WHERE id IN (SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier') RETURNING id)
     SELECT string_agg(id::text, ', ') INTO applied FROM earlier, merge_choice WHERE id = ANY (skipped);
     IF applied IS NOT NULL THEN
         RAISE 'skip: an earlier merge has applied transaction %', applied USING HINT = 'Undo that merge first.';

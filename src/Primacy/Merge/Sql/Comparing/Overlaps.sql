@@ -20,7 +20,6 @@ BEGIN
            AND ($4 IS NULL OR o."#row" = ANY ($4))
            AND (k."#row" IS NULL OR o."#row" IN (SELECT r FROM merge_disputed WHERE is_written) %5$s)
            AND NOT EXISTS (SELECT FROM merge_held AS h WHERE h.g = o."#group" AND h.state <> 'held')
-           AND (o."#transaction" IN (TABLE merge_indirect)) IS NOT TRUE
         $query$, t.staged, describe_row(t.staged, 'o', t.matched),
         describe_row(t.staged, 'b', t.columns, '%2$s = ANY (b."#columns")'),
         describe_row(t.staged, 'k', t.columns, is_changed_here), list('OR ' || is_changed_here, t.columns, ' '))

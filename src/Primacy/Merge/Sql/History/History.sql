@@ -60,7 +60,6 @@ BEGIN
     IF FOUND THEN
         CALL hold_for_missing_keys();
     END IF;
-    CALL hold_indirect_work();
     CALL continue_groups();
     SET LOCAL enable_nestloop = on;
 END $$;

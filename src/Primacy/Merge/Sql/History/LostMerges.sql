@@ -1,9 +1,6 @@
 -- A failover can lose a merge. Its rows are then in two exports: in that of the "original" transactions, and in that of
 -- the server which ran the merge. Whichever is merged first carries them, and the other one leaves them out.
 --
--- If later lost work has changed the rows of that merge, only its export has their last state. So the originals are
--- "deferred": they come back as that merge, to which Overwrites.sql applies as to any transaction.
---
 -- If the first loser is the primary again, it has the originals without any journal. Its postmaster proves that. After
 -- a restart, or if the merge was lost twice, a third branch would look the same, so a person decides. Only a server
 -- that forked later than the origin certainly lacks them.
@@ -15,16 +12,6 @@
 CREATE TEMP TABLE merge_received (id int8, committed timestamptz, is_indirect bool, run int8);
 -- The rows that this server's merges have inserted for the originals of a lost merge.
 CREATE TEMP TABLE merge_received_rows (lost_merge int8, root regclass, hash text);
--- The deferred originals, which the client has found in the copies of all open losses. "anchor" is their exact_time.
-CREATE TEMP TABLE merge_deferred (id int8, anchor text);
-
--- The transactions of the export that have come back by way of a lost merge.
-CREATE TEMP VIEW merge_indirect AS
-SELECT id FROM merge_received JOIN merge_transactions USING (id, committed) WHERE is_indirect;
-
--- The transactions of the export that are back, in either way.
-CREATE TEMP VIEW merge_applied AS
-SELECT id FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'earlier' UNION TABLE merge_indirect;
 
 -- The lost undos of merges whose rows this server still has.
 CREATE TEMP VIEW merge_missing_undos AS
@@ -64,39 +51,23 @@ BEGIN
         $query$, journal);
 END $$;
 
+-- Further transactions of the export may refer to the carried ones, whose keys have changed on the way.
 CREATE PROCEDURE read_indirect_runs() LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM read_received(journal) FROM merge_journals WHERE is_readable;
     INSERT INTO merge_received
     SELECT id, committed, false FROM primacy_merge.transactions WHERE EXISTS (SELECT FROM merge_originals);
     ANALYZE merge_received, merge_originals, merge_undos;
-    INSERT INTO merge_carried TABLE merge_indirect ON CONFLICT DO NOTHING;
+    INSERT INTO merge_carried
+    SELECT id FROM merge_received JOIN merge_transactions USING (id, committed) WHERE is_indirect
+        ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        INSERT INTO merge_held
+        SELECT g, 'a part of this copy came back with a later loss; undo that merge, and merge this copy first',
+               'merged-indirectly'
+          FROM merge_transactions ON CONFLICT DO NOTHING;
+    END IF;
 END $$;
-
--- The keys of these rows may have changed on the way, and no journal has their steps. So while a part of the export is
--- missing, they are held like a repeated merge, which holds back only what depends on them.
-CREATE PROCEDURE hold_indirect_work() LANGUAGE sql AS $$
-    WITH indirect AS (
-        DELETE FROM merge_carried WHERE id IN (TABLE merge_indirect) AND journal IS NULL
-           AND EXISTS (SELECT id FROM merge_transactions EXCEPT SELECT id FROM merge_carried) RETURNING id)
-    INSERT INTO merge_held AS h
-    SELECT DISTINCT g, 'depends on rows that came back with a later loss; enter it again, or undo that merge and '
-                       'merge this copy first, with --from', 'repeated-merge'
-      FROM merge_transactions JOIN indirect USING (id)
-        ON CONFLICT (g) DO UPDATE SET reason = excluded.reason, code = excluded.code
-$$;
-
--- A lost merge is one transaction, so it cannot come back once this server has a part of it.
-CREATE PROCEDURE hold_deferred() LANGUAGE sql AS $$
-    WITH deferred AS MATERIALIZED (
-        SELECT g, id FROM merge_transactions JOIN merge_deferred USING (id) WHERE anchor = exact_time(committed))
-    INSERT INTO merge_held
-    SELECT g, 'comes back with a later loss, which has merged it and then changed rows of that merge'
-              || CASE WHEN EXISTS (SELECT FROM deferred JOIN merge_carried USING (id))
-                      THEN '; first undo the part of that merge which is back, or else merge this copy with --from'
-                      ELSE '; decide that loss first' END, 'later-loss'
-      FROM deferred ON CONFLICT DO NOTHING
-$$;
 
 -- The history of a lost merge describes the loser. Exports before 0.4 do not name their merges.
 CREATE PROCEDURE omit_lost_history() LANGUAGE plpgsql AS $$
@@ -170,7 +141,6 @@ END $$;
 -- When the holds have spread, a group of which nothing is missing counts as carried earlier.
 CREATE PROCEDURE settle_repeated_merges() LANGUAGE sql AS $$
     UPDATE merge_held SET reason = NULL, code = 'carried'
-     WHERE code IN ('repeated-merge', 'repeated') AND EXISTS (TABLE merge_lost_runs UNION ALL TABLE merge_indirect)
-       AND g NOT IN (SELECT g FROM merge_transactions
-                      WHERE id NOT IN (SELECT id FROM merge_repeated WHERE is_complete UNION TABLE merge_indirect))
+     WHERE code IN ('repeated-merge', 'repeated') AND EXISTS (TABLE merge_lost_runs)
+       AND g NOT IN (SELECT g FROM merge_transactions WHERE id NOT IN (SELECT id FROM merge_repeated WHERE is_complete))
 $$;

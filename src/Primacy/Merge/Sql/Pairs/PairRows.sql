@@ -22,8 +22,8 @@ BEGIN
     WITH open AS (
         SELECT id, committed, g, sum(rows) AS rows, sum(bytes) AS bytes
           FROM merge_sizes JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
-         WHERE id NOT IN (TABLE merge_applied) AND NOT changes_definitions AND committed IS NOT NULL
-           AND (code IN ('export', 'later-loss')) IS NOT TRUE AND id NOT IN (TABLE merge_reruns)
+         WHERE state IS DISTINCT FROM 'earlier' AND NOT changes_definitions AND committed IS NOT NULL
+           AND code IS DISTINCT FROM 'export' AND id NOT IN (TABLE merge_reruns)
          GROUP BY 1, 2, 3),
     single AS (SELECT g FROM merge_transactions GROUP BY g HAVING count(*) = 1),
     chosen AS (

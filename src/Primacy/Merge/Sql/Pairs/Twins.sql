@@ -146,7 +146,8 @@ BEGIN
         RETURN;
     END IF;
     WITH repeated AS (
-        SELECT id FROM merge_confirmed JOIN merge_transactions USING (id) WHERE id NOT IN (TABLE merge_applied)),
+        SELECT id FROM merge_confirmed JOIN merge_transactions USING (id) LEFT JOIN merge_held USING (g)
+         WHERE state IS DISTINCT FROM 'earlier'),
     skipped AS (INSERT INTO merge_skipped TABLE repeated ON CONFLICT DO NOTHING)
     INSERT INTO merge_held AS h
     SELECT g, format('changed the same rows as transaction %s, which was done again', min(r.id)),

@@ -114,7 +114,7 @@ BEGIN
          WHERE i.change = 'i' AND (s.g IN (%s) OR i.g IN (
                    TABLE merge_redone UNION
                    SELECT g FROM merge_held WHERE code IN ('prepared', 'migration', 'not-continued', 'repeated-merge',
-                                                           'own-merge', 'unnamed-merge', 'lost-undo', 'later-loss')))
+                                                           'own-merge', 'unnamed-merge', 'lost-undo')))
         UNION
         SELECT s.g, m.g FROM merge_steps AS m JOIN merge_steps AS s USING (net) WHERE m.change = 'm'
         $query$, list('SELECT "#group" FROM %I WHERE "#change" IN (''i'', ''u'')',

@@ -98,7 +98,7 @@ BEGIN
      WHERE place IN (TABLE merge_foreign_reviews);
     WITH fates AS (
         SELECT id, coalesce(verb, 'skip') AS fate FROM merge_comment_lines
-         WHERE (SELECT replaces FROM merge_choice) IS NOT TRUE UNION ALL SELECT id, 'applied' FROM merge_applied),
+         WHERE (SELECT replaces FROM merge_choice) IS NOT TRUE UNION ALL SELECT id, 'applied' FROM merge_carried),
     judged AS (
         SELECT place, bool_and(fate IS NOT NULL) AS is_settled,
                CASE WHEN leaves_out THEN bool_or(fate = 'applied' OR choice = 'same' AND fate <> choice)
