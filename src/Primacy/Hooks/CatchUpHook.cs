@@ -35,11 +35,6 @@ internal sealed partial class CatchUpHook(string[] command, IEnumerable<string>?
         var (setting, directory) = (SettingOf(member), member.HookDirectory);
         var token = tokenFile is null or "" ? await ReadAsync(member, Token, cancellation) : TextFile.Read(tokenFile);
         var isManual = FindScript(FindFormer(member)) is not null;
-        if (options is null && FindTemplated(member) is not null && CatchUpCredential.Parse(token) is null)
-            throw new HookException(
-                $"{setting} names the catch-up hook, which has no token on this member. "
-                    + "Run: primacy hooks install --catch-up --token-file FILE"
-            );
         // The check after the installation reports a hook that cannot be renewed.
         if (CatchUpCredential.Parse(token) is not { } credential || isManual)
             return options is null

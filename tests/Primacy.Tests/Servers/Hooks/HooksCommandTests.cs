@@ -123,7 +123,6 @@ public sealed class HooksCommandTests : IAsyncLifetime
         // A running member would ask the service.
         await _lab.StopAsync(1, TestContext.Current.CancellationToken);
 
-        await HooksAsync("install --dry-run", 1, "has no token", file);
         Assert.True(await ChangesAsync("install --yes --catch-up --token-file token", file));
         Assert.False(await ChangesAsync("install --yes", file));
         await HooksAsync("check", 0, "The rewind hook works", file);
