@@ -223,15 +223,17 @@ internal sealed class RecoverCommand(
         var runner = CreateRunner(primary);
         await answers.LoadAsync(given, await runner.ListDatabasesAsync());
         var finder = new CopyFinder(call, dialog, primary, runner, scratch);
-        if (losses.Length > 1 && answers.HasTypedTransactions)
-            answers.OpenCommits = [.. (await ReadCommitsAsync(losses, finder, scratch)).SelectMany(one => one.Commits)];
+        var saved = losses.Length > 1 ? await ReadCommitsAsync(losses, finder, scratch) : [];
+        if (answers.HasTypedTransactions)
+            answers.OpenCommits = [.. saved.SelectMany(one => one.Commits)];
+        RefuseEarlierStates(saved);
         var merge = new CopyMerge(call, dialog, primary, runner, answers);
         List<CopyReport> copies = [];
         var choice = RecoverOptions.ReadChoice(call);
         if (RecoverOptions.HasFrom(call) && await finder.FindAsync() is [_, ..] found)
             copies.AddRange(await merge.RunAsync(found, choice).ToListAsync());
         LossReport[] chosen =
-            choice is not null && losses.Length > 1 ? [await FindLossAsync(choice, losses, finder, scratch)] : losses;
+            choice is not null && losses.Length > 1 ? [FindLoss(choice, saved, losses.Length)] : losses;
         foreach (var loss in losses)
         {
             copies.AddRange(await RecoverLossAsync(loss, finder, merge, chosen.Contains(loss) ? choice : null));
@@ -249,41 +251,54 @@ internal sealed class RecoverCommand(
     }
 
     /// <summary>Branches use the same IDs, and a choice for one loss must not release another one's restore.</summary>
-    async Task<LossReport> FindLossAsync(
-        TransactionChoice choice,
-        LossReport[] open,
-        CopyFinder finder,
-        ScratchDirectory scratch
-    )
+    static LossReport FindLoss(TransactionChoice choice, List<SavedCommits> saved, int open)
     {
         LossReport[] matching =
         [
-            .. from one in await ReadCommitsAsync(open, finder, scratch)
+            .. from one in saved
             where choice.FindUnknown(one.Commits.Select(commit => commit.Id).ToHashSet()) is []
             select one.Loss,
         ];
         return matching is [var only]
             ? only
             : throw new RecoveryException(
-                $"--skip: {matching.Length} of the {open.Length} open losses have these transactions. Name those of "
+                $"--skip: {matching.Length} of the {open} open losses have these transactions. Name those of "
                     + "one loss, which --dry-run lists, or select its copy with --from DIR."
             );
     }
 
-    /// <summary>Returns the commits in the longest copy of each loss that can be fetched.</summary>
-    async Task<List<(LossReport Loss, LostCommit[] Commits)>> ReadCommitsAsync(
-        LossReport[] open,
-        CopyFinder finder,
-        ScratchDirectory scratch
-    )
+    /// <summary>
+    /// Suppose that a merge has queued a job, the application has finished it, and a second failover has lost both.
+    /// Merging the first loss queues the job again, and the change that finished it may then have to wait. Only a
+    /// person can keep the application from acting on that state.
+    /// </summary>
+    void RefuseEarlierStates(List<SavedCommits> saved)
     {
-        List<(LossReport, LostCommit[])> all = [];
+        HashSet<LostCommit> changed = [.. saved.SelectMany(one => one.ChangedOriginals)];
+        if (!saved.Exists(one => changed.Overlaps(one.Commits)))
+            return;
+        var copies = saved.Select(one => one.Loss.ExportPath ?? one.Loss.RecordingPath ?? one.Loss.Key);
+        var message =
+            "a failover has lost a merge, and later changes of its rows. Until both losses are merged, those rows "
+            + "would be in an earlier state, so a finished job could run again. Stop the application's workers, merge "
+            + "each copy with --from, and decide all that is held back before you start them. The copies, in their "
+            + $"order: {string.Join(", ", copies)}";
+        if (!RecoverOptions.IsDryRun(call))
+            throw new RecoveryException(message);
+        dialog.Warn(message);
+    }
+
+    /// <summary>Returns the commits in the longest copy of each loss that can be fetched.</summary>
+    async Task<List<SavedCommits>> ReadCommitsAsync(LossReport[] open, CopyFinder finder, ScratchDirectory scratch)
+    {
+        List<SavedCommits> all = [];
         foreach (var loss in open)
         {
             try
             {
-                var copy = (await finder.FetchAsync(service!, loss))[^1];
-                all.Add((loss, [.. copy.ReadDatabases().SelectMany(LostCommit.ReadAll)]));
+                var databases = (await finder.FetchAsync(service!, loss))[^1].ReadDatabases();
+                LostCommit[] originals = [.. databases.SelectMany(LostCommit.ReadChangedOriginals)];
+                all.Add(new(loss, [.. databases.SelectMany(LostCommit.ReadAll)], originals));
             }
             // The recovery of that loss reports the cause.
             catch (Exception fault) when (IsExpected(fault) && !call.Cancellation.IsCancellationRequested) { }
@@ -379,4 +394,7 @@ internal sealed class RecoverCommand(
             return report;
         }
     }
+
+    /// <param name="ChangedOriginals">The commits of earlier losses whose merged rows this loss has changed.</param>
+    sealed record SavedCommits(LossReport Loss, LostCommit[] Commits, LostCommit[] ChangedOriginals);
 }

@@ -84,6 +84,31 @@ internal static class TransactionFile
     public static bool HasTiedTransactions(string path) =>
         ReadTransactions(path).CountBy(one => one.Group).Any(group => group.Value > 1);
 
+    /// <summary>
+    /// Returns the commits that the merges in a file have applied, if a later transaction has changed a row of one of
+    /// these merges. It then returns those of all merges, because each may build on the others.
+    /// </summary>
+    public static IEnumerable<string> ReadChangedOriginals(string path)
+    {
+        var originals = (
+            from facts in Read(path).OfType<FactsPart>()
+            where facts.Fact is FactKind.Originals
+            from line in facts.Lines
+            select line.Split('\t') is [var merge, var id, var committed, ..]
+                ? (Merge: merge, Commit: $"{id} {committed}")
+                : throw CutOff(path)
+        ).ToLookup(one => one.Merge, one => one.Commit);
+        Dictionary<string, string> mergers = [];
+        foreach (var (row, writer) in originals.Count > 0 ? ReadWriters(path) : [])
+        {
+            if (mergers.GetValueOrDefault(row, writer) != writer)
+                return originals.SelectMany(commits => commits);
+            if (originals.Contains(writer))
+                mergers[row] = writer;
+        }
+        return [];
+    }
+
     /// <summary>Counts the transactions that the export itself does not hold back; 0 in an unreadable file.</summary>
     public static long CountApplicable(string path)
     {
@@ -158,6 +183,28 @@ internal static class TransactionFile
         select line.Split('\t') is [var number, var id, var committed, ..]
             ? (number, $"{id} {committed}")
             : throw CutOff(path);
+
+    /// <summary>Returns the writers of shared rows in order. A group stands for its rows without versions.</summary>
+    static IEnumerable<(string Row, string Writer)> ReadWriters(string path)
+    {
+        foreach (var part in Read(path).OfType<LinesPart>())
+        {
+            var (row, writer) = part switch
+            {
+                RowsPart => (part.Columns.IndexOf("#net"), part.Columns.IndexOf("#transaction")),
+                FactsPart { Fact: FactKind.Transactions } => (0, 1),
+                _ => (-1, -1),
+            };
+            var count = Math.Max(row, writer) + 2;
+            foreach (var fields in Math.Min(row, writer) < 0 ? [] : part.Lines.Select(line => line.Split('\t', count)))
+            {
+                if (fields.Length < count - 1)
+                    throw CutOff(path);
+                if (fields[row] is not @"\N")
+                    yield return ($"{part.Columns[row]} {fields[row]}", fields[writer]);
+            }
+        }
+    }
 
     static IEnumerable<FilePart> ReadParts(string path)
     {

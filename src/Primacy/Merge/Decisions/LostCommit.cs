@@ -9,13 +9,19 @@ namespace Primacy.Merge.Decisions;
 internal sealed record LostCommit(string Database, long Id, string Time)
 {
     /// <summary>Returns none for an unreadable export, whose merge reports the error.</summary>
-    public static LostCommit[] ReadAll(ExportedDatabase exported)
+    public static LostCommit[] ReadAll(ExportedDatabase exported) => Read(exported, TransactionFile.ReadCommits);
+
+    /// <inheritdoc cref="TransactionFile.ReadChangedOriginals"/>
+    public static LostCommit[] ReadChangedOriginals(ExportedDatabase exported) =>
+        Read(exported, TransactionFile.ReadChangedOriginals);
+
+    static LostCommit[] Read(ExportedDatabase exported, Func<string, IEnumerable<string>> read)
     {
         try
         {
             return
             [
-                .. from commit in TransactionFile.ReadCommits(exported.Path)
+                .. from commit in read(exported.Path)
                 let words = commit.Split(' ', 2)
                 select new LostCommit(
                     exported.Database,
