@@ -169,6 +169,12 @@ internal sealed class InitCommand(CommandCall call)
                 $"Found {survey.NameOf(one)} at {one}{(one.IsSilent ? ", which does not respond" : role)}"
             );
         }
+        // An old primary that returns with the former password could not be fenced.
+        if (call.GetValue(SetPasswords) && survey.Members.FirstOrDefault(one => one.IsSilent) is { } silent)
+            throw new SetupException(
+                $"--set-passwords requires that all members respond, because {silent} would keep the former passwords. "
+                    + "Leave those in the password files, and run this again when that member is a standby"
+            );
         _screen.Sentences("If a standby is missing here, run this command again when that standby streams.");
         foreach (var limit in LimitedExtensions.Describe(survey.Primary["libraries"] ?? ""))
             _screen.Paragraph(limit);

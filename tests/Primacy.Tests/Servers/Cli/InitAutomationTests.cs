@@ -114,6 +114,22 @@ public sealed class InitAutomationTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Init_NewPasswordWhileAMemberIsDown_IsRefused()
+    {
+        const string Verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'primacy'";
+        await RunInitAsync(Both, "--repair", "observe", "--webhook", $"{_receiver.Url}", "--apply");
+        var before = await _lab.QueryScalarAsync<string>(1, Verifier, Cancellation);
+        await _lab.StopAsync(2, Cancellation);
+        await File.WriteAllTextAsync(_files["orders.password"], "another one", Cancellation);
+
+        var refused = await RunInitAsync(Both, "--apply", "--set-passwords");
+
+        Assert.Equal(1, refused.Exit);
+        Assert.Contains("would keep the former passwords", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(before, await _lab.QueryScalarAsync<string>(1, Verifier, Cancellation));
+    }
+
+    [Fact]
     public async Task Init_StandbyOutsideOfTheCluster_IsNotCounted_AndAStandbyClusterGetsNoSql()
     {
         await Eventually.Holds(
