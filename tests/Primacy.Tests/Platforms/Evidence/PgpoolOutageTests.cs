@@ -27,7 +27,7 @@ public sealed class PgpoolOutageTests
         });
 
         await cluster.ExpectNotificationAsync(
-            new(VerdictCode.RouterUnavailable) { OtherVerdicts = [VerdictCode.NoPrimary, VerdictCode.Blind] }
+            new(VerdictCode.WritesBlocked) { OtherVerdicts = [VerdictCode.NoPrimary, VerdictCode.Blind] }
         );
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => ConnectAsync(cluster.Lab, pgpools[0]));
 
@@ -48,7 +48,7 @@ public sealed class PgpoolOutageTests
         await cluster.BreakAsync(_ => pgpools[0].StopAsync("TERM"));
 
         await cluster.ExpectNotificationAsync(
-            new(VerdictCode.RouterUnavailable) { Texts = [$"pgpool (127.0.0.1:{pgpools[0].Port})"] }
+            new(VerdictCode.WritesBlocked) { Texts = [$"pgpool (127.0.0.1:{pgpools[0].Port})"] }
         );
     }
 
