@@ -18,7 +18,7 @@ rules:
     severity: critical
     for: 1m
   - name: Primacy blind
-    description: Too few members of {{ $labels.cluster }} answer to detect a split brain.
+    description: Too few members of {{ $labels.cluster }} respond to detect a split brain.
     query: min by (job, cluster) (primacy_cluster_verdict{verdict="blind"}) == 1
     severity: warning
     for: 1m

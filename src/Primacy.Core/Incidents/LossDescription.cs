@@ -95,7 +95,7 @@ internal static class LossDescription
             { State: LossState.UnreadWal } =>
                 $"Commits of {source} may be missing on {primary}: some WAL was neither replicated nor read.",
             { IsCountMerged: true, UncountedBytes: > 0 and < RecordBytesMin } =>
-                $"The WAL of {source} goes on after the merged part, and the rest is missing on {primary}.",
+                $"The WAL of {source} continues after the merged part, and the rest is missing on {primary}.",
             { IsCertain: true, UncountedBytes: > 0, MayEndWithPadding: true } =>
                 $"A part of the WAL of {source} is missing on {primary}.",
             { IsCertain: true, UncountedBytes: > 0 and var bytes } =>

@@ -31,7 +31,7 @@ internal sealed record RouterRecovery(DateTimeOffset Since)
         {
             // A pod that is ready serves clients, and may only reject Primacy.
             var isDead = report is { IsStuck: true } || (!isReady && view.At - Since > SilenceMax);
-            return Lacking(report?.Error ?? "has not answered", isDead);
+            return Lacking(report?.Error ?? "has not responded", isDead);
         }
         if (!view.IsNamedPrimary(report, keep))
             return Lacking(

@@ -273,7 +273,7 @@ internal sealed class WalDirectory(WalFiles files)
             { At: { } at } => at,
             { IsContained: true } => null,
             { IsAhead: true } => throw new RecoveryException(
-                "It goes on where the WAL of the primary ends. If the primary was started from an earlier copy, run "
+                "It continues where the WAL of the primary ends. If the primary was started from an earlier copy, run "
                     + "CHECKPOINT there, so that their fork shows, and repeat this"
             ),
             _ => throw new RecoveryException(

@@ -82,7 +82,7 @@ internal static class MemberPruning
         return report.Instances.Any(member => member.SystemIdentifier == system)
             ? true
             : throw new RejoinException(
-                $"{data} is of another database system than the members of {cluster} that answer: "
+                $"{data} is of another database system than the members of {cluster} that respond: "
                     + "name its own cluster, which 'primacy status' lists"
             );
     }

@@ -29,7 +29,7 @@ internal sealed class StoredRefusal(string data, ControlData control)
         }
         catch (Exception fault) when (fault is IOException or UnauthorizedAccessException)
         {
-            warn($"warning: the answers are not stored for the next start: {fault.Message}");
+            warn($"warning: the members' responses are not stored for the next start: {fault.Message}");
         }
         return silent;
     }

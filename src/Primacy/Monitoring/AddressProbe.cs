@@ -73,7 +73,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     string Describe(Exception error)
     {
         if (error is ServerErrorException rejection)
-            return $"answers with the error \"{Evidence.UntrustedText.Sanitize(rejection.MessageText)}\"";
+            return $"responds with the error \"{Evidence.UntrustedText.Sanitize(rejection.MessageText)}\"";
         var failed = ProbeFailureClassifier.Classify(error, $"no response within {timeout.TotalSeconds:0.###} s");
         return failed.Failure switch
         {

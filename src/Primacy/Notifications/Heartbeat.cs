@@ -9,7 +9,7 @@ namespace Primacy.Notifications;
 /// </summary>
 internal sealed partial class Heartbeat(WatcherLiveness liveness, TimeProvider time, ILogger<Heartbeat> logger)
 {
-    const string PageError = "answered with a web page instead of accepting the request";
+    const string PageError = "responded with a web page instead of accepting the request";
 
     static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
 

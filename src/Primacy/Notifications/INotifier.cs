@@ -60,7 +60,7 @@ internal abstract record DeliveryOutcome
     }
 
     /// <summary>The notification has to be sent again.</summary>
-    /// <param name="Reason">The reason, as a phrase whose subject is the receiver: "answered HTTP 503".</param>
+    /// <param name="Reason">The reason, as a phrase whose subject is the receiver: "responded with HTTP 503".</param>
     public abstract record Undelivered(string Reason) : DeliveryOutcome;
 
     /// <summary>A temporary failure of the receiver or the network.</summary>

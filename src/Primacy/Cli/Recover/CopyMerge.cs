@@ -155,7 +155,7 @@ internal sealed class CopyMerge(
         var isAfresh = results.TrueForAll(one => one.Earlier == 0);
         var earlier = string.Join(',', skipped.Select(one => one.Id));
         if (skipped is not [] && isAfresh)
-            _output.WriteSentence($"Your answer replaces your earlier one, which was {earlier}.");
+            _output.WriteSentence($"Your decision replaces your earlier one, which was {earlier}.");
         var proposal =
             skipped is [] ? $"{new RestoreSuspects(missing).Mistake?.Id}"
             : isAfresh ? ""

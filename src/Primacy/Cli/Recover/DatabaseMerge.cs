@@ -42,7 +42,7 @@ internal sealed class DatabaseMerge(
         var result = await DryRunOnceAsync();
         if (result.ImpliedDecisions is not [])
             new RecoveryOutput(call).WriteSentence(
-                $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will be skipped by the answer "
+                $"{HumanReadable.Count(result.ImpliedDecisions.Count, "transaction")} will be skipped by the decision "
                     + "'repeated': the primary has equal rows with the same unique key."
             );
         var acceptsSums = call.GetValue(RecoverOptions.Auto);
@@ -98,7 +98,7 @@ internal sealed class DatabaseMerge(
     public async Task KeepAnswersAsync()
     {
         if (await _decisions.KeepAnswersAsync(Result) is [_, ..] lines)
-            Array.ForEach([$"To keep these answers, add them to {keeper.File}:", .. lines], call.Screen.WholeLine);
+            Array.ForEach([$"To keep these decisions, add them to {keeper.File}:", .. lines], call.Screen.WholeLine);
     }
 
     /// <summary>A dry run or a declined merge keeps no answer.</summary>

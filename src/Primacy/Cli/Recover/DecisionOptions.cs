@@ -43,9 +43,9 @@ internal sealed class DecisionOptions(CommandCall call)
         var forgotten = call.GetValue(RecoverOptions.Forget);
         var kept = await keeper.EditAsync(given, forgotten, runner);
         if (forgotten is not null || File is not null)
-            call.Report("the answers are changed for later merges. Rows that are already merged stay as they are.");
+            call.Report("the decisions are changed for later merges. Rows that are already merged stay as they are.");
         else if (kept.Text.Length == 0)
-            call.Report("no answers are kept");
+            call.Report("no decisions are kept");
         call.Show(
             kept,
             ApiJson.Readable.DecisionText,

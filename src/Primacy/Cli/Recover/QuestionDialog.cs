@@ -26,7 +26,7 @@ internal sealed class QuestionDialog(CommandCall call)
     readonly HashSet<string> _listed = [];
     bool _isDone;
 
-    /// <summary>Returns the questions that can be answered without another dry run.</summary>
+    /// <summary>Returns the questions that can be responded without another dry run.</summary>
     public MergeQuestion[] ListNext(IEnumerable<MergeQuestion> questions) =>
         questions.Where(IsOpen).GroupBy(one => (one.IsAboutPairs, one.IsCause)).FirstOrDefault()?.ToArray() ?? [];
 
@@ -103,7 +103,7 @@ internal sealed class QuestionDialog(CommandCall call)
         );
         while (true)
         {
-            var answer = await ReadAsync($"Your answer, for all such rows [{numbers}/later]:");
+            var answer = await ReadAsync($"Your decision, for all such rows [{numbers}/later]:");
             if (answer is Later)
                 return null;
             if (
@@ -115,7 +115,7 @@ internal sealed class QuestionDialog(CommandCall call)
                 return answer;
             if (answer is "show")
                 _output.WriteQuestion(question);
-            _screen.Line("Type the number of an answer, show for the full text, later, or q to quit.");
+            _screen.Line("Type the number of a decision, show for the full text, later, or q to quit.");
             if (IsReference(question.Subject))
                 _screen.Line("For a table that is not listed, type: reference TABLE.COLUMN PARENT.KEY");
         }
@@ -144,7 +144,7 @@ internal sealed class QuestionDialog(CommandCall call)
         var offersAll = !page.IsAboutPairs || page.Chance < ChanceMax;
         _screen.Paragraph(
             "Primacy skips those that you name as duplicates. The rest is different work. "
-                + "Without an answer ('later'), they are held back."
+                + "Without a decision ('later'), they are held back."
         );
         var words = $"{(offersAll ? "all/" : "")}none/1,3-5{(page.IsAboutPairs ? "/show" : "")}/later/done";
         while (true)

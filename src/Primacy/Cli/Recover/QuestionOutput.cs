@@ -84,7 +84,7 @@ internal sealed class QuestionOutput(CommandCall call)
                 _screen.Line($"  and {question.Items.Count - most} more, which --show prints");
             if (question.Items is not [])
                 _screen.Paragraph(
-                    "Without an answer, they are held back. --output draft writes the answers as a file."
+                    "Without a decision, they are held back. --output draft writes a file of decisions."
                 );
             foreach (var line in question.Items is [] ? FormatChoices(question) : [])
                 _screen.Line($"    {line}");
@@ -118,7 +118,7 @@ internal sealed class QuestionOutput(CommandCall call)
             lines.AddRange(FormatChoices(question).Select(line => $"#{line}"));
             return lines;
         }
-        lines.Add(Comment("Without an answer, they are held back."));
+        lines.Add(Comment("Without a decision, they are held back."));
         foreach (var item in question.Items)
         {
             lines.AddRange(["", Comment(Headline(item)), .. ListDetails(item).Select(Comment)]);

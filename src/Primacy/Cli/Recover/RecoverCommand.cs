@@ -27,7 +27,7 @@ internal sealed class RecoverCommand(
         primacy recover orders --dry-run --output html > orders.html
             Write a report of all lost rows, in which the application's team answers the open questions.
         primacy recover orders --decisions decisions-orders.txt
-            Merge with the answers that the team has saved from that report.
+            Merge with the decisions that the team has saved from that report.
         primacy recover orders --dry-run --output csv > lost.csv
             Write each lost row with its fate to a file for a spreadsheet, also after the merge.
         primacy recover orders --undo

@@ -81,7 +81,7 @@ internal static class RecoverOptions
     public static readonly Option<string?> Decisions = Text(
         "--decisions",
         "FILE",
-        "Use the answers in this file instead of the kept ones. With -, read standard input."
+        "Use the decisions in this file instead of the kept ones. With -, read standard input."
     );
 
     public static readonly Option<bool> Answers = Flag(

@@ -42,7 +42,7 @@ internal sealed class RecoveryDialog(CommandCall call)
     /// <exception cref="OperationCanceledException">The operator has quit.</exception>
     public static string RequireAnswer(string? answer) =>
         answer is null || answer.ToLowerInvariant() is "q" or "quit"
-            ? throw new OperationCanceledException("stopped at a question; the answers of this run are not kept")
+            ? throw new OperationCanceledException("stopped at a question; the decisions of this run are not kept")
             : answer;
 
     public async Task<bool> ConfirmAsync(string question) => await ChooseAsync(question, []) is "y";

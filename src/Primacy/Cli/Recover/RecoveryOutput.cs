@@ -34,7 +34,7 @@ internal sealed class RecoveryOutput(CommandCall call)
     }
 
     public void WriteKeptAnswers(IReadOnlyList<string> lines) =>
-        WriteList("Your earlier answers (--forget TABLE.COLUMN removes one):", lines);
+        WriteList("Your earlier decisions (--forget TABLE.COLUMN removes one):", lines);
 
     public void WriteChangedResult(MergeResult result)
     {

@@ -197,7 +197,7 @@ internal sealed class DecisionKeeper(
         if (forgotten is not null)
             answers =
                 answers.Remove(forgotten)
-                ?? throw new RecoveryException($"no kept answer is about '{forgotten}'; --answers lists them");
+                ?? throw new RecoveryException($"no kept decision is about '{forgotten}'; --answers lists them");
         if (forgotten is not null || given is not null)
             await write(answers);
         return answers;
@@ -279,7 +279,7 @@ internal sealed class DecisionKeeper(
         }
         catch (Exception fault) when (IsExpected(fault))
         {
-            warn($"the answer is not kept for later runs: {fault.Message.TrimEnd('.')}. {Remedy}");
+            warn($"the decision is not kept for later runs: {fault.Message.TrimEnd('.')}. {Remedy}");
         }
     }
 

@@ -127,7 +127,7 @@ internal sealed class CaseFinder(WaitingWork work, MergeResult result)
         var sums = answer.Verb is Verb.Add or Verb.Sum ? answer.Names.Select(NameColumn) : [];
         return choice with
         {
-            Result = answer.IsSchemaAnswer ? "This answer is also kept for later losses." : choice.Result,
+            Result = answer.IsSchemaAnswer ? "This decision is also kept for later losses." : choice.Result,
             Settles = [.. sums, .. _touches.ListSettled(answer)],
         };
     }

@@ -75,7 +75,7 @@ internal sealed class AlertmanagerNotifier(AlertmanagerOptions options, Notifier
         return await _sender.SendAsync(
             request,
             [secret, peer.UserInfo],
-            body => body.IsMarkup ? "answered with a web page, which is not Alertmanager's API" : null
+            body => body.IsMarkup ? "responded with a web page, which is not Alertmanager's API" : null
         );
     }
 

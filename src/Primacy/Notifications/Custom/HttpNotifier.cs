@@ -35,7 +35,7 @@ internal sealed class HttpNotifier(HttpOptions options, NotifierContext context)
         return await _sender.SendAsync(
             request,
             [.. target.Secrets, secret, token, password, .. options.HeaderSecrets],
-            answer => answer.IsPage ? "answered with a web page instead of accepting the request" : null
+            answer => answer.IsPage ? "responded with a web page instead of accepting the request" : null
         );
     }
 

@@ -27,7 +27,7 @@ internal sealed class DiscordNotifier(DiscordOptions options, NotifierContext co
         return await _sender.SendAsync(
             request,
             target.Secrets,
-            body => body.Field("id") is null ? "answered without a message ID, which is not Discord's API" : null
+            body => body.Field("id") is null ? "responded without a message ID, which is not Discord's API" : null
         );
     }
 

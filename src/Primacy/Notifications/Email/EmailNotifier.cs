@@ -145,7 +145,7 @@ internal sealed class EmailNotifier(EmailOptions options, NotifierContext contex
     static DeliveryOutcome Answered(int code, string response) =>
         code >= PermanentFrom
             ? new DeliveryOutcome.Rejected($"refused it with SMTP {code}: {response}")
-            : new DeliveryOutcome.Failed($"answered SMTP {code}: {response}");
+            : new DeliveryOutcome.Failed($"responded with SMTP {code}: {response}");
 
     DeliveryOutcome Hidden(DeliveryOutcome outcome, string password) =>
         outcome is DeliveryOutcome.Undelivered failure

@@ -39,7 +39,7 @@ internal sealed class OAuthTokenSource(OAuthOptions options, TimeSpan timeout, N
             {
                 token = body.Field("access_token") ?? "";
                 _known = (token, context.Time.GetUtcNow() + Lifetime(body) - Margin);
-                return token.Length == 0 ? "answered without an access token" : null;
+                return token.Length == 0 ? "responded without an access token" : null;
             }
         );
         if (outcome is not DeliveryOutcome.Undelivered failure)

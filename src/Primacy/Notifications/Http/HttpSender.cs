@@ -103,13 +103,13 @@ internal sealed class HttpSender(TimeSpan timeout, ClientTls tls, NotifierContex
         (int)response.StatusCode switch
         {
             408 or 425 or 429 or >= 500 => new DeliveryOutcome.Failed(
-                $"answered HTTP {(int)response.StatusCode}{reason}",
+                $"responded with HTTP {(int)response.StatusCode}{reason}",
                 DelayOf(response.Headers.RetryAfter)
                     ?? body.RetryAfter
                     ?? ((int)response.StatusCode == 429 ? ThrottledDelay : null)
             ),
             >= 300 and < 400 => new DeliveryOutcome.Rejected(
-                $"answered HTTP {(int)response.StatusCode}, a redirect: configure the URL that it points to"
+                $"responded with HTTP {(int)response.StatusCode}, a redirect: configure the URL that it points to"
             ),
             _ => new DeliveryOutcome.Rejected($"refused it with HTTP {(int)response.StatusCode}{reason}"),
         };

@@ -48,7 +48,7 @@ internal sealed class OpsgenieNotifier(OpsgenieOptions options, NotifierContext 
 
     string? FindError(ResponseBody body) =>
         body.Field("requestId") is null
-            ? $"answered without a request ID, which is not the API of {(options.IsJira ? "Jira" : "Opsgenie")}"
+            ? $"responded without a request ID, which is not the API of {(options.IsJira ? "Jira" : "Opsgenie")}"
             : null;
 
     /// <summary>Returns the requests for an event. A warning is closed only after its critical alert exists.</summary>

@@ -40,7 +40,7 @@ internal sealed class PagerDutyNotifier(PagerDutyOptions options, NotifierContex
     public void Dispose() => _sender.Dispose();
 
     static string? FindError(ResponseBody body) =>
-        body.Field("status") is null ? "answered without a status, which is not PagerDuty's API" : null;
+        body.Field("status") is null ? "responded without a status, which is not PagerDuty's API" : null;
 
     /// <summary>Builds an event. PagerDuty de-duplicates by the alert's key, however often it is sent.</summary>
     static JsonObject Event(IncidentMessage message, string routingKey, string action, string alertKey)

@@ -28,7 +28,7 @@ internal sealed class SlackNotifier(SlackOptions options, NotifierContext contex
         return await _sender.SendAsync(
             request,
             target.Secrets,
-            body => body.IsMarkup ? $"answered with a web page, which is not {options.Service}'s API" : null
+            body => body.IsMarkup ? $"responded with a web page, which is not {options.Service}'s API" : null
         );
     }
 

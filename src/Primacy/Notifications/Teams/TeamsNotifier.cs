@@ -27,8 +27,8 @@ internal sealed class TeamsNotifier(TeamsOptions options, NotifierContext contex
     /// card that Teams had refused with status 200.
     /// </summary>
     static string? FindError(ResponseBody body) =>
-        body.IsMarkup ? "answered with a web page, which is not a workflow"
-        : body.Text.Contains("delivery failed", StringComparison.OrdinalIgnoreCase) ? $"answered: {body.Text}"
+        body.IsMarkup ? "responded with a web page, which is not a workflow"
+        : body.Text.Contains("delivery failed", StringComparison.OrdinalIgnoreCase) ? $"responded: {body.Text}"
         : null;
 
     static JsonObject Message(IncidentMessage message) =>

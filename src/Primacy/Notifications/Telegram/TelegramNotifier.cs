@@ -30,7 +30,7 @@ internal sealed class TelegramNotifier(TelegramOptions options, NotifierContext 
         return await _sender.SendAsync(
             request,
             [token],
-            answer => answer.IsTrue("ok") ? null : "answered without \"ok\": true, which is not Telegram's API"
+            answer => answer.IsTrue("ok") ? null : "responded without \"ok\": true, which is not Telegram's API"
         );
     }
 

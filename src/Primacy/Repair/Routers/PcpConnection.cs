@@ -136,7 +136,7 @@ internal sealed class PcpConnection(Socket socket) : IDisposable
 
     static string[] Split(byte[] body) => Encoding.UTF8.GetString(body).Split('\0');
 
-    static IOException UnknownProtocol() => new("the answer is not in the pcp protocol");
+    static IOException UnknownProtocol() => new("the response is not in the pcp protocol");
 }
 
 /// <summary>A change of a backend. The values are the types of the messages.</summary>

@@ -68,7 +68,7 @@ public sealed partial class RehearsalTests : IAsyncDisposable
         Assert.Equal("33 ann bob carol tester", await SqlAsync(Clone, Rows));
         await FollowAsync("6. Read the report");
         var report = await File.ReadAllTextAsync(_home["rehearsal/report.html"], Cancellation);
-        await FollowAsync("7. Keep the answers for the real day");
+        await FollowAsync("7. Keep the decisions for the real day");
         await FollowAsync("8. Clean up");
 
         Assert.True(mistake.Exit == 1 && mistake.Output.Contains("already has these transactions"), mistake.Output);

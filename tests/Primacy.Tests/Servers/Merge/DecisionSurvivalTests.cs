@@ -23,9 +23,9 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
     const string Table = """
         | decision | another run | an undo | a failover that loses the merge | a longer copy | the next loss |
         | --- | --- | --- | --- | --- | --- |
-        | an answer about the meaning of a column | yes | yes | yes | yes | yes |
-        | an answer about which value to keep | yes | yes | yes | yes | no |
-        | an answer about a pair | yes | yes | yes | yes | no |
+        | a decision about the meaning of a column | yes | yes | yes | yes | yes |
+        | a decision about which value to keep | yes | yes | yes | yes | no |
+        | a decision about a pair | yes | yes | yes | yes | no |
         | a skip | yes | yes | yes | yes | no |
         | a waiting pair | yes | yes | yes | yes | no |
         | a sum that `--auto` has accepted | yes | no | no | yes | no |

@@ -216,7 +216,7 @@ public sealed class ProposalTests(ProposalTests.Split split) : IClassFixture<Pro
         Expect(await RecoverAsync(Database, [], "3", "n"), 1, "overwrite newer ones: public.t_words.v in 3 rows");
         AssertFitsOnScreen(Operator.Output.Split("Both servers changed")[1].Split("/later]:")[0]);
         Expect(await RecoverAsync(Database, ["--dry-run"], "y", "3"), 0, "Your decisions are not kept");
-        Expect(await RecoverAsync(Database, ["--answers"]), 0, "no answers are kept");
+        Expect(await RecoverAsync(Database, ["--answers"]), 0, "no decisions are kept");
         await File.WriteAllTextAsync(
             _home["other"],
             "[scope]\nloser t_words.v at 0/1",

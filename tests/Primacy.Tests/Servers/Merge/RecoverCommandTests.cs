@@ -105,7 +105,7 @@ public sealed class RecoverCommandTests : IAsyncLifetime
         Assert.Equal(Before, await ReadShopAsync());
         Expect(await _terminal.RecoverAsync(Target, "1-2y", "y"), 0, "1 transaction is back", "--undo");
         Assert.Equal(Merged, await ReadShopAsync());
-        Expect(await _terminal.RecoverAsync(Target), 0, "earlier answers", "An earlier merge has applied 1");
+        Expect(await _terminal.RecoverAsync(Target), 0, "earlier decisions", "An earlier merge has applied 1");
         Expect(await _terminal.RecoverAsync([.. Target, "--undo"], "n"), 1, "Undo 1 of 1");
         Expect(await RunAsync("--undo", "--dry-run", "--yes"), 0, "would be undone");
         Assert.Equal(Merged, await ReadShopAsync());

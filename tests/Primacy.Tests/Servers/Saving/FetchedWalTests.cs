@@ -189,7 +189,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
 
         Assert.True(run.Exit == 3, run.Out + run.Error);
         Assert.Equal("lost\n", await _server.ShellAsync(_server.Psql(2, "SELECT note FROM orders WHERE id > 2")));
-        Assert.Contains("goes on after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
+        Assert.Contains("continues after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -479,7 +479,7 @@ public sealed class FetchedWalTests : IAsyncLifetime
         await Service.PageShowsAsync(Losses, "At least 1 transaction of node-1");
         var run = await Service.CommandAsync("recover", "--yes", "--primary", Primary);
         Assert.True(run.Exit == 3, run.Out + run.Error);
-        Assert.Contains("goes on after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
+        Assert.Contains("continues after the merged part", await Service.GetAsync(Losses), StringComparison.Ordinal);
     }
 
     [Fact]

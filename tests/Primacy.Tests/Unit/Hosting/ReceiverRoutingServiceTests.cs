@@ -58,7 +58,7 @@ public sealed class ReceiverRoutingServiceTests : IAsyncLifetime
             );
             Assert.Matches(
                 @"Undelivered alerts\s+pager: 1 notification could not be delivered since [-\d :]+UTC\. "
-                    + "The receiver answered HTTP 503",
+                    + "The receiver responded with HTTP 503",
                 await StatusAsync(host)
             );
             await host.StopAsync();

@@ -124,7 +124,7 @@ public sealed class HeartbeatTests : IAsyncLifetime
     [InlineData(200, "ok +heartbeat")]
     [InlineData(404, "missing +heartbeat +The heartbeat fails: its receiver .*404")]
     [InlineData(200, "missing +heartbeat .*has no check", "OK (not found)")]
-    [InlineData(200, "missing +heartbeat .*answered with a web", "<!DOCTYPE html><html></html>")]
+    [InlineData(200, "missing +heartbeat .*responded with a web", "<!DOCTYPE html><html></html>")]
     public async Task ConfigCheck_TriesTheUrl(int status, string expected, string? body = null)
     {
         (_status, _body) = (status, body);

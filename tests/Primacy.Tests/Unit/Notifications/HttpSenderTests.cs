@@ -42,7 +42,7 @@ public sealed class HttpSenderTests : IDisposable
     {
         var failed = Assert.IsType<DeliveryOutcome.Failed>(await SendAsync(Answer(status, "out\r\nof order")));
 
-        Assert.Equal($"answered HTTP {status[..3]}: out of order", failed.Reason);
+        Assert.Equal($"responded with HTTP {status[..3]}: out of order", failed.Reason);
         Assert.Null(failed.RetryAfter);
     }
 

@@ -121,7 +121,7 @@ BEGIN
     FOR refused IN SELECT * FROM merge_reviews
                     WHERE choice = 'answer' AND is_given AND problem IS NOT NULL
                       AND place NOT IN (TABLE merge_foreign_reviews) LOOP
-        RAISE '%: this answer cannot be applied, because %', refused.place, refused.problem
+        RAISE '%: this decision cannot be applied, because %', refused.place, refused.problem
               USING ERRCODE = 'config_file_error', HINT = 'Remove that line, or decide in a new report.';
     END LOOP;
     FOR refused IN SELECT problem, count(*), excerpt(string_agg(array_to_string(ids, ', '), ', '), 1) AS ids

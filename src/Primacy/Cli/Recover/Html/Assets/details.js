@@ -34,8 +34,8 @@ function describeSettling(one) {
     if (isSkippedElsewhere(one)) return "Your choice in another case skips this work.";
     if (!isSettled(one)) return "";
     return chosen.has(one)
-        ? "Your choice here takes precedence over your answer about this column. Click it again to take it back."
-        : "Your answer in another case decides this column.";
+        ? "Your decision here takes precedence over your decision about this column. Click it again to take it back."
+        : "Your decision in another case applies to this column.";
 }
 
 /** @param {Item} item */

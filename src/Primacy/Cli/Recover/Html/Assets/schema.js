@@ -12,9 +12,9 @@ function drawSchema(open, done) {
         element("td", drawAnswers(one, questions.indexOf(one), done)));
     return [
         element("h2", "First: what are these columns?"),
-        element("p.more", "A developer of the application can tell. The answers are kept for later losses. ",
-            "Leave open what you do not know: a wrong answer can attach rows to the wrong parent."),
-        table(["Column", "May be", "Evidence", "Holds back", "Your answer"], paged(questions, drawLine, 12)),
+        element("p.more", "A developer of the application can tell. The decisions are kept for later losses. ",
+            "Leave open what you do not know: a wrong decision can attach rows to the wrong parent."),
+        table(["Column", "May be", "Evidence", "Holds back", "Your decision"], paged(questions, drawLine, 12)),
     ];
 }
 
@@ -27,5 +27,5 @@ function drawAnswers(one, index, done) {
         choose([one], list.value || null);
         done();
     });
-    return Object.assign(list, { id: `answer-${index}`, ariaLabel: `Answer for ${one.column.column}` });
+    return Object.assign(list, { id: `answer-${index}`, ariaLabel: `Decision for ${one.column.column}` });
 }
