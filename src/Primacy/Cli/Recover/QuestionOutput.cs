@@ -83,9 +83,7 @@ internal sealed class QuestionOutput(CommandCall call)
             if (question.Items.Count > most)
                 _screen.Line($"  and {question.Items.Count - most} more, which --show prints");
             if (question.Items is not [])
-                _screen.Paragraph(
-                    "Without a decision, they are held back. --output draft writes a file of decisions."
-                );
+                _screen.Paragraph("Without a decision, they are held back. --output draft writes a file of decisions.");
             foreach (var line in question.Items is [] ? FormatChoices(question) : [])
                 _screen.Line($"    {line}");
         }

@@ -38,7 +38,7 @@ internal static class DecisionStatements
         [
             new(
                 "COPY merge_waits FROM STDIN",
-                waits.Select(one => $"{{{string.Join(',', one.Ids.Order())}}}\t{ToCopyText(one.Twins)}")
+                waits.Select(one => $"{{{string.Join(',', one.Ids.Order())}}}\t{ToCopyText(ServerJson.Of(one.Twins))}")
             ),
             Store(waits.Select(one => one.Format())),
         ];
@@ -107,7 +107,7 @@ internal static class DecisionStatements
             ("verb", decision.Verb.ToWord()),
             ("id", id),
             ("anchor", decision.Time),
-            ("twins", decision.Twins)
+            ("twins", ServerJson.Of(decision.Twins))
         );
 
     static Row ToRow(Line line, TransactionDecision decision, ReportChoice choice) =>
@@ -118,7 +118,7 @@ internal static class DecisionStatements
             ("choice", choice.Word),
             ("ids", $"{{{string.Join(',', decision.Ids)}}}"),
             ("anchor", decision.Time),
-            ("facts", choice.Facts),
+            ("facts", ServerJson.Of(choice.Facts)),
             ("is_given", line.Origin is FileOrigin)
         );
 

@@ -32,7 +32,7 @@ internal sealed class CaseReader(MergeSession session)
             from draft in drafts
             from choice in draft.Choices.Append(draft.Default).OfType<ChoiceDraft>()
             select lines.ListSeen(draft, choice);
-        var texts = SqlText.ArrayOf(seen.Select(one => one.ToJsonString()).Distinct(), "text");
+        var texts = SqlText.ArrayOf(seen.Select(Serialize).Distinct(), "text");
         var fingerprints = await GroupAsync(
             $"SELECT s, fingerprint(s::jsonb) AS hash FROM unnest({texts}) s",
             "s",
@@ -49,7 +49,7 @@ internal sealed class CaseReader(MergeSession session)
 
         ReviewChoice Complete(CaseDraft draft, ChoiceDraft choice)
         {
-            var fingerprint = fingerprints[lines.ListSeen(draft, choice).ToJsonString()].Single();
+            var fingerprint = fingerprints[Serialize(lines.ListSeen(draft, choice))].Single();
             var anchor = work.Transactions[draft.Case.Transactions[0]].Anchor;
             return new(choice.Code, choice.Label, choice.Result, [.. lines.Format(draft, choice, anchor, fingerprint)])
             {
@@ -139,7 +139,7 @@ internal sealed class CaseReader(MergeSession session)
     {
         WaitingRow[] rows = [.. shown.Where(row => row.Key is not null).Distinct()];
         var keys = new JsonArray([.. rows.Select(row => new JsonArray(row.Table, row.Key!.DeepClone()))]);
-        var wanted = SqlLiteral.Of(keys.ToJsonString());
+        var wanted = SqlLiteral.Of(Serialize(keys));
         await session.RunAsync(new MergeStatement($"SELECT read_present({wanted})"));
         var present = await session.ListAsync(
             $"""
@@ -154,6 +154,8 @@ internal sealed class CaseReader(MergeSession session)
 
     async Task<ILookup<string, T>> GroupAsync<T>(string sql, string key, Func<NamedRow, T> convert) =>
         (await session.ListAsync(sql)).ToLookup(row => row.Text(key), convert);
+
+    static string Serialize(JsonNode json) => ServerJson.Of(json.ToJsonString());
 
     static JsonNode? Parse(string json) => json is "" ? null : JsonNode.Parse(json);
 }

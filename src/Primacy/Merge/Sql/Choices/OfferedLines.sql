@@ -3,7 +3,7 @@
 -- Returns a word of a decision, which stays on its line.
 CREATE FUNCTION quote_word(word text) RETURNS text STRICT LANGUAGE sql AS $$
     SELECT CASE WHEN word ~ '^[\w.:/-]+$' THEN word
-                ELSE '''' || regexp_replace(replace(word, '''', ''''''), '[[:cntrl:]]', '*', 'g') || '''' END
+                ELSE '''' || printable(replace(word, '''', ''''''), '*') || '''' END
 $$;
 
 CREATE FUNCTION name_of(root regclass, col name) RETURNS text LANGUAGE plpgsql AS $$

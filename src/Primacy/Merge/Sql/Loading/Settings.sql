@@ -8,6 +8,8 @@ DISCARD TEMP;
 -- The rows already have the effects of triggers, rules and cascades. Foreign keys are checked by the script.
 SET LOCAL session_replication_role = replica;
 SET LOCAL standard_conforming_strings = on;
+-- In SQL_ASCII, the server counts bytes, so an excerpt can end within a character. It refuses to send that as UTF-8.
+DO $$ BEGIN IF getdatabaseencoding() = 'SQL_ASCII' THEN SET LOCAL client_encoding = 'SQL_ASCII'; END IF; END $$;
 SET LOCAL datestyle = 'ISO, YMD';
 SET LOCAL intervalstyle = 'postgres';
 SET LOCAL timezone = 'UTC';

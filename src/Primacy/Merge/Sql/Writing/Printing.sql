@@ -26,8 +26,12 @@ LANGUAGE sql AS $$
       FROM unnest(columns) WITH ORDINALITY AS c (col, i)
 $$;
 
-CREATE FUNCTION printable(words text) RETURNS text IMMUTABLE LANGUAGE sql AS $$
-    SELECT regexp_replace(words, '[[:cntrl:]]', ' ', 'g')
+-- Replaces the control characters. The class "cntrl" has the codes 80 to 9F in every encoding, but in SQL_ASCII these
+-- are parts of characters in UTF-8, and in the encodings of Windows and KOI8 they are signs and letters.
+CREATE FUNCTION printable(words text, replacement text = ' ') RETURNS text STABLE LANGUAGE sql AS $$
+    SELECT regexp_replace(words, CASE WHEN getdatabaseencoding() = 'SQL_ASCII' THEN '[\x01-\x1F\x7F]|\xC2[\x80-\x9F]'
+                                      WHEN getdatabaseencoding() ~ '^(WIN|KOI8)' THEN '[\x01-\x1F\x7F]'
+                                      ELSE '[[:cntrl:]]' END, replacement, 'g')
 $$;
 
 -- Returns the beginning of a staged row, with one column first. Of that column, it shows the part with a key.

@@ -10,7 +10,7 @@ SELECT count(*) FILTER (WHERE h.g IS NULL) AS carried,
   FROM merge_transactions LEFT JOIN merge_held AS h USING (g) LEFT JOIN merge_skipped AS s USING (id);
 
 CREATE TEMP VIEW merge_held_report AS
-SELECT id AS transaction, committed, regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') AS reason
+SELECT id AS transaction, committed, printable(reason) AS reason
   FROM merge_transactions JOIN merge_held USING (g) WHERE state = 'held' AND id NOT IN (TABLE merge_skipped);
 
 -- Quoted names cannot be formulas of a spreadsheet.
