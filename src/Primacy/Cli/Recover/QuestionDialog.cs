@@ -26,7 +26,7 @@ internal sealed class QuestionDialog(CommandCall call)
     readonly HashSet<string> _listed = [];
     bool _isDone;
 
-    /// <summary>Returns the questions that can be responded without another dry run.</summary>
+    /// <summary>Returns the questions that can be answered without another dry run.</summary>
     public MergeQuestion[] ListNext(IEnumerable<MergeQuestion> questions) =>
         questions.Where(IsOpen).GroupBy(one => (one.IsAboutPairs, one.IsCause)).FirstOrDefault()?.ToArray() ?? [];
 
