@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Primacy.Merge.Decisions;
 using Primacy.Merge.Pairing;
 using Primacy.Merge.Proposals;
@@ -165,19 +166,19 @@ internal sealed class EvidenceReader(MergeSession session, string database, RowE
     Task<IReadOnlyList<QuestionItem>> ReadOtherWaitsAsync(WorkPair[] found)
     {
         var ids = SqlText.ArrayOf(found.SelectMany(pair => pair.Work).Select(work => $"{work.Id}"), "int8");
-        return session.ListAsync(
-            $"SELECT * FROM list_waits({ids})",
-            row => new QuestionItem(
-                row.Numbers("ids"),
-                row.Time("committed"),
-                row.Text("content"),
-                row.Text("same"),
-                row.Text("other")
-            )
-            {
-                Twins = row.Text("twins"),
-            }
-        );
+        return session.ListAsync($"SELECT * FROM list_waits({ids})", ToWaitingPair);
+    }
+
+    static QuestionItem ToWaitingPair(NamedRow row)
+    {
+        var distinct = new TransactionDecision(Verb.Distinct, [.. row.Numbers("ids")], row.Text("anchor"));
+        // A line is printed and saved, which an invisible character of a key survives only as an escape.
+        var twins = row.TextOrNull("twins") is { } json ? JsonNode.Parse(json)!.ToJsonString() : null;
+        var same = distinct with { Verb = Verb.Same, Twins = twins };
+        return new(row.Numbers("ids"), row.Time("committed"), row.Text("content"), same.Format(), distinct.Format())
+        {
+            Twins = row.Flag("is_current") ? row.Text("twins") : "",
+        };
     }
 
     async Task<PairQuestion> ReadAnswersAsync()

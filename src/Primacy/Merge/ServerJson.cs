@@ -8,7 +8,7 @@ internal static partial class ServerJson
 {
     /// <summary>
     /// Replaces escapes such as <c>\u20AC</c> by their characters, because a database in SQL_ASCII rejects them.
-    /// ASCII and control characters stay escaped.
+    /// The escapes of ASCII stay.
     /// </summary>
     [return: NotNullIfNotNull(nameof(json))]
     public static string? Of(string? json) =>
@@ -17,6 +17,6 @@ internal static partial class ServerJson
             : Escape().Replace(json, match => match.Groups["wide"].Success ? Regex.Unescape(match.Value) : match.Value);
 
     /// <summary>An escaped backslash is matched, too, so that its second half does not begin an escape.</summary>
-    [GeneratedRegex(@"\\\\|(?<wide>\\u(?!00[0-9])[0-9A-Fa-f]{4})")]
+    [GeneratedRegex(@"\\\\|(?<wide>\\u(?!00[0-7])[0-9A-Fa-f]{4})")]
     private static partial Regex Escape();
 }

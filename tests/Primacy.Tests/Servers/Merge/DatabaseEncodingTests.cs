@@ -11,12 +11,16 @@ public sealed class DatabaseEncodingTests
 {
     /// <summary>In SQL_ASCII and WIN1252, a byte of the euro sign has the code of a control character.</summary>
     const string Table = "preis€";
-    const string Orders = "kauf€";
+
+    /// <summary>The soft hyphen is invisible, so a printed line keeps it only as an escape.</summary>
+    const string Orders = "kauf\u00AD€";
 
     /// <summary>Some of these values are cut within a character wherever the server counts bytes.</summary>
     const string LongValues = $"""
         INSERT INTO "{Table}" SELECT FIRST + i, repeat('x', i) || repeat('€', 5000) FROM generate_series(1, 3) AS i
         """;
+
+    const string Unrelated = $"INSERT INTO \"{Table}\" VALUES (2, 'only lost')";
 
     static readonly string[] Encodings = ["utf8", "sql_ascii", "win1252"];
 
@@ -37,7 +41,11 @@ public sealed class DatabaseEncodingTests
             Assert.Contains("lost € [2J", questions, StringComparison.Ordinal);
             Assert.Contains("<html", await DryRunAsync(lab, database, "html"), StringComparison.Ordinal);
 
-            Assert.StartsWith("0 carried, 3 held back", await lab.MergeAsync(database), StringComparison.Ordinal);
+            Assert.StartsWith("1 carried, 3 held back", await lab.MergeAsync(database), StringComparison.Ordinal);
+            await lab.RunAsync(Kept, database, $"UPDATE \"{Orders}\" SET item = 'desk', mail = 'bob@example.org'");
+            draft = await DryRunAsync(lab, database, "draft");
+            Assert.Matches(@"#same .*kauf\\u00AD\\u20AC", draft);
+
             var merge = await lab.MergeAsync(database, await DecideInReportAsync(lab, database));
             Assert.StartsWith("2 carried, 0 held back", merge, StringComparison.Ordinal);
             Assert.Equal("(1)", await lab.ListAsync(Kept, database, $"SELECT count(*) FROM \"{Orders}\""));
@@ -65,7 +73,7 @@ public sealed class DatabaseEncodingTests
         {
             // U+009B begins an escape sequence of a terminal. WIN1252 lacks it.
             var control = database is "win1252" ? '\u001b' : '\u009b';
-            await lab.RunAsync(Lost, database, Update($"lost €{control}[2J"), Insert(10), Order(10));
+            await lab.RunAsync(Lost, database, Update($"lost €{control}[2J"), Insert(10), Order(10), Unrelated);
             await lab.RunAsync(Kept, database, Update("kept €"), Insert(20), Order(20));
         }
 

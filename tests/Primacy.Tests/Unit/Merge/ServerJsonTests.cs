@@ -8,7 +8,8 @@ public sealed class ServerJsonTests
     [Theory]
     [InlineData("""{"preis\u20AC":"\u00e9\uD83D\uDE00"}""", """{"preis€":"é😀"}""")]
     [InlineData("""["\\u20AC","\\\u20AC"]""", """["\\u20AC","\\€"]""")]
-    [InlineData("""["\u0022\u001B\u009B\n"]""", """["\u0022\u001B\u009B\n"]""")]
-    public void Of_Escapes_ReplacesOnlyThoseOfPrintableCharactersBeyondAscii(string json, string expected) =>
+    [InlineData("""["\u0022\u001B\u007F\n"]""", """["\u0022\u001B\u007F\n"]""")]
+    [InlineData("""["\u0080"]""", "[\"\u0080\"]")]
+    public void Of_Escapes_ReplacesOnlyThoseBeyondAscii(string json, string expected) =>
         Assert.Equal(expected, ServerJson.Of(json));
 }

@@ -18,14 +18,15 @@ CREATE TEMP VIEW merge_open_pairs AS
 SELECT id FROM merge_transactions JOIN merge_held USING (g)
  WHERE code = 'unconfirmed' AND id IN (SELECT unnest(ids) FROM merge_waits);
 
--- Lists them without those that the search has found again, with the lines of both answers.
+-- Lists them without those that the search has found again, with the words for the lines of their decisions.
 CREATE FUNCTION list_waits(found int8[])
-RETURNS TABLE (ids text, committed timestamptz, content text, same text, other text, twins text) LANGUAGE sql AS $$
+RETURNS TABLE (ids text, committed timestamptz, content text, anchor text, twins text, is_current bool)
+LANGUAGE sql AS $$
     WITH waits AS MATERIALIZED (
         SELECT * FROM merge_waits WHERE NOT ids && found AND ids && ARRAY(TABLE merge_open_pairs))
     SELECT array_to_string(ids, ' '), min(committed), string_agg(content, '; ' ORDER BY id),
-           concat(for_transactions('same', ids), ' ' || quote_word(twins)), for_transactions('distinct', ids),
-           CASE WHEN twins::jsonb ->> 'timeline' = current_timeline() THEN twins END
+           exact_time(min(committed) FILTER (WHERE id = ids[1])), twins,
+           twins::jsonb ->> 'timeline' = current_timeline()
       FROM waits, unnest(ids) AS w (id) JOIN merge_transactions USING (id)
       LEFT JOIN describe_work(ARRAY(SELECT unnest(ids) FROM waits)) USING (id) GROUP BY ids, twins ORDER BY 2
 $$;
