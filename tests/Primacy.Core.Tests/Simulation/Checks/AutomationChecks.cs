@@ -1,4 +1,5 @@
 using Primacy.Analysis;
+using Primacy.Analysis.Splits;
 using Primacy.Repair;
 using Primacy.Simulation.Monitoring;
 
@@ -49,9 +50,13 @@ sealed class AutomationChecks
         var (keep, loser) = (effect.Keep!.Instance, effect.Server.Instance);
         var split = ((Detection.Present)step.Assessment.Of(VerdictCode.MultiplePrimaries)).Verdict;
         var lost = seen.Samples[loser.Name].ClientCommitsNotIn(seen.Samples[keep.Name]);
+        // While its newest WAL is being counted, a returned primary keeps the stronger reason that nothing is lost.
+        var hasReturned =
+            split.Recommendation is PrimaryRecommendation.Keep { Basis: RecommendationBasis.Returned }
+            || ReturnedPrimary.Recommend(step.View, split.Divergences)?.Instance == keep;
         Invariant.Require(
             lost == 0
-                || split.Recommendation is PrimaryRecommendation.Keep { Basis: RecommendationBasis.Returned }
+                || hasReturned
                 || RecommendationChecks.IsElected(keep, split, seen),
             $"automation would stop {loser}, which has {lost} client transactions: {effect.Reason}"
         );
