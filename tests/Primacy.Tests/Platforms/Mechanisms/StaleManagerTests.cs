@@ -12,6 +12,9 @@ namespace Primacy.Tests.Mechanisms;
 [Trait("Category", "Mechanisms")]
 public sealed class StaleManagerTests
 {
+    /// <summary>A frozen Patroni on the primary is reported before its key expires and causes the split.</summary>
+    static readonly VerdictCode[] SilentPatroni = [VerdictCode.ManagerDisagrees];
+
     [Theory]
     [MemberData(nameof(MechanismVersions.UnderPatroni), MemberType = typeof(MechanismVersions))]
     [Trait("Category", "Long")]
@@ -43,6 +46,7 @@ public sealed class StaleManagerTests
                 Kind = SubKind.Partition,
                 Keep = keep,
                 Evidence = [$"Patroni ({patroni.Urls[elected - 1]}) votes for {keep}: it names {keep}, with a quorum."],
+                OtherVerdicts = SilentPatroni,
             }
         );
     }
@@ -80,6 +84,7 @@ public sealed class StaleManagerTests
                     $"Patroni ({patroni.Urls[1]}) votes for node-2: it names node-2, with a quorum.",
                     "node-3 votes for node-1: it follows node-1.",
                 ],
+                OtherVerdicts = SilentPatroni,
             }
         );
     }
