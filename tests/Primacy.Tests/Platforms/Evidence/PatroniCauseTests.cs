@@ -12,6 +12,12 @@ namespace Primacy.Tests.Evidence;
 [Trait("Category", "Long")]
 public sealed class PatroniCauseTests : IAsyncLifetime
 {
+    /// <summary>Each process reloads the settings on its own, and a standby is synchronous only after that.</summary>
+    const string HaveSendersReloaded = """
+        SELECT bool_and(names <> '' AND (sync_state <> 'async') = (strpos(names, application_name) > 0))
+          FROM pg_stat_replication, current_setting('synchronous_standby_names') AS names
+        """;
+
     PatroniCluster _cluster = null!;
     ClusterObserver? _observer;
     ClusterState _state = ClusterState.Initial;
@@ -78,10 +84,14 @@ public sealed class PatroniCauseTests : IAsyncLifetime
             ["edit-config", "--force", "-p", $"synchronous_standby_names={names}"],
             Cancellation
         );
+        await Eventually.Holds(
+            () => PeerEnvironment.ScalarAsync<bool>(_cluster.Ports[0], HaveSendersReloaded, Cancellation),
+            "the WAL senders have the new setting"
+        );
 
         var summary = (await FindAsync(VerdictCode.WritesBlocked, CauseCode.CommitsWait)).Summary;
 
-        Assert.Contains(". gone is missing.", summary, StringComparison.Ordinal);
+        Assert.True(summary.Contains(". gone is missing.", StringComparison.Ordinal), summary);
         var argument = summary.Split("patronictl edit-config -p '")[1].Split('\'')[0];
         await _cluster.ControlAsync(["edit-config", "--force", "-p", argument], Cancellation);
         await CommitAsync(1);
