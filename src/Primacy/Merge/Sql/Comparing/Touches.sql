@@ -81,27 +81,30 @@ $$;
 -- A changed row refers to the parents that it sets, and to those that it has on this server. A parent that the loss
 -- has inserted is another row than this server's with that key, unless an earlier run has applied it. The values
 -- that such a run has set say nothing about this server's work, but the others of that row still do.
+-- Only the values that a step sets have followed the new keys. Its other values still have the keys of the loss.
 CREATE FUNCTION list_parent_keys(x merge_relations) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     children text := (
         SELECT string_agg(format($query$
-                   SELECT %s AS key, w.r FROM merge_writes AS w,
-                          LATERAL (VALUES (w.r, true), (w.net, false)) AS v (number, is_own), %I AS b
+                   SELECT %1$s AS key, w.r, b."#net" IS NOT NULL AND b."#change" <> 'i'
+                                            AND (b."#columns" && %5$L) IS NOT TRUE AS has_lost_key
+                     FROM merge_writes AS w,
+                          LATERAL (VALUES (w.r, true), (w.net, false)) AS v (number, is_own), %2$I AS b
                     WHERE w.staged = %2$L AND w.is_ordinary AND b."#row" = v.number
-                      AND b."#change" = CASE WHEN v.is_own THEN w.change ELSE 'k' END AND num_nulls(%s) = 0 %s
+                      AND b."#change" = CASE WHEN v.is_own THEN w.change ELSE 'k' END AND num_nulls(%3$s) = 0 %4$s
                    $query$, CASE WHEN x.key_pattern IS NULL THEN as_key(x.child_columns)
                                  ELSE format('to_jsonb(regexp_matches(b.%I::text, %L, ''g''))',
                                              x.child_columns[1], x.key_pattern) END,
                    staged, list('b.%I', x.child_columns),
-                   CASE WHEN x.kind IS NOT NULL THEN format('AND concat(b.%I) ~ %L', x.kind, x.kind_pattern) END),
-                   ' UNION ALL ')
+                   CASE WHEN x.kind IS NOT NULL THEN format('AND concat(b.%I) ~ %L', x.kind, x.kind_pattern) END,
+                   numbers_of(columns, x.child_columns)), ' UNION ALL ')
           FROM merge_tables WHERE x.child = ANY (ancestors));
     parents text := (
         SELECT string_agg(format($query$
                    SELECT %1$s, %2$L, "#row", "#change", "#group", CASE WHEN "#change" <> 'i' THEN %4$s END,
-                          ARRAY(SELECT (%5$L::text[])[i] FROM unnest("#columns") AS i)
+                          ARRAY(SELECT (%5$L::text[])[i] FROM unnest("#columns") AS i), false
                      FROM %2$I AS b WHERE "#change" = 'i' OR "#change" IN ('o', 'd', 'm') AND "#net" IS NULL
-                   UNION ALL SELECT %1$s, %2$L, NULL, "#change", "#group", NULL, NULL FROM %3$I AS b
+                   UNION ALL SELECT %1$s, %2$L, "#row", "#change", "#group", NULL, NULL, true FROM %3$I AS b
                               WHERE "#change" = 'i'
                    $query$, as_key(x.parent_columns), staged, original_of(t), as_object(t, 'b'), t.columns),
                    ' UNION ALL ')
@@ -111,15 +114,21 @@ BEGIN
         RETURN;
     END IF;
     EXECUTE format($query$
+        WITH parents AS MATERIALIZED (
+            SELECT *, g IN (SELECT g FROM merge_held WHERE state = 'earlier') AS is_earlier
+              FROM (%2$s) AS p (key, staged, net, change, g, fork, changed, is_original)),
+        carried AS (
+            SELECT lost.key AS lost_key, p.key FROM parents AS p JOIN parents AS lost USING (net, change)
+             WHERE p.is_earlier AND NOT p.is_original AND lost.is_original),
+        children AS (
+            SELECT coalesce(carried.key, c.key) AS key, array_agg(DISTINCT r) AS rows
+              FROM (%1$s) AS c LEFT JOIN carried ON has_lost_key AND lost_key = c.key GROUP BY 1)
         INSERT INTO merge_parent_keys
         SELECT DISTINCT ON (c.key) $1, c.key, rows, p.staged, p.net,
                CASE WHEN is_earlier THEN fork - changed ELSE fork END
-          FROM (SELECT key, array_agg(DISTINCT r) AS rows FROM (%s) AS c GROUP BY key) AS c
-          LEFT JOIN (SELECT *, g IN (SELECT g FROM merge_held WHERE state = 'earlier') AS is_earlier
-                       FROM (%s) AS p (key, staged, net, change, g, fork, changed)) AS p
-                 ON p.key = c.key AND (NOT is_earlier OR change = 'o')
+          FROM children AS c LEFT JOIN parents AS p ON p.key = c.key AND (NOT is_earlier OR change = 'o')
          WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, p.fork IS NOT NULL
-        $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[]'))
+        $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[], false'))
       USING x.id, x.operators IS NOT NULL;
 END $$;
 
