@@ -20,8 +20,11 @@ internal static partial class MisleadingNames
     {
         // A tool's own table is recognised by its name, and single letters are also aliases and values.
         var tables = Table().Matches(given.Fork).Select(one => one.Groups[1].Value).Except(["schema_migrations"]);
-        // A column such as order_id and a sequence such as orders_id_seq follow their table.
-        var stems = tables.Select(name => $@"{name}(_\w+)?|{name.TrimEnd('s')}_?id");
+        // A column such as order_id, a sequence such as orders_id_seq and a type such as 'Order' follow their table.
+        var stems =
+            from name in tables
+            let singular = name.TrimEnd('s')
+            select $@"{name}(_\w+)?|{singular}_?id|{char.ToUpperInvariant(singular[0])}{singular[1..]}";
         var names = new Regex($@"(?<![\w/])({string.Join('|', stems.Append(Columns))})\b");
         return given with
         {
