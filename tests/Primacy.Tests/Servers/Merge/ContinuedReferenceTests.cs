@@ -30,8 +30,12 @@ public sealed class ContinuedReferenceTests
         Assert.Equal("(Ann,desk)", await lab.ListAsync(Kept, Database, Cart));
 
         await lab.RunAsync(Kept, Database, "UPDATE customer SET name = 'Anna' WHERE name = 'Ann'");
-        await MergeAsync("third", "UPDATE cart SET item = 'chair'");
-        Assert.Equal("(Anna,desk)", await lab.ListAsync(Kept, Database, Cart));
+        // The old primary gives Cid the key that Ann has on the new one.
+        await lab.RunAsync(Lost, Database, "INSERT INTO customer (name) VALUES ('Cid')");
+        await lab.RunAsync(Lost, Database, "INSERT INTO cart SELECT 12, id, 'sofa' FROM customer WHERE name = 'Cid'");
+        await lab.RunAsync(Lost, Database, "INSERT INTO cart SELECT 13, id, 'bed' FROM customer WHERE name = 'Ann'");
+        await MergeAsync("third", "UPDATE cart SET item = 'chair' WHERE id = 1");
+        Assert.Equal("(Anna,desk) (Cid,sofa)", await lab.ListAsync(Kept, Database, Cart));
 
         async Task MergeAsync(string export, string lostWork)
         {

@@ -82,7 +82,8 @@ $$;
 -- has inserted is another row than this server's with that key, unless an earlier run has applied it. The values
 -- that such a run has set say nothing about this server's work, but the others of that row still do.
 -- Only the values that a step sets have followed the new keys. Its other values still have the keys of the loss.
-CREATE FUNCTION list_parent_keys(x merge_relations) RETURNS void LANGUAGE plpgsql AS $$
+-- The new key that an earlier run has given may equal the key that the loss has given to another row.
+CREATE FUNCTION list_parent_keys(x merge_relations) RETURNS void SET enable_nestloop = off LANGUAGE plpgsql AS $$
 DECLARE
     children text := (
         SELECT string_agg(format($query$
@@ -97,7 +98,7 @@ DECLARE
                                              x.child_columns[1], x.key_pattern) END,
                    staged, list('b.%I', x.child_columns),
                    CASE WHEN x.kind IS NOT NULL THEN format('AND concat(b.%I) ~ %L', x.kind, x.kind_pattern) END,
-                   numbers_of(columns, x.child_columns)), ' UNION ALL ')
+                   numbers_of(columns, x.child_columns || x.kind)), ' UNION ALL ')
           FROM merge_tables WHERE x.child = ANY (ancestors));
     parents text := (
         SELECT string_agg(format($query$
@@ -117,17 +118,19 @@ BEGIN
         WITH parents AS MATERIALIZED (
             SELECT *, g IN (SELECT g FROM merge_held WHERE state = 'earlier') AS is_earlier
               FROM (%2$s) AS p (key, staged, net, change, g, fork, changed, is_original)),
-        carried AS (
-            SELECT lost.key AS lost_key, p.key FROM parents AS p JOIN parents AS lost USING (net, change)
-             WHERE p.is_earlier AND NOT p.is_original AND lost.is_original),
+        renumbered AS MATERIALIZED (
+            SELECT DISTINCT lost.key AS lost_key, p.key FROM parents AS p JOIN parents AS lost USING (net, change)
+             WHERE p.is_earlier AND NOT p.is_original AND lost.is_original AND lost.key <> p.key),
         children AS (
-            SELECT coalesce(carried.key, c.key) AS key, array_agg(DISTINCT r) AS rows
-              FROM (%1$s) AS c LEFT JOIN carried ON has_lost_key AND lost_key = c.key GROUP BY 1)
+            SELECT coalesce(n.key, c.key) AS key, array_agg(DISTINCT r) AS rows,
+                   n.key IS NOT NULL OR NOT has_lost_key AND c.key IN (SELECT key FROM renumbered) AS has_new_key
+              FROM (%1$s) AS c LEFT JOIN renumbered AS n ON has_lost_key AND lost_key = c.key GROUP BY 1, 3)
         INSERT INTO merge_parent_keys
-        SELECT DISTINCT ON (c.key) $1, c.key, rows, p.staged, p.net,
+        SELECT DISTINCT ON (c.key, has_new_key) $1, c.key, rows, p.staged, p.net,
                CASE WHEN is_earlier THEN fork - changed ELSE fork END
-          FROM children AS c LEFT JOIN parents AS p ON p.key = c.key AND (NOT is_earlier OR change = 'o')
-         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, p.fork IS NOT NULL
+          FROM children AS c LEFT JOIN parents AS p
+            ON p.key = c.key AND (NOT is_earlier OR change = 'o') AND NOT (is_original AND has_new_key)
+         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NOT NULL
         $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[], false'))
       USING x.id, x.operators IS NOT NULL;
 END $$;
