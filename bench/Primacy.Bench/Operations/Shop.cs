@@ -6,15 +6,11 @@ namespace Primacy.Bench.Operations;
 /// <summary>A shop whose orders count down stocks, and whose payments count up accounts.</summary>
 internal sealed class Shop(Site site) : IDisposable
 {
-    /// <summary>
-    /// The shop's decisions for a merge. Newer work changes only the stock of a product and the balance of an account,
-    /// which do not matter to a lost invoice or payment.
-    /// </summary>
+    /// <summary>The decisions for a merge. A newer sale of a product does not matter to a lost payment.</summary>
     public const string Decisions = $"""
         add products.stock
         add accounts.balance
         ignore products
-        ignore accounts
         repeated invoices.paid
         sequence *.* default
         consumer {Subscriber.Slot}
