@@ -55,9 +55,7 @@ sealed class AutomationChecks
             split.Recommendation is PrimaryRecommendation.Keep { Basis: RecommendationBasis.Returned }
             || ReturnedPrimary.Recommend(step.View, split.Divergences)?.Instance == keep;
         Invariant.Require(
-            lost == 0
-                || hasReturned
-                || RecommendationChecks.IsElected(keep, split, seen),
+            lost == 0 || hasReturned || RecommendationChecks.IsElected(keep, split, seen),
             $"automation would stop {loser}, which has {lost} client transactions: {effect.Reason}"
         );
     }
