@@ -10,21 +10,24 @@ internal static partial class MisleadingNames
     const string Columns = @"role|city|seat|credit|balance|expires|status|\w+_at";
 
     /// <summary>
-    /// The cases in which these names make more work wait: the only write to a table directly follows lost
-    /// definitions, as the record of a migration does.
+    /// The cases whose result depends on names. In the first two, these names make more work wait: the only write to a
+    /// table directly follows lost definitions, as the record of a migration does. In the others, the only sign of a
+    /// reference is a value that names its table.
     /// </summary>
     public static IReadOnlyList<string> NameDependentCases { get; } =
-    ["definitions_are_held", "table_named_like_a_record_holds_nothing"];
+    [
+        "definitions_are_held",
+        "table_named_like_a_record_holds_nothing",
+        "rule_deleted_parent_waits",
+        "rule_newer_named_child_waits",
+    ];
 
     public static MergeCase Apply(MergeCase given)
     {
         // A tool's own table is recognised by its name, and single letters are also aliases and values.
         var tables = Table().Matches(given.Fork).Select(one => one.Groups[1].Value).Except(["schema_migrations"]);
-        // A column such as order_id, a sequence such as orders_id_seq and a type such as 'Order' follow their table.
-        var stems =
-            from name in tables
-            let singular = name.TrimEnd('s')
-            select $@"{name}(_\w+)?|{singular}_?id|{char.ToUpperInvariant(singular[0])}{singular[1..]}";
+        // A column such as order_id and a sequence such as orders_id_seq follow their table.
+        var stems = tables.Select(name => $@"{name}(_\w+)?|{name.TrimEnd('s')}_?id");
         var names = new Regex($@"(?<![\w/])({string.Join('|', stems.Append(Columns))})\b");
         return given with
         {
