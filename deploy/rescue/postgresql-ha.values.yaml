@@ -63,7 +63,7 @@ pgpool:
 
           # SHOW pool_nodes waits for a frozen server, even if detached. So does a pgpool that starts, so a restart is useless.
           silent=$(list_silent_servers)
-          [ -z "$silent" ] || { echo "pgpool is not checked while $silent does not answer" && exit; }
+          [ -z "$silent" ] || { echo "pgpool is not checked while $silent does not respond" && exit; }
 
           # repmgr gives each standby the name of its pod.
           state=$(ask_pgpool -c "/*NO LOAD BALANCE*/ SELECT 'primary ' || pg_current_wal_flush_lsn() WHERE NOT pg_is_in_recovery()
@@ -370,7 +370,7 @@ postgresql:
               blind_at=$now
           elif ! has_answer; then
               # Without DNS, no client finds this server either, and the election begins when DNS returns.
-              if is_dns_down; then blind_at=$(elapsed); else reason='no other pod answers'; fi
+              if is_dns_down; then blind_at=$(elapsed); else reason='no other pod responds'; fi
           elif $is_automatic && [ -n "$(list elector 1)" ]; then
               judge_election
           else

@@ -216,7 +216,7 @@ public sealed class PgpoolRouterTests : IAsyncDisposable
         await StartAsync(allowsFailover: false);
         await Lab.PartitionAsync(1, Cancellation);
 
-        Assert.Contains("does not answer", await RunProbeAsync(), StringComparison.Ordinal);
+        Assert.Contains("does not respond", await RunProbeAsync(), StringComparison.Ordinal);
         await Lab.HealAsync(1, Cancellation);
     }
 

@@ -32,7 +32,7 @@ public sealed class PodStartTests : IAsyncLifetime
     [Theory]
     [InlineData("has no name", "the guard may not wait longer")]
     [InlineData("is silent", "the guard may not wait longer")]
-    [InlineData("refuses", "no other pod answers")]
+    [InlineData("refuses", "no other pod responds")]
     public async Task Guard_TakesAMemberForDown_OnlyIfItRefusesTheConnection(string member, string reason)
     {
         await _lab.KillAsync(1, Cancellation);
