@@ -127,7 +127,7 @@ internal static class CurrentAdvice
         view[server] switch
         {
             null => "is no longer a member",
-            { State: null } silent => view.IsDown(silent) ? "accepts no connections" : "does not respond",
+            { State: null } silent => view.IsDown(silent) ? "accepts no connections" : silent.Symptom,
             { State.Role: ServerRole.Standby } => "is a standby",
             { State.IsFenced: true } => "is fenced",
             _ => "accepts writes",

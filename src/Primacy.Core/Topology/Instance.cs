@@ -38,6 +38,12 @@ internal sealed record Member(Instance Instance, Observation? Newest, LastKnownS
     /// </summary>
     public bool IsShuttingDown => Newest?.Failure is ProbeFailure.ShuttingDown;
 
+    /// <summary>
+    /// Describes a member whose state is unknown, as the end of a sentence that starts with the instance. Faults of the
+    /// network share one text, so that a summary stays the same while they alternate.
+    /// </summary>
+    public string Symptom => Newest?.Failure is { IsRejection: true } failure ? failure.Sentence : "does not respond";
+
     /// <summary>The reason for a missing answer, as the end of a sentence that starts with the instance.</summary>
     public string NoAnswerReason =>
         Newest?.Outcome switch

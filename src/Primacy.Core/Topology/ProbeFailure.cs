@@ -73,6 +73,19 @@ internal static class ProbeFailures
                     or ProbeFailure.ShuttingDown
                     or ProbeFailure.HotStandbyOff;
 
+        /// <summary>True if the server may be running and reachable, but a probe cannot read its state.</summary>
+        public bool IsRejection =>
+            failure
+                is ProbeFailure.Authentication
+                    or ProbeFailure.Tls
+                    or ProbeFailure.TooManyClients
+                    or ProbeFailure.DatabaseMissing
+                    or ProbeFailure.Permission
+                    or ProbeFailure.NotPostgres
+                    or ProbeFailure.Protocol
+                    or ProbeFailure.Configuration
+                    or ProbeFailure.ServerError;
+
         /// <summary>The description, as the end of a sentence that starts with the instance: "db1 …".</summary>
         public string Sentence => Describe(failure).Sentence;
 

@@ -94,10 +94,31 @@ public sealed class DetectorsTests
         Assert.Equal(VerdictCode.IsolatedPrimarySuspected, headline.Code);
         Assert.Equal(["a", "c"], headline.Subjects.Select(id => id.Name));
         Assert.EndsWith(
-            "a and c, primaries when last reachable, do not respond: "
+            "a and c, primaries when last reachable, cannot be probed: "
                 + "they may still accept writes from their side of the network.",
             headline.Summary,
             StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData("authentication", "rejected the login")]
+    [InlineData("tls", "failed the TLS handshake")]
+    [InlineData("too-many-clients", "has no free connection slots")]
+    [InlineData("timed-out", "does not respond")]
+    [InlineData("unreachable", "does not respond")]
+    public void Former_primary_that_cannot_be_probed_is_described_by_the_cause(string failure, string symptom)
+    {
+        var step = ShortScenario.At(
+            "a,b",
+            "a primary tl=3 lsn=0/5000; b standby of=a",
+            $"a {failure}; b primary tl=4 lsn=0/6000 recovered=0/5000 streamed"
+        );
+
+        Assert.Equal(
+            $"b is the primary now, while a, a primary when last reachable, {symptom}: "
+                + "it may still accept writes from its side of the network.",
+            step.Assessment.Headline.Summary
         );
     }
 

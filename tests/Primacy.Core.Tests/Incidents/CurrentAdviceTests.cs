@@ -36,6 +36,7 @@ public sealed class CurrentAdviceTests
     [Theory]
     [InlineData("b refused", "a is fenced. b accepts no connections.", "Primacy has fenced a.")]
     [InlineData("b timed-out", "a is fenced. b does not respond.", "Primacy has fenced a.")]
+    [InlineData("b authentication", "a is fenced. b rejected the login.", "Primacy has fenced a.")]
     [InlineData($"b timed-out;{Former}", "a accepts writes. b does not respond.", null)]
     public void LateEvent_AfterTheKeptPrimaryHasFailed_DescribesThePresent(string poll, string headline, string? repair)
     {

@@ -52,11 +52,11 @@ internal static class IsolatedPrimarySuspected
         (suspects.Length, suspects.All(m => m.IsShuttingDown)) switch
         {
             (1, true) => "a primary when last reachable, is still shutting down: its open sessions may still commit.",
-            (1, false) => "a primary when last reachable, does not respond: "
+            (1, false) => $"a primary when last reachable, {suspects[0].Symptom}: "
                 + "it may still accept writes from its side of the network.",
             (_, true) =>
                 "primaries when last reachable, are still shutting down: their open sessions may still commit.",
-            (_, false) => "primaries when last reachable, do not respond: "
+            (_, false) => "primaries when last reachable, cannot be probed: "
                 + "they may still accept writes from their side of the network.",
         };
 
