@@ -8,6 +8,8 @@ namespace Primacy.DataDirectory;
 /// <summary>The server on this host that is made a standby, as its files describe it.</summary>
 internal sealed partial class LocalServer(string dataDirectory, string programs, EquatableArray<string> options)
 {
+    public const string Repmgrd = "repmgrd";
+
     const string ConfigFileName = "postgresql.conf";
 
     public string DataDirectory { get; } = dataDirectory;
@@ -110,10 +112,10 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
         var names = Directory.GetDirectories("/proc").Select(process => ReadText($"{process}/comm").Trim()).ToHashSet();
         if (names.Contains("patroni") && File.Exists(Path.Combine(DataDirectory, "patroni.dynamic.json")))
             return "Patroni";
-        if (!names.Contains("repmgrd"))
+        if (!names.Contains(Repmgrd))
             return null;
         var libraries = await ReadSettingAsync("shared_preload_libraries", cancellation);
-        return libraries.Contains("repmgr", StringComparison.Ordinal) ? "repmgrd" : null;
+        return libraries.Contains("repmgr", StringComparison.Ordinal) ? Repmgrd : null;
     }
 
     /// <summary>Returns the file or setting that keeps the server in the past on purpose; else null.</summary>

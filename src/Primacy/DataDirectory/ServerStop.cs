@@ -28,10 +28,12 @@ internal sealed class ServerStop(LocalServer local, RejoinOptions options, Actio
     /// <summary>Returns what a person has to do about a server that a unit of systemd or an HA manager runs.</summary>
     public static string AdviseFor(string owner)
     {
+        var conflict = $"{owner} manages the server and would react to its stop.";
+        if (owner is LocalServer.Repmgrd)
+            return $"{conflict} Stop repmgrd on this host, run this command again, and then start repmgrd";
         if (!owner.StartsWith("postgresql", StringComparison.Ordinal))
-            return $"{owner} manages the server and would react to its stop. First save its rows with "
-                + "'primacy divergence CLUSTER --export DIR', and then use the manager's own command, such as "
-                + "'patronictl reinit' or 'repmgr node rejoin'";
+            return $"{conflict} First save its rows with 'primacy divergence CLUSTER --export DIR', and then use "
+                + "the manager's own command, such as 'patronictl reinit'";
         // sudo compares arguments as text, and the manual's rule names the unit without its suffix.
         var unit = Path.GetFileNameWithoutExtension(owner);
         return $"systemd runs the server as {owner}: add --stop-command 'sudo systemctl stop {unit}' and --start-command "

@@ -177,6 +177,7 @@ public sealed class RejoinTests
             .ExecuteBufferedAsync(Cancellation);
 
         Assert.Contains("repmgrd manages the server", result.StandardError, StringComparison.Ordinal);
+        Assert.Contains("Stop repmgrd on this host", result.StandardError, StringComparison.Ordinal);
         Assert.Equal(1, result.ExitCode);
     }
 
