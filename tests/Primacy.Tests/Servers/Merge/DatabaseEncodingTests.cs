@@ -1,5 +1,3 @@
-using Primacy.Lab;
-using Primacy.Merge;
 using Primacy.Tests.Evidence;
 using Xunit;
 using static Primacy.Tests.Merge.MergeLab;
@@ -23,8 +21,6 @@ public sealed class DatabaseEncodingTests
     const string Unrelated = $"INSERT INTO \"{Table}\" VALUES (2, 'only lost')";
 
     static readonly string[] Encodings = ["utf8", "sql_ascii", "win1252"];
-
-    static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Recover_TextOutsideOfAscii_IsShownAndDecidedInEachEncoding()
@@ -85,18 +81,7 @@ public sealed class DatabaseEncodingTests
     /// <summary>Returns the lines that the report saves for a decision in each case.</summary>
     static async Task<string> DecideInReportAsync(MergeLab lab, string database)
     {
-        var login = WalEvidenceLab.Settings(lab.Servers.Lab, Kept) with
-        {
-            User = LabCluster.SuperuserRole,
-            Database = database,
-        };
-        var runner = new MergeRunner(login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
-        var result = await runner.DryRunAsync(
-            new(lab.FindExport(database), database),
-            new(),
-            listing: MergeListing.Cases
-        );
-        Assert.True(result.Error is null, result.Error);
+        var result = await lab.ListCasesAsync(database, new());
         var cases = result.Cases.Where(one => one.Column is null).OrderBy(one => one.Transactions[0]);
         var lines = cases.Zip(
             ["loser", "distinct", "same"],

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Primacy.Export.Writing;
-using Primacy.Lab;
 using Primacy.Merge;
 using Primacy.Peers;
 using Primacy.Tests.Cli;
@@ -297,12 +296,7 @@ public sealed class DecisionSurvivalTests(DecisionSurvivalTests.Split split)
         Expect(await RecoverAsync(options, "rows", "y"), 3, "1 transaction is back");
     }
 
-    Task<MergeResult> ReportAsync()
-    {
-        var login = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
-        var runner = new MergeRunner(login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
-        return runner.DryRunAsync(new(Lab.FindExport(_database), _database), new(), listing: MergeListing.Cases);
-    }
+    Task<MergeResult> ReportAsync() => Lab.ListCasesAsync(_database, new());
 
     (string Id, string Time)[] ListCommits(string database) =>
         [

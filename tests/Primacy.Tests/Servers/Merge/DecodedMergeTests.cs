@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
 using Primacy.Archive;
-using Primacy.Lab;
 using Primacy.Tests.Evidence;
 using Xunit;
 using static Primacy.Tests.Merge.MergeLab;
@@ -144,9 +143,13 @@ public sealed partial class DecodedMergeTests(DecodedMergeTests.Split split) : I
             await Lab.Servers.RunAsync(Lost, "CHECKPOINT");
             // As "recover --from" does. Each case would otherwise decode the WAL of all.
             var wal = new WalDirectory(Path.Combine(Lab.Servers.Lab.Instances[Lost - 1].DataDirectory, "pg_wal"));
-            var primary = WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
             Assert.Single(
-                await wal.ExportAsync(primary, () => Export, TimeProvider.System, TestContext.Current.CancellationToken)
+                await wal.ExportAsync(
+                    Lab.Primary,
+                    () => Export,
+                    TimeProvider.System,
+                    TestContext.Current.CancellationToken
+                )
             );
         }
 

@@ -37,6 +37,13 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
 
     public WalEvidenceLab Servers => servers;
 
+    /// <summary>The superuser's login at the server that is kept.</summary>
+    public ConnectionSettings Primary =>
+        WalEvidenceLab.Settings(servers.Lab, Kept) with
+        {
+            User = LabCluster.SuperuserRole,
+        };
+
     public string FindFile(string database, string name, string export = "rows") =>
         _directory[$"{export}/{database}/{name}"];
 
@@ -129,17 +136,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
                 new RecordedBranch(recorded, fork, TimeProvider.System)
                 {
                     Limits = limits ?? TableDecoder.DefaultLimits,
-                }.ExportAsync(
-                    (
-                        WalEvidenceLab.Id(Kept),
-                        WalEvidenceLab.Settings(servers.Lab, Kept) with
-                        {
-                            User = LabCluster.SuperuserRole,
-                        }
-                    ),
-                    directory,
-                    Cancellation
-                )
+                }.ExportAsync((WalEvidenceLab.Id(Kept), Primary), directory, Cancellation)
         );
         return result.NotCovered;
     }
@@ -186,6 +183,19 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
     public async Task<string> DraftAsync(string database) =>
         (await TryMergeAsync(database, options: "--dry-run --output draft")).Output;
 
+    /// <summary>Returns a runner for which a warning fails the test.</summary>
+    public MergeRunner CreateRunner() =>
+        new(Primary, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
+
+    /// <summary>Requires a dry run without a failure, and returns its result with the cases of the report.</summary>
+    public async Task<MergeResult> ListCasesAsync(string database, MergeOptions options)
+    {
+        var result = await CreateRunner()
+            .DryRunAsync(new(FindExport(database), database), options, listing: MergeListing.Cases);
+        Assert.True(result.Error is null, result.Error);
+        return result;
+    }
+
     /// <summary>Returns the decisions, with the answer that each pair of a dry run is different work.</summary>
     public async Task<string> AddDistinctPairsAsync(string database, string decisions, string export = "rows")
     {
@@ -216,15 +226,7 @@ internal sealed class MergeLab(WalEvidenceLab servers) : IAsyncDisposable
 
     /// <summary>Opens a session as <c>primacy recover</c> does, for a test that acts between its steps.</summary>
     public Task<MergeSession> OpenSessionAsync(string database) =>
-        MergeSession.OpenAsync(
-            WalEvidenceLab.Settings(servers.Lab, Kept) with
-            {
-                User = LabCluster.SuperuserRole,
-                Database = database,
-            },
-            TimeProvider.System,
-            Cancellation
-        );
+        MergeSession.OpenAsync(Primary with { Database = database }, TimeProvider.System, Cancellation);
 
     /// <summary>
     /// Runs a merge or an undo in a session. Returns its warnings, and counts and reasons or the error.

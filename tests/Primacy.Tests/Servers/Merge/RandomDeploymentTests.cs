@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json;
 using Primacy.Archive;
 using Primacy.Export.Writing;
-using Primacy.Lab;
 using Primacy.Lab.Binaries;
 using Primacy.Merge;
 using Primacy.Peers;
@@ -176,8 +175,7 @@ public sealed class RandomDeploymentTests : IDisposable
     {
         var servers = lab.Servers.Lab;
         var wal = new WalDirectory(Path.Combine(servers.Instances[Lost - 1].DataDirectory, "pg_wal"));
-        var primary = WalEvidenceLab.Settings(servers, Kept) with { User = LabCluster.SuperuserRole };
-        Assert.Single(await wal.ExportAsync(primary, () => _files[name], TimeProvider.System, Cancellation));
+        Assert.Single(await wal.ExportAsync(lab.Primary, () => _files[name], TimeProvider.System, Cancellation));
         return _files[name];
     }
 
@@ -189,10 +187,8 @@ public sealed class RandomDeploymentTests : IDisposable
         MergeOptions options
     )
     {
-        var primary = WalEvidenceLab.Settings(lab.Servers.Lab, Kept) with { User = LabCluster.SuperuserRole };
-        var runner = new MergeRunner(primary, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
         var script = TransactionFile.FindAll(new(Path.Combine(export, deployment.Database))).Single();
-        var result = await runner.ApplyAsync(new(script.FullName, deployment.Database), options, _ => true);
+        var result = await lab.CreateRunner().ApplyAsync(new(script.FullName, deployment.Database), options, _ => true);
         Assert.True(result.Committed, $"Seed {deployment.Seed}: {result.Error}");
         return result;
     }

@@ -1,8 +1,6 @@
 using System.Text.RegularExpressions;
-using Primacy.Lab;
 using Primacy.Merge;
 using Primacy.Merge.Review;
-using Primacy.Postgres;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Xunit;
@@ -123,13 +121,6 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     Terminal Operator =>
         field ??= new(new() { ["XDG_STATE_HOME"] = _home.Path, ["PGPASSWORD"] = Lab.Servers.Lab.Password });
 
-    ConnectionSettings Login =>
-        WalEvidenceLab.Settings(Lab.Servers.Lab, Kept) with
-        {
-            User = LabCluster.SuperuserRole,
-            Database = _database,
-        };
-
     public void Dispose() => _home.Dispose();
 
     [Fact]
@@ -240,7 +231,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     public async Task Choice_WhoseRowChangesWhileTheMergeWaitsForItsLocks_IsNotApplied()
     {
         await ReportAsync("locked");
-        await using var client = await MergeSession.OpenAsync(Login, TimeProvider.System, Cancellation);
+        await using var client = await Lab.OpenSessionAsync(_database);
         await client.RunAsync(new MergeStatement("BEGIN; UPDATE public.stock SET n = 5 WHERE id = 71"));
 
         var merge = DecideAsync(Choose("71", "loser"), Choose("72", "loser"));
@@ -449,13 +440,7 @@ public sealed class ReviewCaseTests(ReviewCaseTests.Split split) : IClassFixture
     async Task ReportAsync(string database)
     {
         _database = database;
-        var runner = new MergeRunner(Login, () => Task.CompletedTask, Assert.Fail, TimeProvider.System, Cancellation);
-        var result = await runner.DryRunAsync(
-            new(Lab.FindExport(database), database),
-            new() { Decisions = _answers },
-            listing: MergeListing.Cases
-        );
-        Assert.True(result.Error is null, result.Error);
+        var result = await Lab.ListCasesAsync(database, new() { Decisions = _answers });
         MergeRecorder.AssertCasesCoverAll(result);
         (_cases, _columns) = (
             [.. result.Cases.Where(one => one.Column is null)],
