@@ -129,7 +129,7 @@ BEGIN
         SELECT DISTINCT ON (c.key, has_new_key) $1, c.key, rows, p.staged, p.net,
                CASE WHEN is_earlier THEN fork - changed ELSE fork END
           FROM children AS c LEFT JOIN parents AS p
-            ON p.key = c.key AND (NOT is_earlier OR change = 'o') AND NOT (is_original AND has_new_key)
+            ON p.key = c.key AND (NOT is_earlier OR change = 'o') AND NOT (change = 'i' AND has_new_key)
          WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NOT NULL
         $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[], false'))
       USING x.id, x.operators IS NOT NULL;

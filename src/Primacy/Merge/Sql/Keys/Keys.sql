@@ -81,6 +81,10 @@ DECLARE
     -- Under the locks, the rows have followed their keys already (MovedKeys.sql).
     followed int8[] := ARRAY(SELECT new FROM merge_keys AS k
                               WHERE (k.root, k.col) = (s.root, s.col) AND (SELECT has_locks()));
+    -- The keys that earlier runs have given. Lost references follow them, so they stay taken after this server has
+    -- deleted their rows.
+    earlier int8[] := ARRAY(SELECT new FROM merge_keys AS k
+                             WHERE (k.root, k.col) = (s.root, s.col) AND (g IS NULL OR g IN (TABLE merge_done)));
     last numeric;
     taken int8[];
     old_ids int8[];
@@ -104,10 +108,10 @@ BEGIN
         s.col, typed(t, '{i}'), whole(s.root), has_same_rest, net_changes(s.root, ARRAY[s.col], '{o,d,m}'),
         CASE WHEN is_rising THEN '<=' ELSE '>=' END, last,
         -- Even "OR false" keeps the planner from making a join of EXISTS.
-        'OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false'),
-        -- The loser has removed these rows under their former keys.
-        ARRAY(SELECT new FROM merge_keys AS k
-               WHERE (k.root, k.col) = (s.root, s.col) AND (g IS NULL OR g IN (TABLE merge_done))), followed));
+        concat('OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false'),
+               CASE WHEN earlier <> '{}' THEN format(' OR n.%I IN (SELECT unnest(%L::int8[]))', s.col, earlier) END),
+        -- The loser has removed the rows of earlier runs under their former keys.
+        earlier, followed));
     count := cardinality(taken) / 2;
     IF count > 0 AND may_be_shared(s) THEN
         old_ids := find_old_ids(s, taken[1:count], taken[count + 1:]);
