@@ -130,6 +130,17 @@ internal static class MergeRuleCases
         },
     ];
 
+    /// <summary>The replacement of the parent waits, so its child would be changed under the primary's row.</summary>
+    static readonly Split ReplacedParent = new(
+        "replaced_parent",
+        "DELETE FROM users WHERE id = 3; INSERT INTO users VALUES (3, 'dee') | UPDATE posts SET title = 'new'",
+        Set("name = 'erased'", 3),
+        "refers to a row in which the primary has changed public.users.name"
+    )
+    {
+        Fork = "ALTER TABLE posts ALTER CONSTRAINT posts_writer_fkey DEFERRABLE INITIALLY DEFERRED",
+    };
+
     /// <summary>The splits that need no answer.</summary>
     static readonly (string Name, string Lost, string Kept)[] Untouched =
     [
@@ -146,7 +157,7 @@ internal static class MergeRuleCases
 
     public static Dictionary<string, MergeCase> All { get; } =
         new([
-            .. Splits.Select(one => KeyValuePair.Create($"rule_{one.Name}_waits", Waiting(one))),
+            .. Splits.Append(ReplacedParent).Select(one => KeyValuePair.Create($"rule_{one.Name}_waits", Waiting(one))),
             .. Splits.Select(one => KeyValuePair.Create($"rule_{one.Name}_is_freed", Freed(one))),
             .. Untouched.Select(one =>
                 KeyValuePair.Create($"rule_{one.Name}_needs_no_answer", Freed(new(one.Name, one.Lost, one.Kept, "")))

@@ -82,7 +82,8 @@ $$;
 -- has inserted is another row than this server's with that key, unless an earlier run has applied it. The values
 -- that such a run has set say nothing about this server's work, but the others of that row still do.
 -- Only the values that a step sets have followed the new keys. Its other values still have the keys of the loss.
--- The new key that an earlier run has given may equal the key that the loss has given to another row.
+-- The new key that an earlier run has given may equal the key that the loss has given to another row. If the loss has
+-- replaced a row by another with its key, this server still has the first, so that one is looked up.
 CREATE FUNCTION list_parent_keys(x merge_relations) RETURNS void SET enable_nestloop = off LANGUAGE plpgsql AS $$
 DECLARE
     children text := (
@@ -130,7 +131,7 @@ BEGIN
                CASE WHEN is_earlier THEN fork - changed ELSE fork END
           FROM children AS c LEFT JOIN parents AS p
             ON p.key = c.key AND (NOT is_earlier OR change = 'o') AND NOT (change = 'i' AND has_new_key)
-         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NOT NULL
+         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NULL
         $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[], false'))
       USING x.id, x.operators IS NOT NULL;
 END $$;
