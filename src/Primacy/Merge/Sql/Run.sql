@@ -110,6 +110,7 @@ BEGIN
     CALL read_sequences();
     PERFORM renumber(s) FROM merge_serials AS s;
     CALL hold_reserved_keys();
+    CALL hold_inherited_keys();
     CALL judge_mentions_of_changed_keys();
     CALL follow_keys();
 END $$;

@@ -68,6 +68,12 @@ CREATE PROCEDURE read_sequences() LANGUAGE sql AS $$
     SELECT advance(seq, value) FROM merge_sequences;
 $$;
 
+-- Returns the keys that earlier runs have given, and those of twins. Lost references follow them, so they stay taken
+-- after this server has deleted their rows.
+CREATE FUNCTION list_inherited_keys() RETURNS SETOF merge_keys LANGUAGE sql AS $$
+    SELECT * FROM merge_keys WHERE g IS NULL OR g IN (TABLE merge_done)
+$$;
+
 -- A key stays if the loser has chosen it: beyond its sequence's last block, or as that of a row which it has removed.
 CREATE FUNCTION renumber(s merge_serials) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -81,10 +87,14 @@ DECLARE
     -- Under the locks, the rows have followed their keys already (MovedKeys.sql).
     followed int8[] := ARRAY(SELECT new FROM merge_keys AS k
                               WHERE (k.root, k.col) = (s.root, s.col) AND (SELECT has_locks()));
-    -- The keys that earlier runs have given. Lost references follow them, so they stay taken after this server has
-    -- deleted their rows.
-    earlier int8[] := ARRAY(SELECT new FROM merge_keys AS k
-                             WHERE (k.root, k.col) = (s.root, s.col) AND (g IS NULL OR g IN (TABLE merge_done)));
+    inherited int8[] := ARRAY(SELECT new FROM list_inherited_keys() AS k WHERE (k.root, k.col) = (s.root, s.col));
+    -- Each gets a query of its own, because an OR keeps the planner from making a join of EXISTS.
+    signs text[] := ARRAY[
+        format('EXISTS (SELECT FROM %2$s AS a WHERE a.%1$I = n.%1$I %3$s)', s.col, whole(s.root), has_same_rest),
+        is_reserved(s.root, s.col, s.seq),
+        CASE WHEN inherited = '{}' THEN 'false'
+             ELSE format('n.%I IN (SELECT unnest(%L::int8[]))', s.col, inherited) END];
+    queries text;
     last numeric;
     taken int8[];
     old_ids int8[];
@@ -98,20 +108,17 @@ BEGIN
                        changes(s.root, ARRAY[s.col], '{i}')) INTO last;
         PERFORM advance(s.seq, last);
     END IF;
-    taken := ask_owner(s.root, format(
-        'SELECT array_agg(n.%1$I::int8) || array_agg("#group"::int8) FROM %2$s AS n WHERE n.%1$I %6$s %7$L::numeric '
-        'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
-        'AND n.%1$I NOT IN (SELECT unnest(%10$L::int8[])) '
-        'AND (EXISTS (SELECT FROM %3$s AS a WHERE a.%1$I = n.%1$I %4$s) %8$s) '
-        'AND NOT EXISTS (SELECT FROM %5$s AS o WHERE o."#1" = n.%1$I AND '
-        'o."#1" NOT IN (SELECT unnest(%9$L::int8[])))',
-        s.col, typed(t, '{i}'), whole(s.root), has_same_rest, net_changes(s.root, ARRAY[s.col], '{o,d,m}'),
-        CASE WHEN is_rising THEN '<=' ELSE '>=' END, last,
-        -- Even "OR false" keeps the planner from making a join of EXISTS.
-        concat('OR ' || nullif(is_reserved(s.root, s.col, s.seq), 'false'),
-               CASE WHEN earlier <> '{}' THEN format(' OR n.%I IN (SELECT unnest(%L::int8[]))', s.col, earlier) END),
-        -- The loser has removed the rows of earlier runs under their former keys.
-        earlier, followed));
+    SELECT string_agg(format(
+               'SELECT n.%1$I::int8, "#group"::int8 FROM %2$s AS n WHERE %3$s AND n.%1$I %4$s %5$L::numeric '
+               'AND NOT EXISTS (SELECT FROM merge_held WHERE g = n."#group") '
+               'AND n.%1$I NOT IN (SELECT unnest(%6$L::int8[])) '
+               'AND NOT EXISTS (SELECT FROM %7$s AS o WHERE o."#1" = n.%1$I AND '
+               -- The loser has removed these rows under their former keys.
+               'o."#1" NOT IN (SELECT unnest(%8$L::int8[])))',
+               s.col, typed(t, '{i}'), sign, CASE WHEN is_rising THEN '<=' ELSE '>=' END, last, followed,
+               net_changes(s.root, ARRAY[s.col], '{o,d,m}'), inherited), ' UNION ')
+      INTO queries FROM unnest(signs) AS sign WHERE sign <> 'false';
+    taken := ask_owner(s.root, format('SELECT array_agg(key) || array_agg(g) FROM (%s) AS q (key, g)', queries));
     count := cardinality(taken) / 2;
     IF count > 0 AND may_be_shared(s) THEN
         old_ids := find_old_ids(s, taken[1:count], taken[count + 1:]);
@@ -138,6 +145,18 @@ BEGIN
                        changes(s.root, ARRAY[s.col], '{i}')) USING s.root, s.col;
     END IF;
 END $$;
+
+-- No index objects to a row that keeps the inherited key of a deleted row, but it would get that row's children.
+CREATE PROCEDURE hold_inherited_keys() LANGUAGE sql AS $$
+    SELECT hold_as_owner(root, format(
+               'SELECT g FROM %1$s AS n WHERE "#1" IN (SELECT unnest(%2$L::int8[])) '
+               'AND NOT EXISTS (SELECT FROM %3$s AS a WHERE a.%4$I = n."#1")', inserts, keys, whole(root), col),
+               format('its %s.%I belonged to a row that the primary has deleted', root, col), 'key-taken')
+      FROM (SELECT root, col, array_agg(new) AS keys FROM list_inherited_keys() AS i
+             WHERE NOT EXISTS (SELECT FROM merge_keys AS k WHERE (k.root, k.col, k.old) = (i.root, i.col, i.new))
+             GROUP BY 1, 2) AS inherited, changes(root, ARRAY[col], '{i}') AS inserts
+     WHERE inserts IS NOT NULL
+$$;
 
 -- Runs an update of staged rows (as "b") that sets new keys, and returns whether it has changed any.
 CREATE FUNCTION update_keys(statement text) RETURNS bool LANGUAGE plpgsql AS $$
