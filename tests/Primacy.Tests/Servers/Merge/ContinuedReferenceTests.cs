@@ -50,6 +50,17 @@ public sealed class ContinuedReferenceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Merge_LostRowHasTheNewKeyOfAParentThatBothChanged_ItsChildIsApplied()
+    {
+        await _lab.RunAsync(Kept, Database, RenameAnn);
+        await _lab.RunAsync(Lost, Database, "UPDATE customer SET name = 'Annie'", AddCid, OrderForCid);
+
+        await MergeAsync("second", "UPDATE cart SET item = 'couch' WHERE id = 12");
+
+        Assert.Equal("(Anna,lamp) (Cid,couch)", await _lab.ListAsync(Kept, Database, Cart));
+    }
+
+    [Fact]
     public async Task Merge_SkippedRowHasTheNewKeyOfAChangedParent_ChildOfThatParentWaits()
     {
         await _lab.RunAsync(Kept, Database, RenameAnn);

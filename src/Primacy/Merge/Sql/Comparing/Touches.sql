@@ -84,6 +84,7 @@ $$;
 -- Only the values that a step sets have followed the new keys. Its other values still have the keys of the loss.
 -- The new key that an earlier run has given may equal the key that the loss has given to another row. If the loss has
 -- replaced a row by another with its key, this server still has the first, so that one is looked up.
+-- A twin is newer than the fork, so it has no values to compare, and only its deletion counts.
 CREATE FUNCTION list_parent_keys(x merge_relations) RETURNS void SET enable_nestloop = off LANGUAGE plpgsql AS $$
 DECLARE
     children text := (
@@ -117,7 +118,8 @@ BEGIN
     END IF;
     EXECUTE format($query$
         WITH parents AS MATERIALIZED (
-            SELECT *, g IN (SELECT g FROM merge_held WHERE state = 'earlier') AS is_earlier
+            SELECT *, g IN (SELECT g FROM merge_held WHERE state = 'earlier') AS is_earlier,
+                   change = 'i' AND NOT is_original AND net IN (SELECT r FROM merge_twins) AS is_twin
               FROM (%2$s) AS p (key, staged, net, change, g, fork, changed, is_original)),
         renumbered AS MATERIALIZED (
             SELECT DISTINCT lost.key AS lost_key, p.key FROM parents AS p JOIN parents AS lost USING (net, change)
@@ -128,10 +130,11 @@ BEGIN
               FROM (%1$s) AS c LEFT JOIN renumbered AS n ON has_lost_key AND lost_key = c.key GROUP BY 1, 3)
         INSERT INTO merge_parent_keys
         SELECT DISTINCT ON (c.key, has_new_key) $1, c.key, rows, p.staged, p.net,
-               CASE WHEN is_earlier THEN fork - changed ELSE fork END
+               CASE WHEN is_earlier THEN fork - changed WHEN is_twin THEN '{}' ELSE fork END
           FROM children AS c LEFT JOIN parents AS p
-            ON p.key = c.key AND (NOT is_earlier OR change = 'o') AND NOT (change = 'i' AND has_new_key)
-         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NULL
+            ON p.key = c.key AND (NOT is_earlier OR change = 'o')
+           AND has_new_key = (change <> 'i' AND p.key IN (SELECT key FROM renumbered))
+         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NULL, NOT is_twin
         $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[], false'))
       USING x.id, x.operators IS NOT NULL;
 END $$;
@@ -146,7 +149,8 @@ CREATE FUNCTION list_changed_parents(x merge_relations, keys merge_parent_keys[]
     SELECT hold_unchecked(x.parent, rows) FROM unnest(keys) WHERE EXISTS (TABLE merge_unreadable);
     INSERT INTO merge_versions
     SELECT 'parent', root_of(x.parent), rows, staged, net, CASE WHEN content IS NOT NULL THEN fork END, content,
-           is_written AND (net IN (TABLE merge_rebased)) IS NOT TRUE, x.id
+           is_written AND (net IN (TABLE merge_rebased)) IS NOT TRUE
+                      AND (content IS NOT NULL AND net IN (SELECT r FROM merge_twins)) IS NOT TRUE, x.id
       FROM look_up(x, true, (SELECT jsonb_agg(key) FROM unnest(keys)))
       JOIN unnest(keys) WITH ORDINALITY AS k ON ordinality = n;
 $$;
