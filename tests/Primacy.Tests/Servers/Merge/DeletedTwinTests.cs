@@ -26,6 +26,7 @@ public sealed class DeletedTwinTests
     [Theory]
     [InlineData("SELECT", "SELECT", "(Ann,bed) (Ann,call)")]
     [InlineData("SELECT", "DELETE FROM customer", "")]
+    [InlineData("UPDATE customer SET name = 'Annie'", "DELETE FROM customer", "")]
     [InlineData("INSERT INTO customer VALUES (72, 'Cid', 'cid@example.org')", "DELETE FROM customer", "")]
     public async Task Merge_ChildrenOfARepeatedRow_AreAppliedOnlyUnderItsTwin(string lost, string later, string rows)
     {

@@ -134,7 +134,7 @@ BEGIN
           FROM children AS c LEFT JOIN parents AS p
             ON p.key = c.key AND (NOT is_earlier OR change = 'o')
            AND has_new_key = (change <> 'i' AND p.key IN (SELECT key FROM renumbered))
-         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, p.fork IS NULL, NOT is_twin
+         WHERE $2 OR c.key ->> 0 !~ '^(0$|-)' ORDER BY c.key, has_new_key, NOT is_twin, p.fork IS NULL
         $query$, children, coalesce(parents, 'SELECT NULL::jsonb, NULL, 0, NULL, 0, NULL::jsonb, NULL::text[], false'))
       USING x.id, x.operators IS NOT NULL;
 END $$;
