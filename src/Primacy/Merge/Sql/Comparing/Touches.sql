@@ -282,8 +282,10 @@ $$;
 -- Under the locks, only rows and parents are read again, which their keys find at once.
 CREATE PROCEDURE hold_late_touches() LANGUAGE sql AS $$
     DELETE FROM merge_writes WHERE g IN (SELECT g FROM merge_held);
-    DELETE FROM merge_parent_keys AS k WHERE NOT EXISTS (
-        SELECT FROM unnest(rows) AS u (r) WHERE r IN (SELECT r FROM merge_writes));
+    -- This is one join, because a subquery for each key would read all writes each time.
+    DELETE FROM merge_parent_keys WHERE ctid = ANY (ARRAY(
+        SELECT k.ctid FROM merge_parent_keys AS k CROSS JOIN unnest(rows) AS u (r)
+          LEFT JOIN merge_writes AS w USING (r) GROUP BY 1 HAVING count(w.r) = 0));
     SELECT list_changed_rows(t, ARRAY(SELECT r FROM merge_former_places)) FROM merge_modified
      WHERE (t).rel::oid IN (SELECT rel FROM merge_former_places);
     CALL list_all_changed_parents();
