@@ -4,7 +4,7 @@ using static Primacy.Tests.Merge.MergeLab;
 
 namespace Primacy.Tests.Merge;
 
-/// <summary>A person confirms that a lost customer has registered again, and the primary then deletes that twin.</summary>
+/// <summary>A person confirms that a lost customer has registered again. The primary then deletes the twin.</summary>
 public sealed class DeletedTwinTests
 {
     const string Database = "postgres";
