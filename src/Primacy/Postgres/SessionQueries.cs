@@ -16,6 +16,12 @@ internal static class SessionQueries
     /// <summary>Releases the snapshot and the locks of such a session, without a moment outside the guard.</summary>
     public const string RenewGuard = "COMMIT AND CHAIN";
 
+    /// <summary>The comment in the statements by which the guard of a member recognises the service.</summary>
+    public const string ServiceVoice = "/* Primacy watches */";
+
+    /// <summary>The beginning of the application_name of a guard's sessions.</summary>
+    public const string GuardName = "primacy-guard";
+
     /// <summary>Superusers have the rights of every role. pg_roles is not used, because some sites revoke it.</summary>
     public const string IsPrivileged =
         "((pg_has_role(usesysid, 'pg_read_all_stats', 'USAGE') OR pg_has_role(usesysid, 'pg_signal_backend', 'USAGE')) IS TRUE)";
@@ -33,9 +39,11 @@ internal static class SessionQueries
 
     public const string IsManager = $"({IsPatroni} OR {IsRepmgr})";
 
-    /// <summary>A session of this or of another Primacy.</summary>
+    public const string IsGuard = $"starts_with(application_name, '{GuardName}')";
+
+    /// <summary>A session of this or of another Primacy, or of a guard.</summary>
     public const string IsPrimacy = $"""
-        (application_name IN ('primacy', current_setting('application_name'))
+        ((application_name IN ('primacy', current_setting('application_name')) OR {IsGuard})
          AND ({IsPrivileged} OR pg_get_userbyid(usesysid) = session_user))
         """;
 
