@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using Primacy.Configuration;
 using Primacy.DataDirectory;
+using Primacy.Guarding;
 using Primacy.Monitoring;
 using Primacy.Topology;
 
@@ -206,7 +207,8 @@ internal static class GuardCommand
     {
         var (time, cancellation) = (call.Time, call.Cancellation);
         var started = time.GetTimestamp();
-        var search = new SuccessorSearch(control, await local.ReadSettingAsync("port", cancellation), cluster, time);
+        var port = await local.ReadSettingAsync("port", cancellation);
+        var search = new SuccessorSearch(control.System, control.Timeline, port, cluster, time);
         var comparison = new SuccessorComparison(local, control, cluster.Timeout, time);
         using var output = new StepOutput(call.Output, time);
         for (var isFirst = true; ; isFirst = false)

@@ -1,3 +1,4 @@
+using Primacy.Guarding;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;

@@ -1,4 +1,5 @@
 using System.Text;
+using Primacy.Guarding;
 
 namespace Primacy.DataDirectory;
 

@@ -1,6 +1,7 @@
 using Primacy.Analysis;
 using Primacy.Analysis.Splits;
 using Primacy.Evidence;
+using Primacy.Guarding;
 using Primacy.Postgres;
 using Primacy.Topology;
 using Primacy.Wal;

@@ -3,16 +3,18 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Primacy.Evidence;
+using Primacy.Guarding;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Topology;
 
 namespace Primacy.DataDirectory;
 
-/// <summary>Asks the other members of a cluster whether a stopped primary has been replaced.</summary>
-/// <param name="control">The control data of the stopped server.</param>
-/// <param name="port">The port of the stopped server, by which it is recognised among the members.</param>
-internal sealed class SuccessorSearch(ControlData control, string port, ClusterOptions cluster, TimeProvider time)
+/// <summary>Asks the other members of a cluster whether the server on this host has been replaced.</summary>
+/// <param name="system">The system identifier of that server.</param>
+/// <param name="own">Its timeline.</param>
+/// <param name="port">Its port, by which it is recognised among the members.</param>
+internal sealed class SuccessorSearch(string system, TimelineId own, string port, ClusterOptions cluster, TimeProvider time)
 {
     /// <summary>
     /// Needs no privileges. The control data of a server that was just promoted still has its old timeline.
@@ -33,20 +35,8 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
             cluster.Instances.Select(one => AskAsync(one.Instance.Id, one.Connection, cancellation))
         );
         var answers = all.OfType<MemberAnswer>().ToArray();
-        // The standby of a primary that has lost shows no successor.
-        var lost = answers.Where(one => one.Role is MemberRole.Fenced).Select(one => one.Timeline).ToArray();
-        // A single member that was initialized again must not keep the rest of the cluster from starting.
-        var foreign = answers.Count(one => one.Role is MemberRole.Foreign);
-        var isOutvoted = foreign <= answers.Count(one => one.Role is not (MemberRole.Foreign or MemberRole.Unknown));
-        return Array.ConvertAll(answers, one => one with { Role = RoleOf(one) });
-
-        MemberRole RoleOf(MemberAnswer one) =>
-            one.Role switch
-            {
-                MemberRole.FollowsSuccessor when lost.Contains(one.Timeline) => MemberRole.Standby,
-                MemberRole.Foreign when isOutvoted => MemberRole.Outvoted,
-                var role => role,
-            };
+        var roles = MemberRoles.Reconcile(Array.ConvertAll(answers, one => (one.Role, one.Timeline)));
+        return [.. answers.Zip(roles, (one, role) => one with { Role = role })];
     }
 
     /// <summary>
@@ -74,14 +64,14 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
             if (isStandby)
                 timeline = Math.Max(timeline, await ReadReplayedTimelineAsync(name, member, cancellation));
             var state = isStandby ? null : await ProbeAsync(name, cancellation);
-            var isLater = timeline > control.Timeline.Value;
-            var (role, text) = (row[0] == control.System, isStandby) switch
+            var role = MemberRoles.Of(row[0] == system, isStandby, timeline > own.Value, state is { IsFenced: true });
+            var text = role switch
             {
-                (false, _) => (MemberRole.Foreign, "belongs to another cluster"),
-                (_, true) when isLater => (MemberRole.FollowsSuccessor, $"follows a primary on timeline {timeline}"),
-                (_, true) => (MemberRole.Standby, "is a standby"),
-                _ when state is { IsFenced: true } => (MemberRole.Fenced, "is a fenced primary"),
-                _ => (isLater ? MemberRole.Successor : MemberRole.OtherPrimary, $"is a primary on timeline {timeline}"),
+                MemberRole.Foreign => "belongs to another cluster",
+                MemberRole.FollowsSuccessor => $"follows a primary on timeline {timeline}",
+                MemberRole.Standby => "is a standby",
+                MemberRole.Fenced => "is a fenced primary",
+                _ => $"is a primary on timeline {timeline}",
             };
             return Answer(role, text) with { Timeline = timeline, State = state };
         }
@@ -138,32 +128,6 @@ internal sealed class SuccessorSearch(ControlData control, string port, ClusterO
             return false;
         }
     }
-}
-
-/// <summary>The role of a member, as it concerns a primary that is about to start.</summary>
-internal enum MemberRole
-{
-    /// <summary>It does not respond, and may have any role.</summary>
-    Unknown,
-    Standby,
-
-    /// <summary>A primary that has lost a split, and accepts no writes.</summary>
-    Fenced,
-
-    /// <summary>A standby on a later timeline.</summary>
-    FollowsSuccessor,
-
-    /// <summary>A primary on a later timeline.</summary>
-    Successor,
-
-    /// <summary>A primary on the same or an earlier timeline.</summary>
-    OtherPrimary,
-
-    /// <summary>It has another system identifier, so that one of the servers was initialized again.</summary>
-    Foreign,
-
-    /// <summary>It has another system identifier, and more members have that of the stopped server.</summary>
-    Outvoted,
 }
 
 /// <param name="Text">The member's name and role, as a sentence without a full stop.</param>
