@@ -43,7 +43,7 @@ internal sealed partial record SynchronousStandbys(int Required, EquatableArray<
         return $"{(IsQuorum ? "ANY" : "FIRST")} {Math.Min(Required, working.Count)} ({string.Join(", ", names.Select(Quote))})";
     }
 
-    static string Quote(string name) =>
+    public static string Quote(string name) =>
         PlainName().IsMatch(name) ? name : $"\"{name.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
 
     static string Unquote(string token) =>

@@ -177,6 +177,9 @@ internal static class ServiceConnection
             ? LocalSocket.Find(ServiceToken.StateDirectories)
             : null;
 
+    public static ClientTls ReadTls(ParseResult arguments) =>
+        new(arguments.GetValue(Authority), arguments.GetValue(Certificate), arguments.GetValue(Key));
+
     /// <param name="local">The result of <see cref="FindSocket"/>.</param>
     /// <exception cref="IOException">A file cannot be used.</exception>
     public static HttpClient Connect(
@@ -194,17 +197,12 @@ internal static class ServiceConnection
             var login = new AuthenticationHeaderValue("Bearer", local.Token);
             return new(local.CreateHandler()) { Timeout = timeout, DefaultRequestHeaders = { Authorization = login } };
         }
-        var tls = new ClientTls(
-            arguments.GetValue(Authority),
-            arguments.GetValue(Certificate),
-            arguments.GetValue(Key)
-        );
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
             UseCookies = false,
             ConnectCallback = open,
-            SslOptions = tls.CreateOptions(),
+            SslOptions = ReadTls(arguments).CreateOptions(),
             // The proxy of http_proxy would get the token, and could answer in place of a service on this host.
             UseProxy = !service.IsLoopback && ServiceToken.FindLocal(service) is null,
         };

@@ -10,6 +10,8 @@ internal static class StandbyConfiguration
 {
     const string AutomaticFile = "postgresql.auto.conf";
 
+    const string StandbyNames = "synchronous_standby_names";
+
     public const string SignalFile = "standby.signal";
 
     public const string RecoveryFile = "recovery.signal";
@@ -131,10 +133,8 @@ internal static class StandbyConfiguration
     /// <summary>Replaces the lines of a fence by the values that it has saved.</summary>
     static IEnumerable<string> WithoutFence(string[] lines)
     {
-        const string StandbyNames = "synchronous_standby_names";
         const string ReadOnly = "default_transaction_read_only";
-        var value = lines.LastOrDefault(line => NameOf(line) == StandbyNames)?.Split('=', 2)[^1].Trim().Trim('\'');
-        if (FenceSettings.Parse(value ?? "") is not { } former)
+        if (FenceSettings.Parse(FindStandbyNames(lines)) is not { } former)
             return lines;
         string?[] restored =
         [
@@ -143,6 +143,15 @@ internal static class StandbyConfiguration
         ];
         return lines.Where(line => NameOf(line) is not (StandbyNames or ReadOnly)).Concat(restored.OfType<string>());
     }
+
+    /// <summary>Returns synchronous_standby_names as postgresql.auto.conf has it, with its escapes; else "".</summary>
+    public static string ReadStandbyNames(string directory) =>
+        Path.Combine(directory, AutomaticFile) is var file && File.Exists(file)
+            ? FindStandbyNames(File.ReadAllLines(file))
+            : "";
+
+    static string FindStandbyNames(string[] lines) =>
+        lines.LastOrDefault(line => NameOf(line) == StandbyNames)?.Split('=', 2)[^1].Trim().Trim('\'') ?? "";
 
     static string NameOf(string line) => line.Split('=')[0].Trim();
 }

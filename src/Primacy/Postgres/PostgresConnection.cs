@@ -200,7 +200,8 @@ internal sealed class PostgresConnection(Socket socket, TimeProvider time) : IAs
         return await QueryAsync(sql);
     }
 
-    Task<QueryResult> QueryAsync(PreparedQuery query) =>
+    /// <inheritdoc cref="QueryAsync(string)"/>
+    public Task<QueryResult> QueryAsync(PreparedQuery query) =>
         Queries.RunAsync(query, reader => ReadResultAsync(reader, query));
 
     async Task<QueryResult> ReadResultAsync(RowReader reader, PreparedQuery query)

@@ -43,30 +43,40 @@ internal static class ServerIdentityCheck
                (EXTRACT(EPOCH FROM pg_postmaster_start_time()) * 1000000)::int8::text
         """;
 
+    /// <summary>Returns the server behind a connection. The timeline of a standby is the default value.</summary>
+    public static async Task<RepairTarget> IdentifyAsync(PostgresConnection session, string cluster, Instance instance)
+    {
+        var row = await session.QueryRowAsync(Sql);
+        return new(
+            cluster,
+            instance.Id,
+            instance.Host,
+            instance.Port,
+            new((ulong)long.Parse(row[0]!, CultureInfo.InvariantCulture)),
+            row[1] is { } timeline ? new(uint.Parse(timeline, CultureInfo.InvariantCulture)) : default,
+            DateTimeOffset.UnixEpoch.AddMicroseconds(long.Parse(row[2]!, CultureInfo.InvariantCulture))
+        );
+    }
+
     /// <summary>Returns the difference as a sentence; null if it is the same server.</summary>
     public static async Task<string?> FindDifferenceAsync(PostgresConnection session, RepairTarget expected)
     {
-        var row = await session.QueryRowAsync(Sql);
-        var system = new SystemIdentifier((ulong)long.Parse(row[0]!, CultureInfo.InvariantCulture));
-        if (system != expected.System)
-            return $"{expected.Instance} has the system identifier {system}, expected {expected.System}.";
-        if (row[1] is not { } number)
+        var found = await IdentifyAsync(session, expected.Cluster, expected.ToInstance());
+        if (found.System != expected.System)
+            return $"{expected.Instance} has the system identifier {found.System}, expected {expected.System}.";
+        if (found.Timeline == default)
             return $"{expected.Instance} is no longer a primary.";
-        var timeline = new TimelineId(uint.Parse(number, CultureInfo.InvariantCulture));
-        return timeline != expected.Timeline
-            ? $"{expected.Instance} is on timeline {timeline}, expected {expected.Timeline}."
-            : FindRestart(row, expected);
+        return found.Timeline != expected.Timeline
+            ? $"{expected.Instance} is on timeline {found.Timeline}, expected {expected.Timeline}."
+            : FindRestart(found, expected);
     }
 
     /// <summary>Returns a sentence if another postmaster responds; null if it is the same one, in any role.</summary>
     public static async Task<string?> FindRestartAsync(PostgresConnection session, RepairTarget expected) =>
-        FindRestart(await session.QueryRowAsync(Sql), expected);
+        FindRestart(await IdentifyAsync(session, expected.Cluster, expected.ToInstance()), expected);
 
-    static string? FindRestart(string?[] row, RepairTarget expected)
-    {
-        var started = DateTimeOffset.UnixEpoch.AddMicroseconds(long.Parse(row[2]!, CultureInfo.InvariantCulture));
-        return started == expected.StartedAt
+    static string? FindRestart(RepairTarget found, RepairTarget expected) =>
+        found.StartedAt == expected.StartedAt
             ? null
-            : $"{expected.Instance} was started at {started:O}, expected {expected.StartedAt:O}.";
-    }
+            : $"{expected.Instance} was started at {found.StartedAt:O}, expected {expected.StartedAt:O}.";
 }

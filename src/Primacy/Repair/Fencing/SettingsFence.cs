@@ -10,9 +10,6 @@ namespace Primacy.Repair.Fencing;
 /// </summary>
 internal sealed class SettingsFence(PostgresConnection session, TimeProvider time, CancellationToken cancellation)
 {
-    static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(5);
-    static readonly TimeSpan ReloadPause = TimeSpan.FromMilliseconds(2);
-
     /// <summary>
     /// The session has its own default_transaction_read_only, so that is set back for a moment to see the file's.
     /// </summary>
@@ -68,18 +65,11 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
 
     /// <summary>Returns the fence that is in effect; null if there is none.</summary>
     public static async Task<FenceSettings?> ReadAsync(PostgresConnection session) =>
-        FenceSettings.Parse((await session.QueryRowAsync("SHOW synchronous_standby_names"))[0] ?? "");
+        FenceSettings.Parse(await StandbyNamesSetting.ReadAsync(session));
 
-    /// <summary>A reload is only a signal, and changes nothing if a configuration file has an error.</summary>
-    async Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet)
-    {
-        await session.QueryAfterAsync([.. statements], "SELECT pg_reload_conf()");
-        for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
-        {
-            if (await ReadAsync(session) is not null == isSet)
-                return true;
-            await Task.Delay(ReloadPause + (time.GetElapsedTime(started) / 4), time, cancellation);
-        }
-        return false;
-    }
+    Task<bool> ApplyAsync(IEnumerable<string> statements, bool isSet) =>
+        new StandbyNamesSetting(session, time, cancellation).ChangeAsync(
+            statements,
+            value => FenceSettings.Parse(value) is not null == isSet
+        );
 }

@@ -1,11 +1,14 @@
 using System.Globalization;
 
-namespace Primacy.Export.RowComparison;
+namespace Primacy.Wal;
 
 /// <summary>The transactions that a query can see, as pg_current_snapshot() returns them.</summary>
 /// <remarks>See https://www.postgresql.org/docs/current/functions-info.html#FUNCTIONS-PG-SNAPSHOT.</remarks>
 internal sealed class TransactionSnapshot(uint next, HashSet<uint> inProgress)
 {
+    /// <summary>The ID after the highest one that has ended.</summary>
+    public uint Next => next;
+
     /// <summary>Parses "xmin:xmax:xip,xip"; null if the text has another form.</summary>
     public static TransactionSnapshot? Parse(string text)
     {

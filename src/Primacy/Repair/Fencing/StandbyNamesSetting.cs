@@ -1,0 +1,30 @@
+using Primacy.Postgres;
+
+namespace Primacy.Repair.Fencing;
+
+/// <summary>Reads and changes synchronous_standby_names, which both a fence and a guard's hold use.</summary>
+internal sealed class StandbyNamesSetting(PostgresConnection session, TimeProvider time, CancellationToken cancellation)
+{
+    static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(5);
+    static readonly TimeSpan ReloadPause = TimeSpan.FromMilliseconds(2);
+
+    public static async Task<string> ReadAsync(PostgresConnection session) =>
+        (await session.QueryRowAsync("SHOW synchronous_standby_names"))[0] ?? "";
+
+    /// <summary>
+    /// Runs ALTER SYSTEM, and returns false if it has no effect. A reload is only a signal, and changes nothing if a
+    /// configuration file has an error.
+    /// </summary>
+    /// <param name="isChanged">Checks a value of the setting.</param>
+    public async Task<bool> ChangeAsync(IEnumerable<string> statements, Func<string, bool> isChanged)
+    {
+        await session.QueryAfterAsync([.. statements], "SELECT pg_reload_conf()");
+        for (var started = time.GetTimestamp(); time.GetElapsedTime(started) < ReloadTimeout; )
+        {
+            if (isChanged(await ReadAsync(session)))
+                return true;
+            await Task.Delay(ReloadPause + (time.GetElapsedTime(started) / 4), time, cancellation);
+        }
+        return false;
+    }
+}
