@@ -30,6 +30,9 @@ internal sealed partial record FenceSettings(bool? ReadOnly, string? StandbyName
         + "FROM pg_settings WHERE sourcefile LIKE '%/postgresql.auto.conf' "
         + $@"HAVING current_setting('synchronous_standby_names') NOT LIKE '{Mark}%' \gexec";
 
+    /// <summary>True if a guard has set it without proof of a successor, and will lift it again.</summary>
+    public bool IsOfGuard { get; init; }
+
     /// <summary>The statements that set the fence. The one that saves the former values comes first.</summary>
     public IEnumerable<string> SetStatements =>
         [Statement("synchronous_standby_names", Name), Statement("default_transaction_read_only", "on")];
@@ -46,6 +49,7 @@ internal sealed partial record FenceSettings(bool? ReadOnly, string? StandbyName
 
     string Name =>
         Mark
+        + (IsOfGuard ? "_guard" : "")
         + (ReadOnly is { } isOn ? (isOn ? "_on" : "_off") : "")
         + (StandbyNames is null ? "" : $"_x{Convert.ToHexStringLower(Encoding.UTF8.GetBytes(StandbyNames))}");
 
@@ -57,16 +61,20 @@ internal sealed partial record FenceSettings(bool? ReadOnly, string? StandbyName
         var match = Pattern().Match(standbyNames);
         var (readOnly, names) = (match.Groups["readOnly"], match.Groups["names"]);
         return match.Success
-            ? new(
+            ? new FenceSettings(
                 readOnly.Success ? readOnly.Value == "on" : null,
                 names.Success ? Encoding.UTF8.GetString(Convert.FromHexString(names.Value)) : null
             )
+            {
+                IsOfGuard = match.Groups["guard"].Success,
+            }
             : null;
     }
 
-    static string Statement(string setting, string? value) =>
+    /// <param name="value">Null to remove the setting from postgresql.auto.conf.</param>
+    public static string Statement(string setting, string? value) =>
         value is null ? $"ALTER SYSTEM RESET {setting}" : $"ALTER SYSTEM SET {setting} = {SqlLiteral.Of(value)}";
 
-    [GeneratedRegex($@"\A{Mark}(_(?<readOnly>on|off))?(_x(?<names>([0-9a-f][0-9a-f])*))?\z")]
+    [GeneratedRegex($@"\A{Mark}(?<guard>_guard)?(_(?<readOnly>on|off))?(_x(?<names>([0-9a-f][0-9a-f])*))?\z")]
     private static partial Regex Pattern();
 }

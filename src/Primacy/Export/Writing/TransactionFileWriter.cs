@@ -141,7 +141,8 @@ internal sealed class TransactionFileWriter(ExportDirectory directory, ExportedS
             from.Log.Transactions.Where(one => one.Database == database.Oid && one.Span is not null)
                 .Select(one => Line(one.Id, one.Span?.First.Value, one.Span?.Last.Value))
         );
-        if (from.Log.Transactions.Where(one => one.IsFenced && one.Database == database.Oid).ToArray() is [_, ..] late)
+        var unacknowledged = from.Log.Transactions.Where(from.Log.IsUnacknowledged);
+        if (unacknowledged.Where(one => one.Database == database.Oid).ToArray() is [_, ..] late)
             Write(FactKind.Fenced, late.Select(one => Line(one.Id)));
         WriteLostMerges(merges);
         WriteMigrations();

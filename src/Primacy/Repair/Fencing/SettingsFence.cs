@@ -22,11 +22,12 @@ internal sealed class SettingsFence(PostgresConnection session, TimeProvider tim
               FROM pg_settings WHERE name IN ('default_transaction_read_only', 'synchronous_standby_names')) AS s
         """;
 
-    /// <summary>Returns the values that a fence would replace, or that the present one has replaced.</summary>
+    /// <summary>Returns the values that a fence replaces, or that a present fence or hold has replaced.</summary>
     public static async Task<FenceSettings> ReadFormerAsync(PostgresConnection session)
     {
         var row = await session.QueryRowAsync(FormerSql);
-        return FenceSettings.Parse(row[2]!) ?? new(row[0] is { } text ? text == "on" : null, row[1]);
+        var standbyNames = HoldSettings.Parse(row[2]!) is { } hold ? hold.StandbyNames : row[1];
+        return FenceSettings.Parse(row[2]!) ?? new(row[0] is { } text ? text == "on" : null, standbyNames);
     }
 
     /// <summary>Sets the fence unless it is there. Returns false if it has no effect.</summary>

@@ -285,13 +285,15 @@ internal sealed class SqlFence(
 
     /// <summary>Fences a server in the way that is available now.</summary>
     /// <param name="approved">The only action that may be taken; null for any.</param>
+    /// <param name="isOfGuard">See <see cref="FenceSettings.IsOfGuard"/>.</param>
     public Task<FenceResult> FenceNowAsync(
         RepairTarget loser,
         ObjectionCheck objection,
         CancellationToken cancellation,
         ActionAvailability.Possible? approved = null,
         bool isChosen = false,
-        RouterMove? moveRouter = null
+        RouterMove? moveRouter = null,
+        bool isOfGuard = false
     ) =>
         ChangeAsync(
             loser,
@@ -309,6 +311,7 @@ internal sealed class SqlFence(
                     return new FenceResult.Refused(reason);
                 if (isChosen || access.HasChoiceMark)
                     await FenceMarks.RecordChoiceAsync(session, isChosen);
+                former = former with { IsOfGuard = isOfGuard };
                 return await new FenceAttempt(session, loser, access, former, objection, time, within)
                 {
                     MoveRouter = moveRouter,
