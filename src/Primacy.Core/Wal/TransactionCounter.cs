@@ -45,6 +45,10 @@ internal sealed class TransactionCounter
         (_clientTransactions, _start, From, To) = ([], start, start, start);
     }
 
+    /// <summary>Starts a count in which the transactions from an ID on have no earlier changes.</summary>
+    public TransactionCounter(Lsn start, Bookkeeping? bookkeeping, uint nextId)
+        : this(start, bookkeeping) => _baseline = new(nextId, IsFresh: false);
+
     /// <summary>Starts a new count with what another one knows about transactions in progress.</summary>
     TransactionCounter(TransactionCounter parent, HashSet<uint> clientTransactions, Lsn from, Lsn to)
     {

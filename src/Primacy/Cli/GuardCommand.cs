@@ -8,15 +8,19 @@ using Primacy.Topology;
 
 namespace Primacy.Cli;
 
-/// <summary><c>primacy guard</c> runs before PostgreSQL, and keeps an old primary from starting as one.</summary>
+/// <summary>
+/// <c>primacy guard</c> runs before PostgreSQL, and keeps an old primary from starting as one. For a server that runs,
+/// see <see cref="GuardWatchCommand"/>.
+/// </summary>
 internal static class GuardCommand
 {
     static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
     static readonly TimeSpan ComparisonInterval = TimeSpan.FromSeconds(2);
 
-    static readonly Argument<string> Members = new("CONNINFO")
+    static readonly Argument<string?> Members = new("CONNINFO")
     {
-        Description = "The members of the cluster. It may include this one.",
+        Description = "The members of the cluster. It may include this one, and must for --watch. Not for --release.",
+        Arity = ArgumentArity.ZeroOrOne,
     };
 
     static readonly Option<bool> Rejoin = new("--rejoin")
@@ -45,7 +49,7 @@ internal static class GuardCommand
     static readonly Option<bool> CheckLogin = new("--check-login")
     {
         Description =
-            "Only try the logins that --rejoin needs on each member. Exit with 1 if one is rejected, or if no member responds.",
+            "Only try the logins that --rejoin or --watch needs on each member. Exit with 1 if one is rejected, or if no member responds.",
     };
 
     const string Examples = """
@@ -53,6 +57,10 @@ internal static class GuardCommand
             Start the server unless another member has become the primary.
         primacy guard -D /var/lib/pgsql/17/data 'host=db1,db2,db3 user=postgres' --wait 90s --rejoin
             Wait for a failover that may be under way, and become a standby if there is one.
+        primacy guard -D /var/lib/pgsql/17/data 'host=db1,db2,db3 user=postgres' --watch
+            Keep this server from acknowledging commits while it is a primary that is cut off.
+        primacy guard -D /var/lib/pgsql/17/data --release
+            Let its commits go on, because the other members are dead.
         """;
 
     static readonly HelpSection Exits = new(
@@ -68,7 +76,7 @@ internal static class GuardCommand
     public static Command Create(CliServices services) =>
         new CliCommand(
             "guard",
-            "Keep an old primary from starting as a second one.",
+            "Keep an old primary from starting or going on as a second one.",
             Examples,
             Exits,
             SharedOptions.Connections
@@ -82,6 +90,9 @@ internal static class GuardCommand
                 Wait,
                 Retry,
                 IfAlone,
+                GuardWatchCommand.Watch,
+                GuardWatchCommand.Patroni,
+                GuardWatchCommand.Release,
                 CheckLogin,
                 SharedOptions.Timeout,
                 RejoinCommand.Programs,
@@ -97,46 +108,69 @@ internal static class GuardCommand
         if (result.GetResult(Wait)?.Tokens is [var wait] && DurationSyntax.Parse(wait.Value) is null)
             result.AddError($"--wait must be a duration such as 90s or 2m, got '{wait.Value}'");
         AllowedValues.Check("--if-alone", result.GetResult(IfAlone)?.Tokens ?? [], result, ["start", "refuse"]);
+        var (watch, release) = (GuardWatchCommand.Watch, GuardWatchCommand.Release);
+        if (IsGiven(release) == result.GetResult(Members) is { Tokens.Count: > 0 })
+            result.AddError(
+                IsGiven(release) ? "--release takes no CONNINFO" : "CONNINFO is required: name the members"
+            );
+        if (IsGiven(GuardWatchCommand.Patroni) && !IsGiven(watch))
+            result.AddError("--patroni requires --watch");
+        Option[] ofStart = [Rejoin, Wait, Retry, IfAlone];
+        Option[] excluded =
+            IsGiven(release) ? [.. ofStart, watch, CheckLogin]
+            : IsGiven(watch) ? ofStart
+            : [];
+        if (Array.Find(excluded, IsGiven) is { } other)
+            result.AddError($"{(IsGiven(release) ? release : watch).Name} cannot be combined with {other.Name}");
+
+        bool IsGiven(Option option) => result.GetResult(option) is { Implicit: false };
     }
 
     static async Task<int> RunAsync(CommandCall call)
     {
+        try
+        {
+            return await RunInAsync(call, Path.GetFullPath(call.GetRequiredValue(RejoinCommand.DataDirectory)));
+        }
+        catch (Exception fault) when (fault is RejoinException or GuardException or UnauthorizedAccessException)
+        {
+            return call.Fail(ConsoleOutput.Sanitize(fault.Message));
+        }
+    }
+
+    static async Task<int> RunInAsync(CommandCall call, string directory)
+    {
+        if (call.GetValue(Members) is not { } members)
+            return await GuardWatchCommand.ReleaseAsync(call, directory);
         var settings = new CommandLineSettings
         {
-            Connections = [call.GetRequiredValue(Members)],
+            Connections = [members],
             Timeout = call.GetValue(SharedOptions.Timeout),
         };
         if (call.Load(settings) is not { Clusters: [var cluster] })
             return ExitCodes.Failed;
+        if (call.GetValue(GuardWatchCommand.Watch))
+            return await GuardWatchCommand.WatchAsync(call, cluster, directory, call.GetValue(CheckLogin));
         var options = new RejoinOptions
         {
-            DataDirectory = RejoinDirectories.ResolveLinks(
-                Path.GetFullPath(call.GetRequiredValue(RejoinCommand.DataDirectory))
-            ),
+            DataDirectory = RejoinDirectories.ResolveLinks(directory),
             ProgramDirectory = call.GetValue(RejoinCommand.Programs),
             ConfigFile = call.GetValue(RejoinCommand.ConfigFile),
             IsNoCopy = true,
             IsStartSkipped = true,
         };
-        try
+        var local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
+        // PostgreSQL obeys its configuration, even if an old copy is left in the directory that was named.
+        options = options with
         {
-            var local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
-            // PostgreSQL obeys its configuration, even if an old copy is left in the directory that was named.
-            options = options with
-            {
-                DataDirectory = await local.ReadConfiguredDirectoryAsync(call.Cancellation),
-            };
-            local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
-            return await (
-                call.GetValue(CheckLogin)
-                    ? GuardLoginCheck.RunAsync(call, cluster)
-                    : GuardAsync(call, local, cluster, options)
-            );
-        }
-        catch (Exception fault) when (fault is RejoinException or UnauthorizedAccessException)
-        {
-            return call.Fail(ConsoleOutput.Sanitize(fault.Message));
-        }
+            DataDirectory = await local.ReadConfiguredDirectoryAsync(call.Cancellation),
+        };
+        local = LocalServer.Open(options.DataDirectory, options.ProgramDirectory, options.ConfigFile);
+        return await (
+            call.GetValue(CheckLogin)
+                ? GuardLoginCheck.RunAsync(call, cluster)
+                : GuardAsync(call, local, cluster, options)
+        );
     }
 
     static async Task<int> GuardAsync(

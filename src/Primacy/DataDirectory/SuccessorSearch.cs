@@ -13,8 +13,14 @@ namespace Primacy.DataDirectory;
 /// <summary>Asks the other members of a cluster whether the server on this host has been replaced.</summary>
 /// <param name="system">The system identifier of that server.</param>
 /// <param name="own">Its timeline.</param>
-/// <param name="port">Its port, by which it is recognised among the members.</param>
-internal sealed class SuccessorSearch(string system, TimelineId own, string port, ClusterOptions cluster, TimeProvider time)
+/// <param name="port">Its port, by which it is recognised among the members while it is stopped; else null.</param>
+internal sealed class SuccessorSearch(
+    string system,
+    TimelineId own,
+    string? port,
+    ClusterOptions cluster,
+    TimeProvider time
+)
 {
     /// <summary>
     /// Needs no privileges. The control data of a server that was just promoted still has its old timeline.
@@ -24,16 +30,15 @@ internal sealed class SuccessorSearch(string system, TimelineId own, string port
         SELECT system_identifier::text, standby::text,
                CASE WHEN standby THEN greatest(timeline_id, min_recovery_end_timeline,
                                                (SELECT received_tli FROM pg_stat_wal_receiver))
-                    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text
+                    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text,
+               (SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming')
           FROM recovery, pg_control_system(), pg_control_checkpoint(), pg_control_recovery()
         """;
 
     /// <summary>Returns the answers of all members but the stopped server.</summary>
     public async Task<MemberAnswer[]> AskAsync(CancellationToken cancellation)
     {
-        var all = await Task.WhenAll(
-            cluster.Instances.Select(one => AskAsync(one.Instance.Id, one.Connection, cancellation))
-        );
+        var all = await Task.WhenAll(cluster.Instances.Select(one => AskAsync(one, cancellation)));
         var answers = all.OfType<MemberAnswer>().ToArray();
         var roles = MemberRoles.Reconcile(Array.ConvertAll(answers, one => (one.Role, one.Timeline)));
         return [.. answers.Zip(roles, (one, role) => one with { Role = role })];
@@ -52,8 +57,10 @@ internal sealed class SuccessorSearch(string system, TimelineId own, string port
         return isFollowed && standbys.All(one => one.Timeline <= successor.Timeline) ? successor : null;
     }
 
-    async Task<MemberAnswer?> AskAsync(InstanceId name, ConnectionSettings member, CancellationToken cancellation)
+    /// <summary>Returns the answer of one member, without regard to the others; null for the stopped server.</summary>
+    public async Task<MemberAnswer?> AskAsync(InstanceOptions instance, CancellationToken cancellation)
     {
+        var (name, member) = (instance.Instance.Id, instance.Connection);
         using var deadline = new Deadline(cluster.Timeout, time, cancellation);
         try
         {
@@ -61,7 +68,8 @@ internal sealed class SuccessorSearch(string system, TimelineId own, string port
             var row = await connection.QueryRowAsync(Sql);
             var timeline = uint.Parse(row[2] ?? "", CultureInfo.InvariantCulture);
             var isStandby = row[1] is "true";
-            if (isStandby)
+            var streamsAs = row[3] is { } conninfo ? Conninfo.ApplicationName(conninfo) : null;
+            if (isStandby && streamsAs is null)
                 timeline = Math.Max(timeline, await ReadReplayedTimelineAsync(name, member, cancellation));
             var state = isStandby ? null : await ProbeAsync(name, cancellation);
             var role = MemberRoles.Of(row[0] == system, isStandby, timeline > own.Value, state is { IsFenced: true });
@@ -73,14 +81,18 @@ internal sealed class SuccessorSearch(string system, TimelineId own, string port
                 MemberRole.Fenced => "is a fenced primary",
                 _ => $"is a primary on timeline {timeline}",
             };
-            return Answer(role, text) with { Timeline = timeline, State = state };
+            return Answer(role, text) with { Timeline = timeline, State = state, StreamsAs = streamsAs };
         }
         catch (Exception fault) when (ConnectionErrors.IsExpected(fault))
         {
             cancellation.ThrowIfCancellationRequested();
+            var failure = ProbeFailureClassifier.Classify(fault, "").Failure;
             return $"{member.Port}" == port && await IsThisHostAsync(member.Host, deadline.Token)
                 ? null
-                : Answer(MemberRole.Unknown, $"does not respond: {ConnectionErrors.Describe(fault)}");
+                : Answer(MemberRole.Unknown, $"does not respond: {ConnectionErrors.Describe(fault)}") with
+                {
+                    IsSilent = deadline.HasExpired || !(failure.IsDown || failure.IsRejection),
+                };
         }
 
         MemberAnswer Answer(MemberRole role, string text) => new(name, member, role, $"{name} {text}");
@@ -137,6 +149,12 @@ internal sealed record MemberAnswer(InstanceId Id, ConnectionSettings Connection
 
     /// <summary>The state of a primary; null for other members, or if the probe has failed.</summary>
     public ServerState? State { get; init; }
+
+    /// <summary>The application_name with which a standby streams; null if it does not, or if that is hidden.</summary>
+    public string? StreamsAs { get; init; }
+
+    /// <summary>True if its host has not responded at all, not even with a refusal.</summary>
+    public bool IsSilent { get; init; }
 
     /// <summary>Whether it shows that the stopped server would be a second primary.</summary>
     public bool IsRival =>

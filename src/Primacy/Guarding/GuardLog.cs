@@ -1,0 +1,86 @@
+using Primacy.Analysis;
+using Primacy.Topology;
+
+namespace Primacy.Guarding;
+
+/// <summary>Reports the actions of a guard in one line each, and keeps its holds for the service.</summary>
+/// <param name="directory">The data directory, as a word of a shell.</param>
+internal sealed class GuardLog(Action<string> write, string directory, TimeProvider time)
+{
+    long? _holdStart;
+    string? _fault;
+
+    public GuardStatus Status { get; private set; } = new();
+
+    /// <summary>True from a fault until <see cref="Works"/>.</summary>
+    public bool HasFault => _fault is not null;
+
+    string Release => $"primacy guard -D {directory} --release";
+
+    /// <summary>Reports a fault, unless it is the same as before.</summary>
+    public void Fails(string reason)
+    {
+        if (reason != _fault)
+            write($"The guard does not work, and keeps trying: {reason.TrimEnd('.')}.");
+        _fault = reason;
+    }
+
+    public void Works()
+    {
+        if (HasFault)
+            write("The guard works again.");
+        _fault = null;
+    }
+
+    /// <summary>Notes a hold of an earlier guard, and the end of one that another program has replaced.</summary>
+    public void Observe(Restraint restraint)
+    {
+        if (restraint is Restraint.Hold && _holdStart is null)
+            Begin("Commits still wait for a standby");
+        else if (restraint is not Restraint.Hold && _holdStart is not null)
+            write($"The hold has ended after {End(GuardCause.Replaced)}, because {GuardCause.Replaced.Clause}.");
+    }
+
+    /// <summary>Reports a step that was carried out.</summary>
+    public void Report(GuardStep step)
+    {
+        switch (step)
+        {
+            case (GuardAction.Hold, { } cause):
+                Begin($"Commits wait for a standby, because {cause.Clause}");
+                break;
+            case (GuardAction.Release, { } cause):
+                write($"The hold has ended after {End(cause)}, because {cause.Clause}.");
+                break;
+            case (GuardAction.Fence, { } cause):
+                var next =
+                    cause is GuardCause.Bypass
+                        ? $"The fence ends when the members follow this server again, or with: {Release}"
+                        : "For the next step, run: primacy status";
+                write($"The server is fenced after a hold of {End(cause)}, because {cause.Clause}. {next}");
+                break;
+            case (GuardAction.Lift, { } cause):
+                write($"The fence is lifted, because {cause.Clause}.");
+                break;
+        }
+    }
+
+    void Begin(string text)
+    {
+        _holdStart = time.GetTimestamp();
+        Status = new(Status.Holds + 1, new(time.GetUtcNow()));
+        write($"{text}. If you know that no other member was promoted, end that with: {Release}");
+    }
+
+    /// <summary>Returns the length of the hold.</summary>
+    string End(GuardCause cause)
+    {
+        var length = time.GetElapsedTime(_holdStart!.Value);
+        _holdStart = null;
+        Status = Status with
+        {
+            LastHold = Status.LastHold! with { Seconds = (int)Math.Ceiling(length.TotalSeconds), End = cause },
+        };
+        return HumanReadable.Elapsed(length);
+    }
+}
