@@ -9,8 +9,7 @@ namespace Primacy.Monitoring;
 /// </summary>
 internal static class PositionQuery
 {
-    const string OfPrimary =
-        $"{SessionQueries.ServiceVoice} SELECT current_setting('default_transaction_read_only'), pg_current_wal_lsn()";
+    const string OfPrimary = "SELECT current_setting('default_transaction_read_only'), pg_current_wal_lsn()";
 
     const string OfStandby = """
         SELECT pg_is_in_recovery(), pid, status, received_tli,

@@ -306,7 +306,7 @@ internal sealed class ProbeConnection(
     {
         var limit = connection.QueryAsync($"SET statement_timeout = {(int)probeTimeout.TotalMilliseconds / 8}");
         var result = ReadOneAsync(statement, convert);
-        var reset = connection.QueryAsync("RESET statement_timeout");
+        var reset = connection.QueryAsync(ForGuard("RESET statement_timeout"));
         try
         {
             await QueryQueue.WhenAllAsync(limit, result, reset);
@@ -361,10 +361,16 @@ internal sealed class ProbeConnection(
         {
             // The names of columns would be a sixth of the memory of a monitored instance.
             if (!_prepared.TryGetValue(statement, out var query))
-                _prepared[statement] = query = new($"primacy_{_prepared.Count}", statement) { KeepsNames = false };
+                _prepared[statement] = query = new($"primacy_{_prepared.Count}", ForGuard(statement))
+                {
+                    KeepsNames = false,
+                };
             return query;
         }
     }
+
+    /// <summary>A guard sees only the last statement of this session, so each one has the mark.</summary>
+    static string ForGuard(string statement) => $"{SessionQueries.ServiceVoice} {statement}";
 
     /// <summary>The time of a statement starts again when the server has answered those before it.</summary>
     Task<T> RunAsync<T>(string statement, Func<RowReader, Task<T>> read) =>
