@@ -63,6 +63,8 @@ internal sealed record GuardState
         var now = reading.At;
         var strangers = FindStrangers(reading) ?? Strangers;
         var standbys = reading.Standbys.Where(one => !strangers.Contains(one.Name)).ToArray();
+        // After a promotion, the members have not connected to this server yet.
+        var reported = reading.Members.Select(one => one.StreamsAs).OfType<string>();
         var hasReplied =
             Last is not null && standbys.ExceptBy(Last.Standbys.Select(one => one.Reply), one => one.Reply).Any();
         var state = this with
@@ -70,7 +72,7 @@ internal sealed record GuardState
             Last = reading,
             Start = Last is null ? now : Start,
             Strangers = strangers,
-            StandbyNames = [.. StandbyNames.Union(standbys.Select(one => one.Name)).Except(strangers)],
+            StandbyNames = [.. StandbyNames.Union(standbys.Select(one => one.Name)).Union(reported).Except(strangers)],
             Standby = Voice.After(
                 Standby,
                 hasReplied ? now : reading.Members.Where(one => Follows(one, reading)).Max(one => one.At)
