@@ -37,7 +37,10 @@ internal static class WaitingCommits
                     + DescribeShortage(view, primary, setting, working)
                 : "but a connected standby does not confirm them. Check the network, disk and replay of "
                     + HumanReadable.List(listed.Except(working).Select(link => new InstanceId(link.ApplicationName)));
-        var advice = Advise(view, primary, setting.FormatFor(names), isStalled: responding >= setting.Required);
+        // A running guard would have ended its hold, because Primacy reaches the server.
+        var advice = HoldSettings.Parse(state.SynchronousStandbyNames) is null
+            ? Advise(view, primary, setting.FormatFor(names), isStalled: responding >= setting.Required)
+            : $"start the guard on {primary.Id} again, which has set that value and restores the former one";
         return new(
             primary.Id,
             $"No commit ends on {primary.Id}: {sessions} for synchronous standbys (synchronous_standby_names = "
