@@ -8,11 +8,15 @@ internal sealed record MemberHooks(InstanceId Instance, HookState Rewind, HookSt
 {
     public const string RewindName = "rewind";
     public const string CatchUpName = "catch-up";
+    public const string WatchName = "watch";
 
     public static IEnumerable<string> Names => [RewindName, CatchUpName];
 
     /// <summary>The names of the hooks that the operator has removed from it.</summary>
     public EquatableArray<string> Removed { get; init; }
+
+    /// <summary>True if it was given a running guard. Only a probe shows whether that works.</summary>
+    public bool HasWatch { get; init; }
 
     /// <summary>The digest of its token for catch-ups; null if it is unknown.</summary>
     public string? TokenDigest { get; init; }

@@ -178,6 +178,7 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
             .. OfHooks(),
             .. OfSenders(),
             .. OfGuard(),
+            .. OfRunningGuards(),
             .. OfProbes(),
             .. OfPodRouters(),
             .. OfFetch(),
@@ -381,6 +382,11 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
         if (facts.Context.Options.UnguardedPods is [_, ..] pods && View.Members.Count > 1)
             yield return new("guard", PlatformAdvice.InstallGuard(ClusterPlatform.Pods, pods, View.Cluster));
     }
+
+    IEnumerable<ProtectionGap> OfRunningGuards() =>
+        GuardCoverage.FindMissing(View, facts.Hooks.Any(one => one.HasWatch)) is { Count: > 0 } missing
+            ? [new(MemberHooks.WatchName, GuardCoverage.Describe(View, missing), HookDelay, View.At)]
+            : [];
 
     /// <summary>No repair is sure to precede them: it may need a person, and DNS remembers a deleted pod.</summary>
     IEnumerable<ProtectionGap> OfProbes()

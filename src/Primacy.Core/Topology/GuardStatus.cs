@@ -1,9 +1,25 @@
+using System.Globalization;
+
 namespace Primacy.Topology;
 
 /// <summary>A running <c>primacy guard --watch</c>, as its session on its own server shows it.</summary>
 /// <param name="Holds">The number of holds since the start of the guard.</param>
 /// <param name="LastHold">The latest of them; null if there was none.</param>
-internal sealed record GuardStatus(int Holds = 0, GuardHold? LastHold = null);
+internal sealed record GuardStatus(int Holds = 0, GuardHold? LastHold = null)
+{
+    /// <summary>Returns the latest hold in sentences; null if there was none.</summary>
+    public string? DescribeLastHold(InstanceId member)
+    {
+        if (LastHold is not { } hold)
+            return null;
+        var start = hold.Start.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
+        if (hold.End is not { } cause)
+            return $"The guard has made commits on {member} wait since {start}.";
+        var end = cause is GuardCause.Successor or GuardCause.Bypass ? $"It then fenced {member}" : "That ended";
+        return $"The guard made commits on {member} wait for {hold.Seconds} s from {start}. {end}, because {cause.Clause}."
+            + (Holds > 1 ? $" It was hold number {Holds} since the guard's start." : "");
+    }
+}
 
 /// <summary>A period in which a guard has made commits wait.</summary>
 /// <param name="Start">Its start, by the clock of the member.</param>
@@ -55,7 +71,7 @@ internal static class GuardCauses
                 GuardCause.Witness => "the witness responded again",
                 GuardCause.Person => "an operator asked for that",
                 GuardCause.Demotion => "the server became a standby",
-                _ => "synchronous_standby_names was changed",
+                _ => "a fence or another setting replaced the hold",
             };
     }
 }

@@ -220,6 +220,9 @@ internal sealed record ConnectionUsage(
 
     /// <summary>The refusals that guards of other members show on this server. They are not stored.</summary>
     public EquatableArray<GuardRefusal> GuardRefusals { get; init; }
+
+    /// <summary>The guard that runs beside this server; null if none does. It is not stored.</summary>
+    public GuardStatus? Guard { get; init; }
 }
 
 /// <summary>Primacy's own sessions on a server, each as its process ID and start time.</summary>

@@ -60,7 +60,7 @@ internal static partial class StatusCommand
         screen.Section("Partly protected", Combine(DescribeGaps(clusters)));
         screen.Section("HA manager", Combine(DescribeStoppedManagers(clusters)));
         screen.Section("Hooks", Combine(DescribeHooks(clusters)));
-        screen.Section("Guard", Combine(DescribeMissingGuards(clusters)));
+        screen.Section("Guard", Combine([.. DescribeMissingGuards(clusters), .. DescribeRunningGuards(clusters)]));
         var steps =
             from cluster in clusters
             where cluster.State.Next is not null
@@ -170,6 +170,16 @@ internal static partial class StatusCommand
         )
         where advice != cluster.Protection!.Advice
         select new Note(cluster.Cluster, advice);
+
+    static IEnumerable<Note> DescribeRunningGuards(IReadOnlyList<ClusterReport> clusters) =>
+        from cluster in clusters
+        let guarded = cluster.Instances.Where(one => one.Guard is not null).ToArray()
+        where guarded is not []
+        from text in guarded
+            .Select(one => one.Guard!.LastHold)
+            .OfType<string>()
+            .Prepend($"the guard runs on {string.Join(", ", guarded.Select(one => one.Name))}.")
+        select new Note(cluster.Cluster, text);
 
     static string[] Row(ClusterReport cluster) =>
         [

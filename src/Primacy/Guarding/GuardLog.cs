@@ -33,12 +33,13 @@ internal sealed class GuardLog(Action<string> write, string directory, TimeProvi
     }
 
     /// <summary>Notes a hold of an earlier guard, and the end of one that another program has replaced.</summary>
-    public void Observe(Restraint restraint)
+    public void Observe(GuardReading reading)
     {
-        if (restraint is Restraint.Hold && _holdStart is null)
+        var cause = reading.Role is ServerRole.Standby ? GuardCause.Demotion : GuardCause.Replaced;
+        if (reading.Restraint is Restraint.Hold && _holdStart is null)
             Begin("Commits still wait for a standby");
-        else if (restraint is not Restraint.Hold && _holdStart is not null)
-            write($"The hold has ended after {End(GuardCause.Replaced)}, because {GuardCause.Replaced.Clause}.");
+        else if (reading.Restraint is not Restraint.Hold && _holdStart is not null)
+            Report(new(GuardAction.Release, cause));
     }
 
     /// <summary>Reports a step that was carried out.</summary>

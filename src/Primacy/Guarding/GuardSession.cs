@@ -27,7 +27,7 @@ internal sealed class GuardSession(
             await server.Session.QueryAsync("SELECT pg_reload_conf()");
         while (await server.ReadAsync(Now) is var local && (local.HasClients || files.ReadyLockFile is not null))
         {
-            log.Observe(local.Reading.Restraint);
+            log.Observe(local.Reading);
             (_state, var step) = _state.Next(await CompleteAsync(local, cancellation));
             _surroundings?.Ask(_state.Asks);
             await TryAsync(step, cancellation);

@@ -34,6 +34,8 @@ internal static class RepairServices
         services.AddSingleton<KeptSessions>();
         services.AddSingleton<SessionKeeper>();
         services.AddLoop<SessionKeeper>((keeper, stop) => keeper.RunAsync(stop));
+        services.AddSingleton<HoldAudit>();
+        services.AddLoop<HoldAudit>((audit, stop) => audit.RunAsync(stop));
         services.AddSingleton(provider => new RepairNotifier(
             provider.GetRequiredService<SnapshotFeed>(),
             key => FindIncident(provider.GetRequiredService<SqliteJournal>(), key),

@@ -37,6 +37,7 @@ internal sealed class ClientCounter(TimeProvider time)
                 WaitingTransactions = [.. _waiting.Keys.Select(ReadTransaction)],
                 EndedWaits = _endedWaits,
                 GuardRefusals = GuardStatement.Parse(row.Text(10)),
+                Guard = GuardSessionName.Parse(row.Text(12)),
             },
             new ProbeSessions(row.GetString(3), [.. ReadSessions(row, 4)]),
             ReadManagers(row),

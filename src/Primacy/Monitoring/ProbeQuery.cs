@@ -130,9 +130,9 @@ internal static class ProbeQuery
     /// <summary>
     /// The number of client connections and of free ones, the sessions whose commit waits for standbys, the probe's own
     /// session and all of Primacy, the signs of HA managers, the wait of replay, some addresses of clients, the
-    /// refusals of guards, and the age of the newest session. It costs a server 6 µs per session. Managers and the
-    /// caller of pg_promote are not clients. Nor is a session that is logging in, which PostgreSQL 18 and later list
-    /// without a name: it may be Primacy's own.
+    /// refusals of guards, the age of the newest session, and the running guard. It costs a server 6 µs per session.
+    /// Managers and the caller of pg_promote are not clients. Nor is a session that is logging in, which PostgreSQL 18
+    /// and later list without a name: it may be Primacy's own.
     /// </summary>
     public const string Clients = $"""
         SELECT count(*) FILTER (WHERE is_application)::int4,
@@ -151,7 +151,8 @@ internal static class ProbeQuery
                                     FILTER (WHERE is_application AND client_addr IS NOT NULL))[1:4], ' '),
                {SessionQueries.HasPgAutoFailover},
                {GuardStatement.Aggregate},
-               EXTRACT(EPOCH FROM clock_timestamp() - max(backend_start) FILTER (WHERE is_application))::float8
+               EXTRACT(EPOCH FROM clock_timestamp() - max(backend_start) FILTER (WHERE is_application))::float8,
+               {GuardSessionName.Aggregate}
           FROM (SELECT *, pid || '@' || EXTRACT(EPOCH FROM backend_start) AS id,
                        backend_type = 'client backend' AS is_client,
                        {SessionQueries.IsApplication} AND state <> 'starting'

@@ -167,7 +167,8 @@ internal static class AuditRows
                 AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt} OR act GLOB 'repair.*'
                     OR act GLOB 'merge.*' OR act GLOB 'loss.*')
                 AND (target = {incident.Key} OR act = 'configuration.reload'
-                    OR (target = {incident.Cluster} AND act IN ({AuditEntry.RescueAction}, {AuditEntry.CatchUpAction})
+                    OR (target = {incident.Cluster}
+                        AND act IN ({AuditEntry.RescueAction}, {AuditEntry.CatchUpAction}, {AuditEntry.HoldAction})
                         AND ({incident.ResolvedAt} IS NULL OR at <= {incident.ResolvedAt})))
             ORDER BY id LIMIT {limit}
             """,

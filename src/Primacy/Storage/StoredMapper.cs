@@ -130,6 +130,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(ConnectionUsage.EndedWaits))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.Rollbacks))]
     [MapperIgnoreTarget(nameof(ConnectionUsage.GuardRefusals))]
+    [MapperIgnoreTarget(nameof(ConnectionUsage.Guard))]
     private static partial ConnectionUsage ToUsage(StoredConnectionUsage stored);
 
     [MapNestedProperties(nameof(Member.Instance))]

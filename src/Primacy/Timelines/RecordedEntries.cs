@@ -67,7 +67,7 @@ internal static class RecordedEntries
                     $"{user} withdrew the acknowledgement{(entry.Reason is { } reason ? $": {reason}" : "")}",
                 "loss.undo-dismissal" => $"{user} took the dismissal back.",
                 "loss.dismiss" => $"{user} dismissed the loss: {entry.Reason}",
-                AuditEntry.FetchAction => $"{entry.Reason}",
+                AuditEntry.FetchAction or AuditEntry.HoldAction => $"{entry.Reason}",
                 AuditEntry.RescueAction => $"The hook or a rescue reported: {entry.Reason}",
                 AuditEntry.CatchUpAction => $"The catch-up hook reported: {entry.Reason}",
                 "repair.approve" => $"{user} approved a {entry.Reason}",

@@ -21,8 +21,11 @@ internal sealed record AuditEntry(DateTimeOffset At, Actor Actor, string Action,
 
     public const string CatchUpAction = "catch-up.result";
 
-    /// <summary>True for the report of a hook. It may precede any incident, so its target is the cluster.</summary>
-    public bool IsOfHook => Action is RescueAction or CatchUpAction;
+    /// <summary>The action whose reason describes how a guard has made commits wait.</summary>
+    public const string HoldAction = "guard.hold";
+
+    /// <summary>True for the report of a hook or a guard. It needs no incident, so its target is the cluster.</summary>
+    public bool IsOfHook => Action is RescueAction or CatchUpAction or HoldAction;
 
     /// <summary>Sequence number; 0 until the entry is stored.</summary>
     public long Id { get; init; }

@@ -77,6 +77,7 @@ internal sealed class MemberFiles(PostgresConnection session, bool isSuperuser, 
         return new(instance, await ReadHookAsync(MemberHooks.RewindName), await ReadHookAsync(MemberHooks.CatchUpName))
         {
             Removed = [.. HookNotes.Read(notes, HookNotes.Removed)],
+            HasWatch = await ReadHookAsync(MemberHooks.WatchName) is not HookState.Missing,
             TokenDigest = HookNotes.Read(notes, HookNotes.Token).FirstOrDefault(),
         };
     }

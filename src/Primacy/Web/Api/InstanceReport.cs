@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Primacy.Topology;
 
 namespace Primacy.Web.Api;
@@ -41,6 +42,10 @@ internal sealed record InstanceReport
 
     /// <summary>True if a fence or closed databases keep clients from writing; null without an answer.</summary>
     public bool? Fenced { get; init; }
+
+    /// <summary>The guard that runs beside it; missing if none is seen.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public GuardReport? Guard { get; init; }
 
     /// <summary>As text, because JSON numbers hold 53 bits in most readers and this has 64.</summary>
     public string? SystemIdentifier { get; init; }
@@ -92,6 +97,9 @@ internal sealed record InstanceReport
             Lsn = member.State?.Lsn.ToString(),
             ReadOnly = member.State?.IsReadOnly,
             Fenced = isStillOpen ? false : member.State?.IsFenced,
+            Guard = member.State?.Usage?.Guard is { } guard
+                ? new(guard.Holds, guard.DescribeLastHold(member.Id))
+                : null,
             SystemIdentifier = member.State?.System.ToString(),
             Version = member.State?.Version.AsPostgresVersion,
             StartedAt = member.State?.StartedAt,
@@ -112,6 +120,11 @@ internal sealed record InstanceReport
             TookMilliseconds = member.Newest?.Took.TotalMilliseconds,
         };
 }
+
+/// <summary>A guard that makes the commits of a primary wait while it is cut off.</summary>
+/// <param name="Holds">The number of times that it has done so since its start.</param>
+/// <param name="LastHold">The last of them, in sentences; null if there was none.</param>
+internal sealed record GuardReport(int Holds, string? LastHold);
 
 /// <summary>The origin of an instance's timeline.</summary>
 /// <param name="At">The time when it was read.</param>
