@@ -25,7 +25,8 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
     int _completed;
 
     /// <summary>
-    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, advice or synchronous.
+    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, isolation, advice or
+    /// synchronous.
     /// </summary>
     public static SimulationBatch Of(
         string kind,
@@ -44,6 +45,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "traffic" => (seed, _) => Protection.ProtectionHistory.RunTraffic(seed),
                 "router" => (seed, _) => Protection.ProtectionHistory.RunRouter(seed),
                 "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
+                "isolation" => (seed, _) => Isolation.IsolationHistory.Run(seed),
                 "advice" or "synchronous" => (seed, _) => Advice.AdviceHistory.Run(seed, kind is "synchronous"),
                 _ => SimulatedHistory.Wild,
             },
@@ -134,7 +136,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
         }
         catch (InvariantViolationException failure)
         {
-            if (kind is "protect" or "partition" or "traffic" or "router" or "advice" or "synchronous")
+            if (kind is "protect" or "partition" or "traffic" or "router" or "isolation" or "advice" or "synchronous")
                 return $"Seed {seed}, {kind}: {failure.Message}";
             var path = Path.Combine(Directory, $"primacy-{kind}-{seed}.txt");
             File.WriteAllText(path, recorder.Scenario);

@@ -42,6 +42,13 @@ public sealed class SimulationTests
     public void Second_failures_violate_no_invariant() => Run("second", Seed, Count / 8);
 
     [Fact]
+    public void Guards_stop_a_primary_that_is_cut_off_and_harm_no_other() =>
+        Assert.True(
+            Run("isolation", Seed, Math.Max(200, Count)) is { Splits: > 0, Repairs: > 0 },
+            "No guard has fenced."
+        );
+
+    [Fact]
     public void Following_the_advice_ends_all_alerts_and_hides_no_loss() => Run("advice", Seed, Count / 8);
 
     [Fact]
