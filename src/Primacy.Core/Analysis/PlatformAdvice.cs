@@ -186,6 +186,11 @@ internal static class PlatformAdvice
         $"The guard is missing in {string.Join(", ", pods)}, so a restart can cause a second primary. "
         + InstallHook(platform, cluster);
 
+    public static string StartGuard(ClusterPlatform platform, string cluster) =>
+        platform.IsPods()
+            ? $"Read the log of the container primacy-guard. If a pod lacks it: {InstallHook(platform, cluster)}"
+            : "Run there: primacy hooks install --watch";
+
     /// <summary>Begins advice that discards the rows of a server.</summary>
     public static string OnceSaved(InstanceId loser) => $"Once the rows of {loser} are saved,";
 

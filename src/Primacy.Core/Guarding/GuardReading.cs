@@ -42,6 +42,7 @@ internal enum Restraint
     Fence,
 }
 
+/// <summary>The reader of a <see cref="Restraint"/>.</summary>
 internal static class Restraints
 {
     /// <summary>Reads a value of synchronous_standby_names.</summary>
@@ -71,5 +72,6 @@ internal sealed record MemberResponse(TimeSpan? At, MemberRole Role = MemberRole
     public bool NamesThisPrimary { get; init; }
 }
 
+/// <summary>A response of the local Patroni as the leader.</summary>
 /// <param name="Cycle">The second in which Patroni has last read its DCS, by its own clock.</param>
 internal sealed record LeaderResponse(TimeSpan At, long Cycle);

@@ -90,6 +90,7 @@ internal sealed record GuardSituation(ServerRole Role, Restraint Restraint)
 /// <summary>A decision of <see cref="IsolationRule"/>.</summary>
 internal sealed record GuardStep(GuardAction Action, GuardCause? Cause = null);
 
+/// <summary>The actions of the guard beside a running server.</summary>
 internal enum GuardAction
 {
     None,

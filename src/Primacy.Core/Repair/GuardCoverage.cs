@@ -29,10 +29,5 @@ internal static class GuardCoverage
     public static string Describe(ClusterView view, EquatableArray<InstanceId> missing) =>
         $"No guard runs on {HumanReadable.List([.. missing])}, so a primary there would acknowledge commits while it is "
         + "cut off. "
-        + (
-            view.InPods
-                ? "Read the log of the guard's container. If a pod has none, apply the values that this prints: "
-                    + $"primacy hooks install {view.Cluster}"
-                : "Run there: primacy hooks install --watch"
-        );
+        + PlatformAdvice.StartGuard(view.Platform, view.Cluster);
 }

@@ -19,7 +19,7 @@ internal static class GuardCommand
 
     static readonly Argument<string?> Members = new("CONNINFO")
     {
-        Description = "The members of the cluster. It may include this one, and must for --watch. Not for --release.",
+        Description = "The members of the cluster. For --watch, it must include this one. --release takes none.",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
@@ -76,7 +76,7 @@ internal static class GuardCommand
     public static Command Create(CliServices services) =>
         new CliCommand(
             "guard",
-            "Keep an old primary from starting or going on as a second one.",
+            "Keep an old primary from starting or running as a second one.",
             Examples,
             Exits,
             SharedOptions.Connections

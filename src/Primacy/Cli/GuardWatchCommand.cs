@@ -49,7 +49,7 @@ internal static class GuardWatchCommand
             return await GuardLoginCheck.RunForWatchAsync(call, members, files);
         var log = new GuardLog(
             line => call.Output.WriteLine(ConsoleOutput.Sanitize(line)),
-            ShellWord.Of(directory),
+            $"primacy guard -D {ShellWord.Of(directory)} --release",
             call.Time
         );
         call.Output.WriteLine(ConsoleOutput.Sanitize($"The guard watches the server in {directory}."));
@@ -103,7 +103,7 @@ internal static class GuardWatchCommand
     }
 
     static string DescribeFailure(string standbyNames) =>
-        "no guard has ended the hold. Check that the server and 'primacy guard --watch' run. Without the guard, run in "
+        "no guard has ended the hold. Check that the server and its guard run. Without the guard, run in "
         + "psql as a superuser: "
         + (
             HoldSettings.Parse(standbyNames) is { } hold

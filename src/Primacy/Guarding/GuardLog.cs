@@ -4,8 +4,8 @@ using Primacy.Topology;
 namespace Primacy.Guarding;
 
 /// <summary>Reports the actions of a guard in one line each, and keeps its holds for the service.</summary>
-/// <param name="directory">The data directory, as a word of a shell.</param>
-internal sealed class GuardLog(Action<string> write, string directory, TimeProvider time)
+/// <param name="release">The command that ends a hold.</param>
+internal sealed class GuardLog(Action<string> write, string release, TimeProvider time)
 {
     long? _holdStart;
     string? _fault;
@@ -14,8 +14,6 @@ internal sealed class GuardLog(Action<string> write, string directory, TimeProvi
 
     /// <summary>True from a fault until <see cref="Works"/>.</summary>
     public bool HasFault => _fault is not null;
-
-    string Release => $"primacy guard -D {directory} --release";
 
     /// <summary>Reports a fault, unless it is the same as before.</summary>
     public void Fails(string reason)
@@ -56,7 +54,7 @@ internal sealed class GuardLog(Action<string> write, string directory, TimeProvi
             case (GuardAction.Fence, { } cause):
                 var next =
                     cause is GuardCause.Bypass
-                        ? $"The fence ends when the members follow this server again, or with: {Release}"
+                        ? $"The fence ends when the members follow this server again, or with: {release}"
                         : "For the next step, run: primacy status";
                 write($"The server is fenced after a hold of {End(cause)}, because {cause.Clause}. {next}");
                 break;
@@ -70,7 +68,7 @@ internal sealed class GuardLog(Action<string> write, string directory, TimeProvi
     {
         _holdStart = time.GetTimestamp();
         Status = new(Status.Holds + 1, new(time.GetUtcNow()));
-        write($"{text}. If you know that no other member was promoted, end that with: {Release}");
+        write($"{text}. If you know that no other member was promoted, end that with: {release}");
     }
 
     /// <summary>Returns the length of the hold.</summary>
