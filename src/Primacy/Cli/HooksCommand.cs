@@ -5,7 +5,6 @@ using Primacy.DataDirectory;
 using Primacy.Hooks;
 using Primacy.Programs;
 using Primacy.Saving.Fetching;
-using Primacy.Topology;
 
 namespace Primacy.Cli;
 
@@ -161,38 +160,37 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         if (call.GetValue(DryRun))
             return made;
         await CheckAsync();
-        if (member.Manager is HaManagers.Repmgr && !_guard.IsExpected(member))
-            await OfferGuardAsync(isDialogue);
+        foreach (var hook in All.OfType<IOfferedHook>().Where(one => !IsRequested(one) && !one.IsExpected(member)))
+            await OfferAsync(hook, isDialogue);
         return made;
 
         bool IsRequested(IHook hook) => call.GetValue(hook is GuardHook ? WithGuard : CatchUpCommand.Install);
     }
 
-    /// <summary>The guard can keep a server from starting, so --yes alone does not install it.</summary>
-    async Task OfferGuardAsync(bool isDialogue)
+    async Task OfferAsync(IOfferedHook hook, bool isDialogue)
     {
-        _screen.Sentences("Under repmgr, an old primary that boots after a failover becomes a second primary.");
-        _screen.Sentences(
-            "The guard saves its lost rows and starts it as a standby. If in doubt, it leaves it stopped."
-        );
-        if (!isDialogue || await ConfirmGuardAsync() is not { } changes)
+        if (hook.Explain(member) is not [_, ..] reasons)
+            return;
+        foreach (var reason in reasons)
+            _screen.Sentences(reason);
+        if (!isDialogue || await ConfirmAsync(hook) is not { } changes)
         {
-            _screen.Line("To add the guard, run: primacy hooks install --guard");
+            _screen.Line(hook.Instruction);
             return;
         }
         foreach (var change in changes)
             await change.ApplyAsync(call.Cancellation);
-        await TestAsync(_guard);
+        await TestAsync(hook);
     }
 
-    /// <summary>Returns the changes for the guard; null if it is declined or cannot be installed now.</summary>
-    async Task<List<HookChange>?> ConfirmGuardAsync()
+    /// <summary>Returns the changes for a hook; null if it is declined or cannot be installed now.</summary>
+    async Task<List<HookChange>?> ConfirmAsync(IOfferedHook hook)
     {
         try
         {
-            var changes = await _guard.PlanInstallAsync(member, call.Cancellation);
+            var changes = await hook.PlanInstallAsync(member, call.Cancellation);
             Show(changes);
-            return await new Prompt(call).ConfirmAsync("Install the guard?") ? changes : null;
+            return await new Prompt(call).ConfirmAsync(hook.Question) ? changes : null;
         }
         catch (HookException obstacle)
         {

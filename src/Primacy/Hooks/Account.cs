@@ -18,14 +18,17 @@ internal sealed record Account(string Name)
             ? new(result.Output.Trim())
             : null;
 
+    /// <param name="password">The value of PGPASSWORD; null for none.</param>
     /// <exception cref="ProgramStartException">The program cannot be started.</exception>
     public Task<ProgramResult> RunAsync(
         string program,
         IEnumerable<string> arguments,
         CancellationToken cancellation,
-        string input = ""
-    ) =>
-        new ProgramCall(program, arguments)
+        string input = "",
+        string? password = null
+    )
+    {
+        var call = new ProgramCall(program, arguments)
         {
             User = this == Current ? null : Name,
             Inherits = name => name is "PATH" or "DOTNET_ROOT" or "DPKG_ADMINDIR",
@@ -33,7 +36,11 @@ internal sealed record Account(string Name)
             Input = Encoding.UTF8.GetBytes(input),
             // That also takes root's terminal away from the program.
             KillsChildren = true,
-        }.RunAsync(cancellation);
+        };
+        if (password is not null)
+            call.Variables["PGPASSWORD"] = password;
+        return call.RunAsync(cancellation);
+    }
 
     /// <summary>Runs a constant shell script, which gets its values as $1, $2 and so on. Returns its output.</summary>
     /// <exception cref="HookException">One of its commands has failed.</exception>

@@ -6,10 +6,7 @@ namespace Primacy.Hooks;
 /// <summary>The drop-in that makes PostgreSQL's systemd unit run the guard's script, as the server's user.</summary>
 internal sealed partial class GuardDropIn(ManagedMember member, string script)
 {
-    const string Units = "/etc/systemd/system";
     const string FileName = "primacy-guard.conf";
-    const string Running = "/run/systemd/system";
-    const string Reload = $"[ ! -d {Running} ] || systemctl daemon-reload";
 
     /// <summary>
     /// The end of a shell script that runs its arguments as the guard. After a refusal, the start fails, so that the
@@ -25,9 +22,9 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
             '"$$@" && systemctl start --no-block "$$0"'
         """;
 
-    string Word => Quote(script);
+    string Word => Systemd.Quote(script);
 
-    string Command => $"runuser -u {Quote(member.Owner.Name)} -- {Word}";
+    string Command => $"runuser -u {Systemd.Quote(member.Owner.Name)} -- {Word}";
 
     /// <summary>The "+" runs a command as root, also in a unit that has a user, as that of the RPM packages.</summary>
     string Text =>
@@ -49,7 +46,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
     /// <summary>Returns the member's drop-ins. After a major upgrade, one is left in the former unit.</summary>
     public string[] List() =>
         [
-            .. (Directory.Exists(Units) ? Directory.GetDirectories(Units, "*.service.d") : [])
+            .. (Directory.Exists(Systemd.Units) ? Directory.GetDirectories(Systemd.Units, "*.service.d") : [])
                 .Select(directory => $"{directory}/{FileName}")
                 .Where(file => File.Exists(file) && File.ReadAllText(file).Contains(Word, StringComparison.Ordinal)),
         ];
@@ -73,21 +70,13 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
 
     public List<HookChange> PlanWrite(string unit)
     {
-        // A line break would end the setting, and systemd would run the rest of the value as root.
-        if (Array.Find([script, member.Owner.Name, unit], one => one.Any(char.IsControl)) is { } broken)
-            throw new HookException(
-                $"'{broken.ReplaceLineEndings(@"\n")}' has a line break or another control character, which a unit of "
-                    + "systemd cannot contain: rename it"
-            );
+        Systemd.RefuseControlCharacters([script, member.Owner.Name, unit]);
         var path = PathOf(unit);
-        if ($"{Units}/{unit}.service.d/guard.conf" is var manual && File.Exists(manual))
+        if ($"{Systemd.Units}/{unit}.service.d/guard.conf" is var manual && File.Exists(manual))
             throw new HookException($"a guard was installed by hand: to replace it, delete {manual} first");
         var changes = List().Where(one => one != path).Select(Delete).ToList();
-        const string Write = """
-            umask 022; mkdir -p "${1%/*}"; printf %s "$2" >"$1.new"; sync "$1.new"; mv -f "$1.new" "$1"
-            """;
         if (!File.Exists(path) || File.ReadAllText(path) != Text)
-            changes.Add(AsRoot($"Write {path}", Write, path, Text));
+            changes.Add(Systemd.AsRoot($"Write {path}", Systemd.Write, path, Text));
         return changes;
     }
 
@@ -99,17 +88,13 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
         if (!List().Contains(PathOf(unit)))
             throw new HookException($"{unit} starts the server without the guard. Run: primacy hooks install");
         const string IsLoaded = """systemctl show -p ExecStartPre -- "$1.service" | grep -q before-start""";
-        if (Directory.Exists(Running) && !await Account.Current.SucceedsAsync(IsLoaded, unit, cancellation))
+        if (Systemd.IsRunning && !await Account.Current.SucceedsAsync(IsLoaded, unit, cancellation))
             throw new HookException(
                 $"systemd has not loaded {PathOf(unit)}: check that the unit exists, and run 'systemctl daemon-reload'"
             );
     }
 
-    static string PathOf(string unit) => $"{Units}/{unit}.service.d/{FileName}";
-
-    /// <summary>Returns a text as one word of a command line of systemd.</summary>
-    static string Quote(string text) =>
-        $"\"{Doubled().Replace(text, "$0$0").Replace("\"", "\\\"", StringComparison.Ordinal)}\"";
+    static string PathOf(string unit) => $"{Systemd.Units}/{unit}.service.d/{FileName}";
 
     /// <summary>repmgr.conf can name any unit, and the guard would keep that from starting.</summary>
     string CheckStartsServer(string unit, string configFile) =>
@@ -126,23 +111,12 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
 
     /// <summary>A guard that keeps trying would still start the server.</summary>
     static HookChange Delete(string path) =>
-        AsRoot(
+        Systemd.AsRoot(
             $"Delete {path}",
             """rm -f "$1"; rmdir "${1%/*}" 2>/dev/null || :; systemctl stop "primacy-guard-$2" 2>/dev/null || :""",
             path,
             Path.GetFileNameWithoutExtension(Path.GetDirectoryName(path))!
         );
-
-    static HookChange AsRoot(string description, string commands, params string[] values) =>
-        Environment.IsPrivilegedProcess
-            ? new(
-                $"{description}, and reload systemd. PostgreSQL keeps running",
-                cancellation => Account.Current.RunScriptAsync($"{commands}\n{Reload}", values, cancellation)
-            )
-            : throw new HookException($"{Account.Current.Name} may not change {values[0]}: run this as root");
-
-    [GeneratedRegex(@"[\\%$]")]
-    private static partial Regex Doubled();
 
     [GeneratedRegex(@"\Apostgresql.*(?=\.service\z)")]
     private static partial Regex UnitName();

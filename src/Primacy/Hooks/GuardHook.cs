@@ -1,5 +1,5 @@
-using System.Text.Json.Nodes;
 using Primacy.Postgres;
+using Primacy.Programs;
 using Primacy.Repair;
 using Primacy.Topology;
 
@@ -10,27 +10,22 @@ namespace Primacy.Hooks;
 /// login, which every member already admits from the others.
 /// </summary>
 /// <param name="program">The words that start Primacy.</param>
-internal sealed class GuardHook(string[] program) : IHook
+internal sealed class GuardHook(string[] program) : IOfferedHook
 {
-    /// <summary>The parts of repmgr's conninfo that apply to every member, besides user and database.</summary>
-    static readonly string[] LoginKeywords =
-    [
-        "passfile",
-        "sslmode",
-        "sslrootcert",
-        "sslcert",
-        "sslkey",
-        "sslcrl",
-        "sslcrldir",
-        "ssl_min_protocol_version",
-        "channel_binding",
-        "require_auth",
-        "requirepeer",
-        "sslcertmode",
-        "gssencmode",
-    ];
-
     public string Name => "guard";
+
+    public string Question => "Install the guard?";
+
+    public string Instruction => "To add the guard, run: primacy hooks install --guard";
+
+    public string[] Explain(ManagedMember member) =>
+        member.Manager is HaManagers.Repmgr
+            ?
+            [
+                "Under repmgr, an old primary that boots after a failover becomes a second primary.",
+                "The guard saves its lost rows and starts it as a standby. If in doubt, it leaves it stopped.",
+            ]
+            : [];
 
     public bool IsExpected(ManagedMember member) => DropInOf(member).List() is not [];
 
@@ -82,31 +77,31 @@ internal sealed class GuardHook(string[] program) : IHook
 
     static GuardDropIn DropInOf(ManagedMember member) => new(member, PathOf(member));
 
-    static async Task<string> TryLoginAsync(ManagedMember member, string script, CancellationToken cancellation)
+    /// <summary>Returns the sentences of <c>primacy guard --check-login</c>.</summary>
+    /// <exception cref="HookException">It has failed.</exception>
+    public static string ReadLoginCheck(ProgramResult result)
     {
-        var result = await member.Owner.RunAsync("/bin/sh", ["-s", "check-login"], cancellation, script);
         var errors = result.Errors.Replace("primacy: ", "", StringComparison.Ordinal).Trim().ReplaceLineEndings(" ");
         return result.IsSuccess
             ? result.Output.Trim().ReplaceLineEndings(" ")
             : throw new HookException($"the guard does not work: {errors}");
     }
 
+    static async Task<string> TryLoginAsync(ManagedMember member, string script, CancellationToken cancellation) =>
+        ReadLoginCheck(await member.Owner.RunAsync("/bin/sh", ["-s", "check-login"], cancellation, script));
+
     /// <summary>Asks the running server for its configuration file and for the other members.</summary>
     async Task<(string Script, string Unit)> ReadSetupAsync(ManagedMember member, CancellationToken cancellation)
     {
-        const string Query = """
-            query "SELECT json_build_array(current_setting('config_file'), json_agg(conninfo ORDER BY node_id))
-                     FROM repmgr.nodes WHERE type <> 'witness' AND node_id <> :'node'"
-            """;
-        var answer = await member.Owner.RunScriptAsync("sh -s", [], cancellation, $"{StartOf(member)}\n{Query}");
-        if (JsonNode.Parse(answer) is not JsonArray { Count: 2 } row || row[1] is not JsonArray others)
+        var (configFile, _, nodes) = await RepmgrNodes.ReadAsync(member, cancellation);
+        ServerAddress[] others = [.. nodes.Where(one => !one.IsWitness).Select(one => one.Address)];
+        if (others is [])
             throw new HookException("repmgr lists no other member: register the standbys before you add the guard");
-        var configFile = $"{row[0]}";
         string[] command =
         [
             .. program,
             "guard",
-            ConninfoOf(member, [.. others.Select(one => $"{one}")]),
+            MemberLogin.OfRepmgr(member).ConninfoOf(others),
             "-D",
             member.DataDirectory,
             "--timeout",
@@ -126,35 +121,10 @@ internal sealed class GuardHook(string[] program) : IHook
         return Math.Clamp(int.TryParse(text, out var seconds) ? seconds : 0, 10, 30);
     }
 
-    /// <summary>Returns repmgr's login for some nodes, without the password, which a process list would show.</summary>
-    static string ConninfoOf(ManagedMember member, string[] nodes)
-    {
-        var own = member.GetSetting("conninfo") ?? "";
-        var user = Conninfo.Find(own, "user") ?? member.Owner.Name;
-        var hosts = nodes.Select(one =>
-            Conninfo.Find(one, "host")
-            ?? Conninfo.Find(one, "hostaddr")
-            ?? throw new HookException("the guard needs each conninfo of repmgr in the form 'host=db1 user=repmgr'")
-        );
-        (string Keyword, string? Value)[] parts =
-        [
-            ("host", string.Join(',', hosts)),
-            ("port", string.Join(',', nodes.Select(one => Conninfo.Find(one, "port") ?? "5432"))),
-            ("user", user),
-            ("dbname", Conninfo.Find(own, "dbname") ?? user),
-            .. LoginKeywords.Select(keyword => (keyword, Conninfo.Find(own, keyword))),
-        ];
-        return string.Join(
-            ' ',
-            parts.Where(one => one.Value is not null).Select(one => $"{one.Keyword}={Conninfo.Quote(one.Value!)}")
-        );
-    }
-
     /// <summary>Returns the start of a script, with a function that queries the member's own server.</summary>
     static string StartOf(ManagedMember member)
     {
-        var own = member.GetSetting("conninfo") ?? "";
-        var password = Conninfo.Find(own, "password");
+        var login = MemberLogin.OfRepmgr(member);
         return $$"""
             #!/bin/sh
             # Written by 'primacy hooks install'. systemd runs it before and after the start of PostgreSQL.
@@ -162,11 +132,11 @@ internal sealed class GuardHook(string[] program) : IHook
             # The variables of the unit must not make a start differ from 'primacy hooks check'.
             unset $(env | sed -n 's/^\(PG[A-Z]*\)=.*/\1/p') PGDATA
             export HOME="$(getent passwd "$(id -u)" | cut -d: -f6)"
-            {{(password is null ? "" : $"export PGPASSWORD={ShellWord.Of(password)}")}}
+            {{(login.Password is { } password ? $"export PGPASSWORD={ShellWord.Of(password)}" : "")}}
             query() {
                 echo "$1" | timeout 20 {{ShellWord.Of($"{member.Programs}/psql")}} -XAtw \
                     -v ON_ERROR_STOP=1 -v node={{ShellWord.Of(member.GetSetting("node_id") ?? "")}} \
-                    -d {{ShellWord.Of(ConninfoOf(member, [own]))}}
+                    -d {{ShellWord.Of(login.ConninfoOf([RepmgrNodes.OwnAddressOf(member)]))}}
             }
             """;
     }

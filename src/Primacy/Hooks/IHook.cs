@@ -19,6 +19,18 @@ internal interface IHook
     Task<string> TestAsync(ManagedMember member, CancellationToken cancellation);
 }
 
+/// <summary>A hook that can stop clients, so that only its option or a yes in a terminal installs it.</summary>
+internal interface IOfferedHook : IHook
+{
+    string Question { get; }
+
+    /// <summary>The sentence with the command that installs it later.</summary>
+    string Instruction { get; }
+
+    /// <summary>Returns the sentences with the reason for the hook; none if it is not for this member.</summary>
+    string[] Explain(ManagedMember member);
+}
+
 /// <summary>A change on the host of a member, which is shown before it is made. It can be repeated.</summary>
 internal sealed record HookChange(string Description, Func<CancellationToken, Task> ApplyAsync)
 {
