@@ -36,7 +36,7 @@ fi
 %post
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
-    systemctl try-restart primacy.service
+    systemctl try-restart primacy.service 'primacy-guard-watch-*.service'
 fi
 # $1 is 2 in an upgrade. A member has no configuration, and needs these hints only once.
 if [ "$1" = 1 ] && [ ! -e /etc/primacy/primacy.yaml ]; then
@@ -48,6 +48,13 @@ fi
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
     systemctl disable --now primacy.service
+    # Without the program, nobody could end a hold.
+    for file in /etc/systemd/system/primacy-guard-watch-*.service; do
+        [ -e "$file" ] || continue
+        runuser -u "$(sed -n 's/^User=//p' "$file")" -- \
+            primacy guard -D "$(sed -n 's/^X-DataDirectory=//p' "$file")" --release || :
+        systemctl stop "${file##*/}"
+    done
 fi
 
 %postun

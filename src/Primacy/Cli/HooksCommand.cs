@@ -32,9 +32,16 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         Description = "Under repmgr, also make an old primary rejoin when systemd starts it.",
     };
 
+    static readonly Option<bool> WithWatch = new("--watch")
+    {
+        Description = "Also keep the guard running, so that a primary that is cut off makes its commits wait.",
+    };
+
     const string InstallExample = """
         primacy hooks install
             Make Patroni or repmgr save this member's WAL before each rewind. Run it as root on each member.
+        primacy hooks install --watch
+            Also keep this member from acknowledging commits while it is a primary that is cut off.
         primacy hooks install --catch-up --token-file orders-catch-up.token
             Also make this member fetch the commits that it lacks, before its promotion.
         primacy hooks install shop.orders
@@ -56,12 +63,9 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     /// <summary>Beside JSON, the text goes to standard error, because it can contain warnings.</summary>
     readonly ConsoleOutput _screen = call.IsJson ? new(call.Error) : call.Screen;
 
-    readonly GuardHook _guard = new([.. LabProgram.CommandOf("primacy")]);
+    readonly string[] _program = LabProgram.CommandOf("primacy");
 
-    /// <summary>The hooks that the HA manager calls, and that the service watches.</summary>
-    IHook[] Watched => [new RewindHook(), CatchUpCommand.CreateHook(call)];
-
-    IHook[] All => [.. Watched, _guard];
+    IHook[] All => [new RewindHook(), CatchUpCommand.CreateHook(call), new GuardHook(_program), new WatchHook(_program)];
 
     bool MustAsk => !call.GetValue(Yes) && call.Services.ReadLine is not null;
 
@@ -79,6 +83,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
                     DryRun,
                     SharedOptions.Output,
                     WithGuard,
+                    WithWatch,
                     CatchUpCommand.InstallOptions,
                     PodHooksCommand.Options,
                 },
@@ -164,7 +169,15 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
             await OfferAsync(hook, isDialogue);
         return made;
 
-        bool IsRequested(IHook hook) => call.GetValue(hook is GuardHook ? WithGuard : CatchUpCommand.Install);
+        bool IsRequested(IHook hook) =>
+            call.GetValue(
+                hook switch
+                {
+                    GuardHook => WithGuard,
+                    WatchHook => WithWatch,
+                    _ => CatchUpCommand.Install,
+                }
+            );
     }
 
     async Task OfferAsync(IOfferedHook hook, bool isDialogue)
@@ -180,7 +193,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         }
         foreach (var change in changes)
             await change.ApplyAsync(call.Cancellation);
-        await TestAsync(hook);
+        if (changes is not [])
+            await TestAsync(hook);
     }
 
     /// <summary>Returns the changes for a hook; null if it is declined or cannot be installed now.</summary>
@@ -189,8 +203,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         try
         {
             var changes = await hook.PlanInstallAsync(member, call.Cancellation);
-            Show(changes);
-            return await new Prompt(call).ConfirmAsync(hook.Question) ? changes : null;
+            changes = Show(changes);
+            return changes is [] || await new Prompt(call).ConfirmAsync(hook.Question) ? changes : null;
         }
         catch (HookException obstacle)
         {
@@ -262,15 +276,20 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         return
         [
             .. await member.PlanDirectoryAsync(call.Cancellation),
-            .. Watched.SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
+            .. All.Where(hook => hook is not GuardHook).SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
         ];
     }
 
-    void Show(List<HookChange> changes)
+    /// <summary>Shows and returns the changes that are still to be made.</summary>
+    List<HookChange> Show(List<HookChange> planned)
     {
+        foreach (var notice in planned.Where(one => one.IsNotice))
+            _screen.Sentences(notice.Description);
+        var changes = planned.FindAll(one => !one.IsDone);
         _screen.Line(changes.Count == 0 ? "Nothing needs to be changed." : "Changes:");
         foreach (var change in changes)
             _screen.Sentences(change.Description, "  ");
+        return changes;
     }
 
     /// <summary>Shows the changes, asks if there is a terminal, and makes them. Returns their descriptions.</summary>
@@ -281,8 +300,7 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         // An interrupted run may have changed the file without a reload.
         if (changes.FindLastIndex(one => one.NeedsReload) is >= 0 and var last && changes.Exists(one => !one.IsDone))
             changes.Insert(last + 1, member.Reload());
-        changes.RemoveAll(one => one.IsDone);
-        Show(changes);
+        changes = Show(changes);
         string[] descriptions = [.. changes.Select(one => one.Description)];
         if (changes.Count == 0 || call.GetValue(DryRun))
             return descriptions;

@@ -76,7 +76,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
             throw new HookException($"a guard was installed by hand: to replace it, delete {manual} first");
         var changes = List().Where(one => one != path).Select(Delete).ToList();
         if (!File.Exists(path) || File.ReadAllText(path) != Text)
-            changes.Add(Systemd.AsRoot($"Write {path}", Systemd.Write, path, Text));
+            changes.Add(Systemd.AsRoot($"Write {path}", Systemd.Write, [path, Text]));
         return changes;
     }
 
@@ -114,8 +114,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
         Systemd.AsRoot(
             $"Delete {path}",
             """rm -f "$1"; rmdir "${1%/*}" 2>/dev/null || :; systemctl stop "primacy-guard-$2" 2>/dev/null || :""",
-            path,
-            Path.GetFileNameWithoutExtension(Path.GetDirectoryName(path))!
+[path, Path.GetFileNameWithoutExtension(Path.GetDirectoryName(path))!]
         );
 
     [GeneratedRegex(@"\Apostgresql.*(?=\.service\z)")]

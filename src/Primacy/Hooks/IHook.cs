@@ -39,6 +39,12 @@ internal sealed record HookChange(string Description, Func<CancellationToken, Ta
 
     /// <summary>True if the manager has to read its configuration again.</summary>
     public bool NeedsReload { get; init; }
+
+    /// <summary>True if the description is shown although nothing is changed.</summary>
+    public bool IsNotice { get; private init; }
+
+    /// <summary>Returns the sentence that explains why a hook is not installed.</summary>
+    public static HookChange Notice(string text) => new(text, _ => Task.CompletedTask) { IsDone = true, IsNotice = true };
 }
 
 /// <summary>A hook cannot be changed or does not work, for a reason that is given to the user.</summary>

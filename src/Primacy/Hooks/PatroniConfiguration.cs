@@ -10,7 +10,8 @@ namespace Primacy.Hooks;
 /// Patroni keeps a copy in the data directory.
 /// </summary>
 /// <param name="files">The files with that section, in their order. The last one is edited.</param>
-internal sealed class PatroniConfiguration(string[] files, ManagerProcess? process) : ManagerConfiguration(files[^1])
+/// <param name="allFiles">Also those without it.</param>
+internal sealed class PatroniConfiguration(string[] files, string[] allFiles, ManagerProcess? process) : ManagerConfiguration(files[^1])
 {
     const string Section = "postgresql";
 
@@ -41,11 +42,27 @@ internal sealed class PatroniConfiguration(string[] files, ManagerProcess? proce
         foreach (var (index, file) in all.Index())
             RefuseChangedAnchors(file, all[(index + 1)..]);
         return Array.FindAll(all, file => Parse(file, File.ReadAllText(file)).ContainsKey(Section)) is [_, ..] files
-            ? new(files, process)
+            ? new(files, all, process)
             : throw new HookException($"{path} has no section '{Section}'");
     }
 
     public static bool IsYaml(string file) => System.IO.Path.GetExtension(file) is ".yml" or ".yaml";
+
+    /// <summary>Returns a local setting of any section, such as restapi.listen; null if it is not set.</summary>
+    public string? GetText(params string[] keys)
+    {
+        var variable = string.Join('_', keys is [Section, "authentication", .. var login] ? login : keys);
+        if (process?.Variables.GetValueOrDefault($"PATRONI_{variable.ToUpperInvariant()}") is [_, ..] value)
+            return value;
+        var all = new JsonObject();
+        foreach (var file in allFiles)
+            Patch(all, Parse(file, File.ReadAllText(file)));
+        return UnlessEmpty(keys.Aggregate((JsonNode?)all, (node, key) => (node as JsonObject)?[key]))?.ToString();
+    }
+
+    /// <summary>Returns such a setting as an absolute path.</summary>
+    public string? GetPath(params string[] keys) =>
+        GetText(keys) is { } path ? System.IO.Path.GetFullPath(path, process?.WorkingDirectory ?? "/") : null;
 
     /// <summary>Checks whether an empty setting of this member turns that of the dynamic configuration off.</summary>
     public bool DisablesDynamic(string name) =>

@@ -33,12 +33,13 @@ internal static partial class Systemd
     }
 
     /// <summary>Returns a change that runs a shell script about the file in its first value, and reloads.</summary>
+    /// <param name="then">The commands that follow the reload.</param>
     /// <exception cref="HookException">This process is not root's.</exception>
-    public static HookChange AsRoot(string description, string commands, params string[] values) =>
+    public static HookChange AsRoot(string description, string commands, string[] values, string then = "") =>
         Environment.IsPrivilegedProcess
             ? new(
                 $"{description}, and reload systemd. PostgreSQL keeps running",
-                cancellation => Account.Current.RunScriptAsync($"{commands}\n{Reload}", values, cancellation)
+                cancellation => Account.Current.RunScriptAsync($"{commands}\n{Reload}\n{then}", values, cancellation)
             )
             : throw new HookException($"{Account.Current.Name} may not change {values[0]}: run this as root");
 

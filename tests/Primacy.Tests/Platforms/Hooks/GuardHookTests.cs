@@ -1,10 +1,9 @@
-using CliWrap;
-using CliWrap.Buffered;
 using Primacy.Analysis;
 using Primacy.Peers;
 using Primacy.Peers.Stacks;
 using Primacy.Topology;
 using Xunit;
+using static Primacy.Tests.Hooks.HostShell;
 
 namespace Primacy.Tests.Hooks;
 
@@ -135,9 +134,9 @@ public sealed class GuardHookTests
         Assert.Contains("repmgr cannot log in to the database replication", refusal, StringComparison.Ordinal);
         hosts.Write("db1", ".pgpass", passwords);
 
-        await AsRootAsync(hosts, $"{Install}; rm repmgr.conf.hooks/rewind; {InTerminal($"{Install} --yes")}");
+        await AsRootAsync(hosts, $"{Install}; rm repmgr.conf.hooks/rewind; {InTerminal($"{Install} --yes", "y", "y")}");
         Assert.Equal("", hosts.Read("db1", DropIn));
-        var dialogue = await AsRootAsync(hosts, $"rm repmgr.conf.hooks/rewind; {InTerminal(Install)}");
+        var dialogue = await AsRootAsync(hosts, $"rm repmgr.conf.hooks/rewind; {InTerminal(Install, "y", "y", "n")}");
         Assert.Contains("The guard hook works", dialogue, StringComparison.Ordinal);
 
         await hosts.RunAsync("db1", "sh ctl stop");
@@ -167,8 +166,6 @@ public sealed class GuardHookTests
         var units = $"{hosts.Home("db1")}/units";
         Assert.Equal([$"{units}/orders.service"], Directory.GetFileSystemEntries(units));
         Assert.False(Directory.Exists($"{hosts.Home("db1")}/repmgr.conf.hooks"));
-
-        static string InTerminal(string command) => $@"printf 'y\ny\n' | TERM=dumb script -qec '{command}' /dev/null";
     }
 
     [Fact]
@@ -315,25 +312,4 @@ public sealed class GuardHookTests
             .Split('+', 2)[1]
             .Replace("%n", "orders.service", StringComparison.Ordinal)
             .Replace("$$", "$", StringComparison.Ordinal);
-
-    /// <summary>Runs commands on db1, with private mounts that hide the systemd of this machine.</summary>
-    static async Task<string> AsRootAsync(StackHosts hosts, string commands)
-    {
-        var script = $"""
-            exec 2>&1
-            mount --bind units /etc/systemd/system
-            [ ! -d /run/systemd ] || mount -t tmpfs none /run/systemd
-            {commands}
-            """;
-        var result = await CliWrap
-            .Cli.Wrap("nsenter")
-            .WithArguments([hosts.Entrance("db1"), hosts.IpcEntrance, "unshare", "--mount", "sh", "-ec", script])
-            .WithWorkingDirectory(hosts.Home("db1"))
-            .WithValidation(CommandResultValidation.None)
-            .ExecuteBufferedAsync(hosts.Cancellation)
-            .Task.WaitAsync(TimeSpan.FromSeconds(hosts.DeadlineSeconds), hosts.Cancellation);
-        TestContext.Current.TestOutputHelper!.WriteLine(result.StandardOutput);
-        Assert.True(result.IsSuccess, $"{commands}\n{result.StandardOutput}{result.StandardError}");
-        return result.StandardOutput;
-    }
 }

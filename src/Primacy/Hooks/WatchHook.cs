@@ -1,0 +1,123 @@
+using Primacy.Saving.Fetching;
+using Primacy.Topology;
+
+namespace Primacy.Hooks;
+
+/// <summary>
+/// Makes systemd run <c>primacy guard --watch</c> beside the server, with the login of the HA manager. A password from
+/// the manager's configuration goes into a file of the server's user, because everybody may read a unit.
+/// </summary>
+/// <param name="program">The words that start Primacy.</param>
+internal sealed class WatchHook(string[] program) : IOfferedHook
+{
+    const string Renew = "Run: primacy hooks install";
+
+    public string Name => "watch";
+
+    public string Question => "Keep the guard running?";
+
+    public string Instruction => "To keep the guard running, run: primacy hooks install --watch";
+
+    public string[] Explain(ManagedMember member) =>
+        [
+            "A primary that is cut off from its standbys acknowledges commits, which are lost if one is promoted.",
+            "A running guard makes those commits wait, unless Primacy's service still reaches that primary.",
+        ];
+
+    public bool IsExpected(ManagedMember member) => UnitOf(member).List() is not [] || member.IsMarked(Name);
+
+    public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        if (!member.IsRunning)
+            return IsExpected(member)
+                ? []
+                : throw new HookException(
+                    $"the guard takes the members from {member.ManagerName}: start the server first"
+                );
+        var (setup, unit) = (await WatchSetup.ReadAsync(member, cancellation), UnitOf(member));
+        if (setup.Need is not WatchNeed.Needed)
+            return [HookChange.Notice(Describe(member, setup.Need)), .. await PlanEndAsync(member, cancellation)];
+        var password = PlanPassword(member, setup);
+        var writes = await unit.PlanWriteAsync(TextOf(member, setup), !password.IsDone, cancellation);
+        return
+        [
+            // A guard that cannot log in holds nothing, so it must not replace one that works.
+            new($"Try {member.ManagerName}'s login on the members", stop => TryAsync(member, setup, stop))
+            {
+                IsDone = writes is [],
+            },
+            password,
+            .. writes,
+            .. member.SetNote(HookNotes.Removed + Name, null),
+            .. member.Mark(Name, "--watch", unit.Path, program[^1]),
+        ];
+    }
+
+    public async Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation) =>
+        [.. await UnitOf(member).PlanDeleteAsync(cancellation), member.Unmark(Name)];
+
+    public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
+    {
+        var unit = UnitOf(member);
+        if (!File.Exists(unit.Path) || !member.IsMarked(Name))
+            throw new HookException($"the running guard is not installed for {member.DataDirectory}. {Renew}");
+        if (!unit.IsEnabled)
+            throw new HookException($"{unit.Name} does not start at boot. {Renew}");
+        if (Systemd.IsRunning && !await unit.IsActiveAsync(cancellation))
+            throw new HookException($"{unit.Name} is not running: see 'journalctl -u {unit.Name}'. {Renew}");
+        if (!member.IsRunning)
+            return "is installed. 'primacy hooks check' tries it when the server runs.";
+        var setup = await WatchSetup.ReadAsync(member, cancellation);
+        if (setup is { Need: WatchNeed.Single, Patroni: not null })
+            return "is installed, but Patroni lists no other member. If none will return, remove the hooks and "
+                + "install them again.";
+        if (!unit.Has(TextOf(member, setup)) || !PlanPassword(member, setup).IsDone)
+            throw new HookException(
+                $"the members, {member.ManagerName}'s settings or Primacy have changed since {unit.Name} was "
+                    + $"installed. When all members run, run: primacy hooks install"
+            );
+        var logins = await TryAsync(member, setup, cancellation);
+        return Systemd.IsRunning
+            ? $"works, and runs as {unit.Name}. {logins}"
+            : $"works, but systemd does not run, so nothing has started {unit.Name}. {logins}";
+    }
+
+    WatchUnit UnitOf(ManagedMember member) => new(member, program);
+
+    static string PassFileOf(ManagedMember member) => $"{member.HookDirectory}/watch.pgpass";
+
+    static string Describe(ManagedMember member, WatchNeed need) =>
+        need is WatchNeed.Witness
+            ? "A witness needs no running guard, because clients do not write to it."
+            : $"{member.ManagerName} lists no other member, and a single member needs no running guard.";
+
+    /// <summary>Patroni also leaves out a member that is only down, so its list does not end a guard.</summary>
+    async Task<List<HookChange>> PlanEndAsync(ManagedMember member, CancellationToken cancellation) =>
+        member.Manager is HaManagers.Repmgr && IsExpected(member)
+            ? [.. await PlanRemoveAsync(member, cancellation), .. member.SetNote(HookNotes.Removed + Name, "")]
+            : [];
+
+    static HookChange PlanPassword(ManagedMember member, WatchSetup setup) =>
+        setup.Login.PassFileText is { } text
+            ? member.Write(PassFileOf(member), text, ManagedMember.Private)
+            : member.Delete(PassFileOf(member));
+
+    string TextOf(ManagedMember member, WatchSetup setup) =>
+        UnitOf(member).TextOf(CommandOf(member, setup with { Login = setup.Login.WithPassFile(PassFileOf(member)) }));
+
+    string[] CommandOf(ManagedMember member, WatchSetup setup) =>
+        [
+            .. program,
+            "guard",
+            "-D",
+            member.DataDirectory,
+            setup.Login.ConninfoOf(setup.Servers),
+            "--watch",
+            .. setup.Patroni?.Options ?? [],
+        ];
+
+    async Task<string> TryAsync(ManagedMember member, WatchSetup setup, CancellationToken cancellation) =>
+        GuardHook.ReadLoginCheck(
+            await setup.Login.RunAsync(member, [.. CommandOf(member, setup), "--check-login"], cancellation)
+        );
+}
