@@ -73,7 +73,9 @@ argument_specs:
         description: Whether the hooks are installed on this member. By default, they are unless the mode is C(observe).
         type: bool
       primacy_hook_options:
-        description: Further arguments of C(primacy hooks install), such as C(--guard).
+        description: >-
+          Further arguments of C(primacy hooks install). C(--guard) lets an old primary rejoin under repmgr, and
+          C(--watch) keeps the guard running, so that a primary that is cut off makes its commits wait.
         type: list
         elements: str
         default: []
