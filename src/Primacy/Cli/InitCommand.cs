@@ -1,11 +1,13 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Primacy.Analysis;
 using Primacy.Configuration;
 using Primacy.Configuration.Setup;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Topology;
 
 namespace Primacy.Cli;
 
@@ -178,7 +180,26 @@ internal sealed class InitCommand(CommandCall call)
         _screen.Sentences("If a standby is missing here, run this command again when that standby streams.");
         foreach (var limit in LimitedExtensions.Describe(survey.Primary["libraries"] ?? ""))
             _screen.Paragraph(limit);
+        await WarnOfSharedHostAsync(survey);
         return survey;
+    }
+
+    async Task WarnOfSharedHostAsync(ClusterSurvey survey)
+    {
+        var local = new List<InstanceId>();
+        foreach (var member in survey.Members)
+        {
+            if (member.Login.IsSocket || await HostAddresses.IsOfThisHostAsync(member.Login.Host, call.Cancellation))
+                local.Add(new(survey.NameOf(member)));
+        }
+        if (local is [] || survey.Members is [_])
+            return;
+        // Beside JSON, the text goes to standard error.
+        (call.IsJson ? new ConsoleOutput(call.Error) : _screen).Paragraph(
+            $"Warning: this host also runs {HumanReadable.List(local)}. A network partition leaves the service "
+                + "on the side of this host, so a primary here keeps acknowledging commits while the other members "
+                + "promote a standby. If you can, run the service on a host without a member."
+        );
     }
 
     /// <summary>

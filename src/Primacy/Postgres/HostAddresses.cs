@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Net.Sockets;
 
 namespace Primacy.Postgres;
@@ -30,6 +31,24 @@ internal static class HostAddresses
                 || (await ResolveAsync(one, cancellation)).Intersect(await ResolveAsync(other, cancellation)).Any();
         }
         catch (SocketException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Checks whether a name or an address is one of this host.</summary>
+    public static async Task<bool> IsOfThisHostAsync(string host, CancellationToken cancellation)
+    {
+        try
+        {
+            var own = NetworkInterface
+                .GetAllNetworkInterfaces()
+                .SelectMany(one => one.GetIPProperties().UnicastAddresses)
+                .Select(one => one.Address);
+            var addresses = await ResolveAsync(host, cancellation);
+            return addresses.Any(IPAddress.IsLoopback) || addresses.Intersect(own).Any();
+        }
+        catch (Exception fault) when (fault is SocketException or NetworkInformationException)
         {
             return false;
         }
