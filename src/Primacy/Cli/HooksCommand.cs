@@ -65,7 +65,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
 
     readonly string[] _program = LabProgram.CommandOf("primacy");
 
-    IHook[] All => [new RewindHook(), CatchUpCommand.CreateHook(call), new GuardHook(_program), new WatchHook(_program)];
+    IHook[] All =>
+        [new RewindHook(), CatchUpCommand.CreateHook(call), new GuardHook(_program), new WatchHook(_program)];
 
     bool MustAsk => !call.GetValue(Yes) && call.Services.ReadLine is not null;
 
@@ -276,7 +277,8 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
         return
         [
             .. await member.PlanDirectoryAsync(call.Cancellation),
-            .. All.Where(hook => hook is not GuardHook).SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
+            .. All.Where(hook => hook is not GuardHook)
+                .SelectMany(hook => member.SetNote(HookNotes.Removed + hook.Name, "")),
         ];
     }
 

@@ -114,7 +114,7 @@ internal sealed partial class GuardDropIn(ManagedMember member, string script)
         Systemd.AsRoot(
             $"Delete {path}",
             """rm -f "$1"; rmdir "${1%/*}" 2>/dev/null || :; systemctl stop "primacy-guard-$2" 2>/dev/null || :""",
-[path, Path.GetFileNameWithoutExtension(Path.GetDirectoryName(path))!]
+            [path, Path.GetFileNameWithoutExtension(Path.GetDirectoryName(path))!]
         );
 
     [GeneratedRegex(@"\Apostgresql.*(?=\.service\z)")]

@@ -44,7 +44,8 @@ internal sealed record HookChange(string Description, Func<CancellationToken, Ta
     public bool IsNotice { get; private init; }
 
     /// <summary>Returns the sentence that explains why a hook is not installed.</summary>
-    public static HookChange Notice(string text) => new(text, _ => Task.CompletedTask) { IsDone = true, IsNotice = true };
+    public static HookChange Notice(string text) =>
+        new(text, _ => Task.CompletedTask) { IsDone = true, IsNotice = true };
 }
 
 /// <summary>A hook cannot be changed or does not work, for a reason that is given to the user.</summary>

@@ -59,7 +59,9 @@ internal sealed record MemberLogin(IReadOnlyList<(string Keyword, string? Value)
 
     /// <summary>Returns the login that finds its password, if it has one, in a file.</summary>
     public MemberLogin WithPassFile(string path) =>
-        Password is null ? this : new([.. Settings.Where(one => one.Keyword is not "passfile"), ("passfile", path)], null);
+        Password is null
+            ? this
+            : new([.. Settings.Where(one => one.Keyword is not "passfile"), ("passfile", path)], null);
 
     /// <summary>Returns the login for some servers, without the password, which a process list would show.</summary>
     public string ConninfoOf(IReadOnlyList<ServerAddress> servers)

@@ -23,7 +23,10 @@ internal sealed record PatroniApi(Uri Url, ClientTls Tls)
 
     public static PatroniApi Of(PatroniConfiguration patroni)
     {
-        var (listen, isTls) = (patroni.GetText("restapi", "listen"), patroni.GetText("restapi", "certfile") is not null);
+        var (listen, isTls) = (
+            patroni.GetText("restapi", "listen"),
+            patroni.GetText("restapi", "certfile") is not null
+        );
         // A certificate has the name under which the other members know this one.
         var address = (isTls ? patroni.GetText("restapi", "connect_address") : null) ?? listen ?? "";
         var at = address.LastIndexOf(':');

@@ -11,7 +11,8 @@ namespace Primacy.Hooks;
 /// </summary>
 /// <param name="files">The files with that section, in their order. The last one is edited.</param>
 /// <param name="allFiles">Also those without it.</param>
-internal sealed class PatroniConfiguration(string[] files, string[] allFiles, ManagerProcess? process) : ManagerConfiguration(files[^1])
+internal sealed class PatroniConfiguration(string[] files, string[] allFiles, ManagerProcess? process)
+    : ManagerConfiguration(files[^1])
 {
     const string Section = "postgresql";
 

@@ -53,8 +53,8 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
         ];
     }
 
-    public async Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation) =>
-        [.. await UnitOf(member).PlanDeleteAsync(cancellation), member.Unmark(Name)];
+    public Task<List<HookChange>> PlanRemoveAsync(ManagedMember member, CancellationToken cancellation) =>
+        Task.FromResult<List<HookChange>>([.. UnitOf(member).PlanDelete(), member.Unmark(Name)]);
 
     public async Task<string> TestAsync(ManagedMember member, CancellationToken cancellation)
     {

@@ -66,7 +66,10 @@ internal sealed record WatchSetup(MemberLogin Login, IReadOnlyList<ServerAddress
         CancellationToken cancellation
     )
     {
-        if (new LocalServer(member.DataDirectory, "", []).LockFile is not [_, _, _, var port, var socket, var listen, ..])
+        if (
+            new LocalServer(member.DataDirectory, "", []).LockFile
+            is not [_, _, _, var port, var socket, var listen, ..]
+        )
             return null;
         var directory = socket is ['/', ..] && !socket.Contains(',', StringComparison.Ordinal) ? socket : null;
         foreach (var host in new[] { directory, ServerAddress.FindLocalHost(listen) }.OfType<string>())

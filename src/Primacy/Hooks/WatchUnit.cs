@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Primacy.Guarding;
 
 namespace Primacy.Hooks;
 
@@ -22,6 +23,10 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
     public string Path => $"{Systemd.Units}/{Name}";
 
     public bool IsEnabled => File.Exists($"{Wanted}/{Name}");
+
+    bool Holds =>
+        member.HasServer
+        && new GuardFiles(member.DataDirectory).ReadRestraint() is Restraint.Hold or Restraint.OwnFence;
 
     /// <summary>systemd ignores this line. The slash keeps a last backslash from joining the next line.</summary>
     string Signature => $"X-HookDirectory={member.HookDirectory}/";
@@ -111,13 +116,14 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
         return [.. changes, Systemd.AsRoot($"{description} {Path}", Enable, [Path, text], restart)];
     }
 
-    /// <summary>A hold outlasts its guard, and only a running guard can end it.</summary>
-    public async Task<List<HookChange>> PlanDeleteAsync(CancellationToken cancellation)
+    /// <summary>A hold outlasts its guard, so it is ended first. A fence stays, as does one of the service.</summary>
+    public List<HookChange> PlanDelete()
     {
         var changes = List().Select(Delete).ToList();
-        if (changes.Count > 0 && member.HasServer && await IsActiveAsync(cancellation))
-            changes.Insert(0, new("Make the guard release the commits, if it holds any", ReleaseAsync));
-        return changes;
+        if (changes is [] || !Holds)
+            return changes;
+        // Without a running guard, the command fails with the SQL that does the same.
+        return [new("Release the commits that the guard makes wait", ReleaseAsync), .. changes];
     }
 
     Task ReleaseAsync(CancellationToken cancellation) =>

@@ -40,15 +40,31 @@ public sealed class WatchHookTests
         await StartAsync(stack);
         const string Config = "--manager-config patroni.yml";
 
-        Assert.Contains("hooks install --watch", await HooksAsync(hosts, $"install {Config} --yes"), StringComparison.Ordinal);
+        Assert.Contains(
+            "hooks install --watch",
+            await HooksAsync(hosts, $"install {Config} --yes"),
+            StringComparison.Ordinal
+        );
         Assert.True(await ChangesAsync(hosts, $"install {Config} --watch --dry-run"));
         Assert.Empty(UnitsOf(hosts));
-        Assert.Contains("The watch hook works, and runs as", await HooksAsync(hosts, $"install {Config} --watch --yes"), StringComparison.Ordinal);
+        Assert.Contains(
+            "The watch hook works, and runs as",
+            await HooksAsync(hosts, $"install {Config} --watch --yes"),
+            StringComparison.Ordinal
+        );
         Assert.False(await ChangesAsync(hosts, $"install {Config} --yes"));
 
         var unit = await File.ReadAllTextAsync(Assert.Single(UnitsOf(hosts)), hosts.Cancellation);
-        Assert.Contains($"\"--patroni\" \"http://{hosts.Address("db1")}:{PatroniStack.ApiPort}\"", unit, StringComparison.Ordinal);
-        Assert.DoesNotContain(hosts.Read("db1", "patroni.yml.hooks/watch.pgpass").Trim().Split(':')[^1], unit, StringComparison.Ordinal);
+        Assert.Contains(
+            $"\"--patroni\" \"http://{hosts.Address("db1")}:{PatroniStack.ApiPort}\"",
+            unit,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain(
+            hosts.Read("db1", "patroni.yml.hooks/watch.pgpass").Trim().Split(':')[^1],
+            unit,
+            StringComparison.Ordinal
+        );
         await hosts.RunAsync("db1", $"[ $(stat -c %a patroni.yml.hooks/watch.pgpass) = 600 ] && [ -e {Marker} ]");
 
         await stack.KillManagerAsync("db1");
@@ -58,7 +74,10 @@ public sealed class WatchHookTests
 
         Assert.False(Holds(hosts));
         await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('released')", "orders");
-        await hosts.RunAsync("db1", $"[ ! -e guard.pid -a ! -e patroni.yml.hooks -a ! -e {Marker} -a -e {RemovalNote} ]");
+        await hosts.RunAsync(
+            "db1",
+            $"[ ! -e guard.pid -a ! -e patroni.yml.hooks -a ! -e {Marker} -a -e {RemovalNote} ]"
+        );
         Assert.Empty(Directory.GetFiles($"{hosts.Home("db1")}/units", "*", SearchOption.AllDirectories));
     }
 
@@ -75,12 +94,24 @@ public sealed class WatchHookTests
         var install = $"{TestedProgram.Path} hooks install {Config}";
 
         await SetNodesAsync("type = 'witness' WHERE node_id = 2");
-        Assert.Contains("a single member needs no", await HooksAsync(hosts, $"install {Config} --watch --yes"), StringComparison.Ordinal);
+        Assert.Contains(
+            "a single member needs no",
+            await HooksAsync(hosts, $"install {Config} --watch --yes"),
+            StringComparison.Ordinal
+        );
         await SetNodesAsync("type = CASE node_id WHEN 1 THEN 'witness' ELSE 'standby' END");
-        Assert.Contains("A witness needs no", await HooksAsync(hosts, $"install {Config} --watch --yes"), StringComparison.Ordinal);
+        Assert.Contains(
+            "A witness needs no",
+            await HooksAsync(hosts, $"install {Config} --watch --yes"),
+            StringComparison.Ordinal
+        );
         await SetNodesAsync("type = 'primary' WHERE node_id = 1");
         await hosts.RunAsync("db2", "sed -i '1i host repmgr all all reject' data/pg_hba.conf; sh ctl reload");
-        Assert.Contains("the guard does not work", await WithSystemdAsync(hosts, $"! {install} --watch --yes"), StringComparison.Ordinal);
+        Assert.Contains(
+            "the guard does not work",
+            await WithSystemdAsync(hosts, $"! {install} --watch --yes"),
+            StringComparison.Ordinal
+        );
         await hosts.RunAsync("db2", "sed -i 1d data/pg_hba.conf; sh ctl reload");
         await WithSystemdAsync(hosts, $"rm repmgr.conf.hooks/rewind; {InTerminal(install, "y", "n")}");
         Assert.Empty(UnitsOf(hosts));
@@ -89,7 +120,11 @@ public sealed class WatchHookTests
         var dialogue = await WithSystemdAsync(hosts, $"rm repmgr.conf.hooks/rewind; {InTerminal(install, "y", "y")}");
         Assert.Contains("The watch hook works", dialogue, StringComparison.Ordinal);
         await WithSystemdAsync(hosts, "systemctl stop guard");
-        Assert.Contains("is not running", await HooksAsync(hosts, $"check {Config}", succeeds: false), StringComparison.Ordinal);
+        Assert.Contains(
+            "is not running",
+            await HooksAsync(hosts, $"check {Config}", succeeds: false),
+            StringComparison.Ordinal
+        );
         Assert.True(await ChangesAsync(hosts, $"install {Config} --yes"));
         await HooksAsync(hosts, $"check {Config}");
 
@@ -101,9 +136,17 @@ public sealed class WatchHookTests
             """,
             "repmgr"
         );
-        Assert.Contains("have changed", await HooksAsync(hosts, $"check {Config}", succeeds: false), StringComparison.Ordinal);
+        Assert.Contains(
+            "have changed",
+            await HooksAsync(hosts, $"check {Config}", succeeds: false),
+            StringComparison.Ordinal
+        );
         await HooksAsync(hosts, $"install {Config} --yes");
-        Assert.Contains(",5499 ", await File.ReadAllTextAsync(Assert.Single(UnitsOf(hosts)), hosts.Cancellation), StringComparison.Ordinal);
+        Assert.Contains(
+            ",5499 ",
+            await File.ReadAllTextAsync(Assert.Single(UnitsOf(hosts)), hosts.Cancellation),
+            StringComparison.Ordinal
+        );
 
         await stack.QueryAsync("db1", "DELETE FROM repmgr.nodes WHERE node_id = 2", "repmgr");
         await HooksAsync(hosts, $"install {Config} --yes");

@@ -17,7 +17,14 @@ public sealed class WatchUnitTests : IDisposable
     {
         var unit = UnitOf("/srv/100% $HOME/orders");
 
-        var text = unit.TextOf(["/usr/bin/primacy", "guard", "-D", "/srv/100% $HOME/orders", """user='a\'"b'""", "--watch"]);
+        var text = unit.TextOf([
+            "/usr/bin/primacy",
+            "guard",
+            "-D",
+            "/srv/100% $HOME/orders",
+            """user='a\'"b'""",
+            "--watch",
+        ]);
 
         Golden.Verify("watch-unit", $"# {unit.Path}\n{text}");
     }
@@ -79,7 +86,17 @@ public sealed class WatchUnitTests : IDisposable
             "host=/run/postgresql,db2 port=5432,5433 user=admin dbname=postgres sslrootcert=/srv/ca.crt passfile=/p",
             login.WithPassFile("/p").ConninfoOf([new("/run/postgresql", "5432"), new("db2", "5433")])
         );
-        Assert.Equal(@"a:b\c", PassFile.Find(new() { Host = "db2", User = "admin", PassFile = _files["passwords"] }));
+        Assert.Equal(
+            @"a:b\c",
+            PassFile.Find(
+                new()
+                {
+                    Host = "db2",
+                    User = "admin",
+                    PassFile = _files["passwords"],
+                }
+            )
+        );
     }
 
     static WatchUnit UnitOf(string data) =>
