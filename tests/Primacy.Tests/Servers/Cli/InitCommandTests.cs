@@ -84,6 +84,7 @@ public sealed partial class InitCommandTests : IAsyncLifetime
 
         Assert.True(first.Exit == 0, $"{first}");
         Assert.Contains("node-1, node-2: Add this first in pg_hba.conf", first.Out, StringComparison.Ordinal);
+        Assert.Contains("Warning: this host also runs ", first.Out, StringComparison.Ordinal);
         Assert.Matches(@"ok +address +127\.0\.0\.2:\d+ leads to node-1", first.Out);
         Assert.Contains(_receiver.Received.Skip(1), one => one.EndsWith(" firing", StringComparison.Ordinal));
         var (files, roles) = (ReadFiles(), await _lab.QueryScalarAsync<string>(1, Roles, Cancellation));
