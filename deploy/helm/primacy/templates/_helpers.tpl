@@ -119,3 +119,14 @@ subjects:
 {{- end -}}
 {{- toYaml (mergeOverwrite $ours (deepCopy .Values.config)) -}}
 {{- end -}}
+
+{{- /* The database pods of Bitnami's charts, CloudNativePG, EDB, Zalando, Crunchy, StackGres and plain Patroni. */ -}}
+{{- define "primacy.databaseSelectors" -}}
+- matchLabels: { app.kubernetes.io/component: postgresql }
+- matchLabels: { cnpg.io/podRole: instance }
+- matchLabels: { k8s.enterprisedb.io/podRole: instance }
+- matchLabels: { application: spilo }
+- matchLabels: { postgres-operator.crunchydata.com/data: postgres }
+- matchLabels: { stackgres.io/cluster: "true" }
+- matchLabels: { application: patroni }
+{{- end -}}

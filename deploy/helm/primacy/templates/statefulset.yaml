@@ -54,16 +54,30 @@ spec:
       {{- end }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
-      {{- else if include "primacy.leads" . }}
-      # Spread replicas over nodes, to survive a node failure and to observe the network from several places.
+      {{- else }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
+            {{- if include "primacy.leads" . }}
+            # Spread replicas over nodes, to survive a node failure and to observe the network from several places.
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {{- include "primacy.selectorLabels" . | nindent 20 }}
+            {{- end }}
+            # Avoid the nodes of database pods: a partition would leave Primacy on the side of that member.
+            {{- range include "primacy.databaseSelectors" . | fromYamlArray }}
+            - weight: 50
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector: {{- toYaml . | nindent 18 }}
+                {{- if $.Values.discovery.namespaces }}
+                namespaces: {{ toJson $.Values.discovery.namespaces }}
+                {{- else if semverCompare ">=1.22.0-0" $.Capabilities.KubeVersion.Version }}
+                namespaceSelector: {}
+                {{- end }}
+            {{- end }}
       {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints: {{- toYaml . | nindent 8 }}
