@@ -62,8 +62,9 @@ internal sealed class PodHooksCommand(CommandCall call, KubernetesOptions option
     async Task<IEnumerable<string>> WriteAsync(string name, bool removes)
     {
         var cluster = await FindAsync(name);
+        var image = call.Services.Environment.GetVariable(GuardSidecar.ImageVariable);
         var platform =
-            PodPlatform.Find(cluster.Key.Preset)
+            PodPlatform.Find(cluster.Key.Preset, image is "" ? null : image)
             ?? throw new HookException(
                 $"there is no hook for the preset {cluster.Key.Preset}, only for CloudNativePG, Zalando's operator, "
                     + "Crunchy PGO and Bitnami's chart"

@@ -99,6 +99,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # For the guard's sidecar in the values that 'hooks install' prints.
+            - name: PRIMACY_IMAGE
+              value: {{ include "primacy.image" . | quote }}
             # The diagnostics socket of the .NET runtime requires a writable directory.
             - name: DOTNET_EnableDiagnostics
               value: '0'

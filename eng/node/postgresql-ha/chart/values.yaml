@@ -1,5 +1,8 @@
 # As in Bitnami's chart, these values are templates, and initdbScriptsCM replaces initdbScripts.
+clusterDomain: cluster.local
 postgresql:
+  replicaCount: 3
+  sidecars: []
   command: [/database, start]
   args: []
   initdbScripts: {}

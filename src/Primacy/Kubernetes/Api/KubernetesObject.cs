@@ -153,7 +153,7 @@ internal readonly record struct KeyValue(string Key, string Value)
 
 internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
 {
-    /// <summary>The name of the script that runs the guard, in the command of a container of Bitnami's chart.</summary>
+    /// <summary>The name of the guard's script in the command of Bitnami's container, and of its sidecar.</summary>
     public const string GuardName = "primacy-guard";
 
     /// <summary>The IP address; null until the kubelet reports one.</summary>

@@ -93,7 +93,7 @@ public sealed class RealNodeTests
         );
         Assert.DoesNotContain("guard is missing", await release.PrimacyAsync("status"), StringComparison.Ordinal);
 
-        // Neither the values that the service prints nor a new version of a script restart the pods.
+        // Neither the printed values without the sidecar nor a new version of a script restart the pods.
         var (template, printed) = (await ReadTemplateAsync(), Path.Combine(node.Directory, "hook.values.yaml"));
         const string Print = "kubectl --namespace primacy exec primacy-0 -- primacy hooks install shop.orders";
         await File.WriteAllTextAsync(
@@ -101,9 +101,21 @@ public sealed class RealNodeTests
             await node.RunAsync(Print.Split(' ')),
             TestContext.Current.CancellationToken
         );
-        await database.ApplyAsync("--values", printed, "--set", "postgresql.initdbScripts.guard=exit 1");
+        await database.ApplyAsync(
+            "--values",
+            printed,
+            "--set",
+            "postgresql.initdbScripts.guard=exit 1,postgresql.sidecars="
+        );
 
         Assert.Equal(template, await ReadTemplateAsync());
+
+        await database.ApplyAsync("--values", printed);
+
+        Assert.Equal(
+            "localhost/postgresql-ha:local localhost/primacy:local",
+            await database.KubectlAsync("get", "statefulset", "--output=jsonpath={..containers[*].image}")
+        );
 
         Task<string> ReadTemplateAsync() =>
             database.KubectlAsync("get", "statefulset", "--output=jsonpath={..template}");

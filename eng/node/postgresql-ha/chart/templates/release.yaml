@@ -92,6 +92,9 @@ items:
                 - { name: data, mountPath: /volume }
                 - { name: tmp, mountPath: /tmp }
                 - { name: custom-init-scripts, mountPath: /docker-entrypoint-initdb.d/ }
+            {{- with .Values.postgresql.sidecars }}
+            {{- tpl . $ | nindent 12 }}
+            {{- end }}
           volumes:
             - { name: tmp, emptyDir: {} }
             - name: custom-init-scripts
