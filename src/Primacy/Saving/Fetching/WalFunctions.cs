@@ -82,7 +82,7 @@ internal static class WalFunctions
                                         encode(textsend(split_part(marker, chr(10), 2)), 'escape') AS wanted
                              WHERE line !~ '^[[:space:]]*#' AND strpos(line, wanted) > 0)
                         THEN 'installed' ELSE 'broken' END
-              FROM pg_read_file({Only("[.]rescue/hooks/(rewind|catch-up)")}, 0, 8192, true) AS marker,
+              FROM pg_read_file({Only("[.]rescue/hooks/(rewind|catch-up|watch)")}, 0, 8192, true) AS marker,
                    nullif(split_part(marker, chr(10), 3), '') AS program
             """
         );
