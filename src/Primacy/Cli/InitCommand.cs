@@ -189,7 +189,7 @@ internal sealed class InitCommand(CommandCall call)
         var local = new List<InstanceId>();
         foreach (var member in survey.Members)
         {
-            if (member.Login.IsSocket || await HostAddresses.IsOfThisHostAsync(member.Login.Host, call.Cancellation))
+            if (await HostAddresses.IsOfThisHostAsync(member.Login.Host, call.Cancellation))
                 local.Add(new(survey.NameOf(member)));
         }
         if (local is [] || survey.Members is [_])

@@ -189,7 +189,7 @@ internal sealed class RepmgrNode(LocalServer local, ConnectionSettings login, Re
         var (port, found) = (await local.ReadSettingAsync("port", cancellation), new List<Row>());
         foreach (var row in rows.Where(one => one.Port == port))
         {
-            if (row.Host is { } host && await SuccessorSearch.IsThisHostAsync(host, cancellation))
+            if (row.Host is { } host && await HostAddresses.IsOfThisHostAsync(host, cancellation))
                 found.Add(row);
         }
         if (found.Count != 1)

@@ -36,9 +36,11 @@ internal static class HostAddresses
         }
     }
 
-    /// <summary>Checks whether a name or an address is one of this host.</summary>
+    /// <summary>Checks whether a name, an address or the directory of a socket belongs to this host.</summary>
     public static async Task<bool> IsOfThisHostAsync(string host, CancellationToken cancellation)
     {
+        if (host is ['/' or '@', ..])
+            return true;
         try
         {
             var own = NetworkInterface
@@ -48,7 +50,8 @@ internal static class HostAddresses
             var addresses = await ResolveAsync(host, cancellation);
             return addresses.Any(IPAddress.IsLoopback) || addresses.Intersect(own).Any();
         }
-        catch (Exception fault) when (fault is SocketException or NetworkInformationException)
+        catch (Exception fault)
+            when (fault is SocketException or NetworkInformationException or OperationCanceledException)
         {
             return false;
         }
