@@ -1,8 +1,10 @@
 using Primacy.Analysis;
 using Primacy.Evidence;
+using Primacy.Guarding;
 using Primacy.Incidents;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Topology;
 
 namespace Primacy.Monitoring;
 
@@ -100,7 +102,8 @@ internal sealed partial class ClusterWatcher(
 
             var isHealthy =
                 step is { Assessment.Headline.Code: VerdictCode.Healthy, State.Incidents: [], FastInterval: null };
-            var usual = isHealthy && healthyInterval is not null ? healthyInterval(cluster) : cluster.Interval;
+            var paced = PaceFor(step.View);
+            var usual = isHealthy && healthyInterval is not null ? healthyInterval(paced) : paced.Interval;
             // Unusual states are checked more often. Setting the period restarts it, so it is only set when it changes.
             interval = isFast ? step.NextInterval(usual) : usual;
             if (timer.Period != interval)
@@ -119,6 +122,15 @@ internal sealed partial class ClusterWatcher(
                 await WaitForTurnAsync();
         }
     }
+
+    /// <summary>A guard takes a service that probes less often for one that is cut off.</summary>
+    ClusterOptions PaceFor(ClusterView view) =>
+        cluster.Interval > GuardState.Quiet && view.Members.Any(one => one.State?.Usage?.Guard is not null)
+            ? cluster with
+            {
+                Interval = GuardState.Quiet,
+            }
+            : cluster;
 
     /// <summary>
     /// A recommendation, or the decision of automation, follows within seconds, and its notification has the findings.
