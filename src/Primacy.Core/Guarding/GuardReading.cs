@@ -10,6 +10,9 @@ internal sealed record GuardReading(TimeSpan At, ServerRole Role, string Standby
     /// <summary>The age of the service's latest statement on this server; null if it has no session.</summary>
     public TimeSpan? ServiceAge { get; init; }
 
+    /// <summary>True if that statement reports a primary on a later timeline that is not fenced.</summary>
+    public bool IsSuccessorSeenByService { get; init; }
+
     /// <summary>The connected servers that replay this one's WAL: no recorder, backup or subscriber.</summary>
     public EquatableArray<ConnectedStandby> Standbys { get; init; }
 
@@ -62,6 +65,12 @@ internal sealed record ConnectedStandby(string Name, string Reply, bool IsBehind
 /// <param name="At">Its time; null if there was none.</param>
 internal sealed record MemberResponse(TimeSpan? At, MemberRole Role = MemberRole.Unknown, uint Timeline = 0)
 {
+    /// <summary>True if it has refused the connection, or is starting or stopping.</summary>
+    public bool IsDown { get; init; }
+
+    /// <summary>False if it has only rejected the login, and so may be anything.</summary>
+    public bool IsRoleKnown => IsDown || Role is not MemberRole.Unknown;
+
     /// <summary>The application_name with which a standby streams; null if it does not.</summary>
     public string? StreamsAs { get; init; }
 

@@ -18,8 +18,8 @@ internal sealed record GuardState
     public static readonly TimeSpan Quiet = Silence / 2;
 
     /// <summary>
-    /// After a partition, the service may reach this server before a member can report a successor. So the service and
-    /// a witness end a hold only after this time, in which the members are asked and the service can set its fence.
+    /// After a partition, a voice may return before a member or the service can report a successor. So it ends a hold
+    /// only after this time, unless every member has shown that there is none.
     /// </summary>
     public static readonly TimeSpan Confirmation = 3 * Interval;
 
@@ -42,37 +42,55 @@ internal sealed record GuardState
 
     LockRenewals? Lock { get; init; }
 
+    /// <summary>The names with which members have streamed.</summary>
+    EquatableArray<string> Reported { get; init; }
+
     /// <summary>The names of connected standbys that are not members.</summary>
     EquatableArray<string> Strangers { get; init; }
 
-    /// <summary>True if the hold has begun although every member responded.</summary>
-    bool IsHoldWithoutSilence { get; init; }
+    TimeSpan? RepliedAt { get; init; }
+
+    TimeSpan? SuccessorSeenAt { get; init; }
 
     /// <summary>Takes a reading, and decides by <see cref="IsolationRule"/>.</summary>
     public (GuardState State, GuardStep Step) Next(GuardReading reading)
     {
-        var state = reading.Role is ServerRole.Primary ? Receive(reading) : new();
-        var step = IsolationRule.Decide(state.Summarize(reading));
-        return step.Action is GuardAction.Hold
-            ? (state with { IsHoldWithoutSilence = step.Cause is GuardCause.Successor }, step)
-            : (state, step);
+        var state = reading.Role is ServerRole.Primary ? LearnNames(reading).Receive(reading) : new();
+        return (state, IsolationRule.Decide(state.Summarize(reading)));
+    }
+
+    /// <summary>
+    /// A connected standby counts as a member unless the members show that it is none, because their list may be out of
+    /// date. That doubt must not end a hold, whose own names a new guard takes instead.
+    /// </summary>
+    GuardState LearnNames(GuardReading reading)
+    {
+        var members = reading.Members.Where(one => !one.IsWitness).ToArray();
+        EquatableArray<string> reported = [.. Reported.Union(members.Select(one => one.StreamsAs).OfType<string>())];
+        var connected = reading.Standbys.Select(one => one.Name).ToArray();
+        var areAllKnown = Array.TrueForAll(members, one => IsRecent(one, reading) && one.IsRoleKnown);
+        EquatableArray<string> strangers = [.. (areAllKnown ? connected : Strangers.AsEnumerable()).Except(reported)];
+        var assumed = reading.Restraint is Restraint.None ? connected : HoldSettings.ListStandbys(reading.StandbyNames);
+        return this with
+        {
+            Reported = reported,
+            Strangers = strangers,
+            StandbyNames = [.. StandbyNames.Union(assumed).Union(reported).Except(strangers)],
+        };
     }
 
     GuardState Receive(GuardReading reading)
     {
         var now = reading.At;
-        var strangers = FindStrangers(reading) ?? Strangers;
-        var standbys = reading.Standbys.Where(one => !strangers.Contains(one.Name)).ToArray();
-        // After a promotion, the members have not connected to this server yet.
-        var reported = reading.Members.Select(one => one.StreamsAs).OfType<string>();
         var hasReplied =
-            Last is not null && standbys.ExceptBy(Last.Standbys.Select(one => one.Reply), one => one.Reply).Any();
+            Last is not null
+            && ListMembers(reading).ExceptBy(Last.Standbys.Select(one => one.Reply), one => one.Reply).Any();
         var state = this with
         {
             Last = reading,
             Start = Last is null ? now : Start,
-            Strangers = strangers,
-            StandbyNames = [.. StandbyNames.Union(standbys.Select(one => one.Name)).Union(reported).Except(strangers)],
+            RepliedAt = hasReplied ? now : RepliedAt,
+            SuccessorSeenAt = reading.IsSuccessorSeenByService ? now - reading.ServiceAge : SuccessorSeenAt,
             Standby = Voice.After(
                 Standby,
                 hasReplied ? now : reading.Members.Where(one => Follows(one, reading)).Max(one => one.At)
@@ -92,50 +110,44 @@ internal sealed record GuardState
         };
     }
 
-    /// <summary>Returns null unless every member has just reported its name, because any standby may be one.</summary>
-    static EquatableArray<string>? FindStrangers(GuardReading reading)
-    {
-        var members = reading.Members.Where(one => !one.IsWitness).ToArray();
-        return Array.TrueForAll(members, one => IsRecent(one, reading) && one.StreamsAs is not null)
-            ? reading.Standbys.Select(one => one.Name).Except(members.Select(one => one.StreamsAs!)).ToEquatableArray()
-            : null;
-    }
-
     GuardSituation Summarize(GuardReading reading)
     {
         var now = reading.At;
         var members = reading.Members.Where(one => !one.IsWitness).ToArray();
         var recent = Array.FindAll(members, one => IsRecent(one, reading));
         var roles = MemberRoles.Reconcile(Array.ConvertAll(recent, one => (one.Role, one.Timeline)));
-        var (voice, isVoiceConfirmed) = FindVoice(now);
+        (GuardCause Cause, Voice? Voice)[] voices =
+        [
+            (GuardCause.Standby, Standby),
+            (GuardCause.Service, Service),
+            (GuardCause.Witness, Witness),
+        ];
+        voices = Array.FindAll(voices, one => now - one.Voice?.Latest < Silence);
         return new(reading.Role, reading.Restraint)
         {
-            Voice = voice,
-            IsVoiceConfirmed = isVoiceConfirmed,
+            Voice =
+                now < Lock?.CountsUntil
+                    ? GuardCause.Lock
+                    : voices.Select(one => (GuardCause?)one.Cause).FirstOrDefault(),
+            HasReply = RepliedAt == now,
+            IsVoiceConfirmed = voices.Any(one =>
+                one.Voice!.Length >= Confirmation
+                || (recent.Length == members.Length && recent.All(member => member.IsRoleKnown))
+            ),
             // A firewall that rejects packets makes a member seem down. Its connection would have ended then.
             IsMemberSilent =
-                recent.Length < members.Length
-                || (members is not [] && reading.Standbys.Any(one => one.IsBehind && !Strangers.Contains(one.Name))),
+                recent.Length < members.Length || (members is not [] && ListMembers(reading).Any(one => one.IsBehind)),
             HasSuccessor = roles.Any(role => role is MemberRole.Successor or MemberRole.FollowsSuccessor),
-            DoMembersFollow =
-                recent.Length == members.Length
-                && roles.All(role => role is MemberRole.Standby or MemberRole.Unknown)
-                && voice is GuardCause.Standby,
+            IsSuccessorSeenByService = now - SuccessorSeenAt < Silence,
             IsStarting = now - Start < Silence,
-            IsHoldWithoutSilence = IsHoldWithoutSilence,
             IsHoldBypassed = reading.IsHoldBypassed,
             IsReleasedByPerson = reading.IsReleasedByPerson,
             HasWriters = reading.HasWriters,
         };
     }
 
-    /// <summary>Returns the strongest voice. A standby and a lock need no confirmation.</summary>
-    (GuardCause? Voice, bool IsConfirmed) FindVoice(TimeSpan now) =>
-        now - Standby?.Latest < Silence ? (GuardCause.Standby, true)
-        : now < Lock?.CountsUntil ? (GuardCause.Lock, true)
-        : now - Service?.Latest < Silence ? (GuardCause.Service, Service!.Length >= Confirmation)
-        : now - Witness?.Latest < Silence ? (GuardCause.Witness, Witness!.Length >= Confirmation)
-        : (null, false);
+    IEnumerable<ConnectedStandby> ListMembers(GuardReading reading) =>
+        reading.Standbys.Where(one => StandbyNames.Contains(one.Name));
 
     static bool IsRecent(MemberResponse member, GuardReading reading) => reading.At - member.At < Silence;
 

@@ -13,8 +13,9 @@ internal static class IsolationRule
         situation.Restraint switch
         {
             Restraint.None => DecideWithoutRestraint(situation),
-            Restraint.Hold => DecideDuringHold(situation),
-            _ => DecideDuringFence(situation),
+            Restraint.Hold => DecideWhileRestrained(situation, GuardAction.Release),
+            Restraint.OwnFence => DecideWhileRestrained(situation, GuardAction.Lift),
+            _ => MaintainFence(situation),
         };
 
     static GuardStep DecideWithoutRestraint(GuardSituation situation) =>
@@ -29,35 +30,38 @@ internal static class IsolationRule
             _ => new(GuardAction.None),
         };
 
-    static GuardStep DecideDuringHold(GuardSituation situation) =>
+    /// <param name="end">The action that ends the hold, or the guard's own fence.</param>
+    static GuardStep DecideWhileRestrained(GuardSituation situation, GuardAction end) =>
         situation switch
         {
-            { Role: ServerRole.Standby } => new(GuardAction.Release, GuardCause.Demotion),
-            { IsReleasedByPerson: true } => new(GuardAction.Release, GuardCause.Person),
-            { Voice: GuardCause.Standby or GuardCause.Lock } => new(GuardAction.Release, situation.Voice),
-            // Without a partition, the service may have chosen to keep this server, and may only be restarting.
-            { HasSuccessor: true, IsHoldWithoutSilence: false } => new(GuardAction.Fence, GuardCause.Successor),
-            { IsVoiceConfirmed: true } => new(GuardAction.Release, situation.Voice),
+            { Role: ServerRole.Standby } => new(end, GuardCause.Demotion),
+            // PostgreSQL has released the waiting commits already.
+            { Restraint: Restraint.Hold, HasReply: true } => new(end, GuardCause.Standby),
+            { Voice: GuardCause.Lock } => new(end, GuardCause.Lock),
+            // A standby that still follows this server may not have changed sides yet, or the promotion is a mistake.
+            { HasSuccessor: true, Voice: not GuardCause.Standby } => new(GuardAction.Fence, GuardCause.Successor),
+            { IsReleasedByPerson: true } => new(end, GuardCause.Person),
+            { IsVoiceConfirmed: true, HasSuccessor: false, IsSuccessorSeenByService: false } => new(
+                end,
+                situation.Voice
+            ),
+            { Restraint: Restraint.OwnFence } => MaintainFence(situation),
             { IsHoldBypassed: true, Voice: null } => new(GuardAction.Fence, GuardCause.Bypass),
             _ => new(GuardAction.None),
         };
 
-    static GuardStep DecideDuringFence(GuardSituation situation) =>
-        situation switch
-        {
-            { Restraint: Restraint.OwnFence, Role: ServerRole.Standby } => new(GuardAction.Lift, GuardCause.Demotion),
-            { Restraint: Restraint.OwnFence, IsReleasedByPerson: true } => new(GuardAction.Lift, GuardCause.Person),
-            { Restraint: Restraint.OwnFence, DoMembersFollow: true } => new(GuardAction.Lift, GuardCause.Standby),
-            { HasWriters: true, Voice: null } => new(GuardAction.MaintainFence),
-            _ => new(GuardAction.None),
-        };
+    static GuardStep MaintainFence(GuardSituation situation) =>
+        new(situation is { HasWriters: true, Voice: null } ? GuardAction.MaintainFence : GuardAction.None);
 }
 
 /// <summary>The input of <see cref="IsolationRule"/>.</summary>
 internal sealed record GuardSituation(ServerRole Role, Restraint Restraint)
 {
-    /// <summary>The strongest recent voice: a standby, the lock, the service or a witness; null for none.</summary>
+    /// <summary>The strongest recent voice: the lock, a standby, the service or a witness; null for none.</summary>
     public GuardCause? Voice { get; init; }
+
+    /// <summary>True if a standby has just replied on its replication connection.</summary>
+    public bool HasReply { get; init; }
 
     /// <inheritdoc cref="GuardState.Confirmation"/>
     public bool IsVoiceConfirmed { get; init; }
@@ -68,14 +72,11 @@ internal sealed record GuardSituation(ServerRole Role, Restraint Restraint)
     /// <summary>True if a member is a primary on a later timeline, or follows one, and that is not fenced.</summary>
     public bool HasSuccessor { get; init; }
 
-    /// <summary>True if a standby follows this server, and every other member is a standby or is down.</summary>
-    public bool DoMembersFollow { get; init; }
+    /// <summary>True if the service has just reported a primary on a later timeline that is not fenced.</summary>
+    public bool IsSuccessorSeenByService { get; init; }
 
     /// <summary>True if the guard has not watched this primary for long enough to receive a voice.</summary>
     public bool IsStarting { get; init; }
-
-    /// <summary>True if the hold has begun although every member responded.</summary>
-    public bool IsHoldWithoutSilence { get; init; }
 
     /// <inheritdoc cref="GuardReading.IsHoldBypassed"/>
     public bool IsHoldBypassed { get; init; }

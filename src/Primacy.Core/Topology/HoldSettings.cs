@@ -27,6 +27,10 @@ internal sealed partial record HoldSettings(string? StandbyNames)
             )
             : null;
 
+    /// <summary>Returns the standbys that a hold names; none for another value.</summary>
+    public static IEnumerable<string> ListStandbys(string standbyNames) =>
+        Parse(standbyNames) is null ? [] : SynchronousStandbys.Parse(standbyNames).Names.Skip(1);
+
     /// <summary>
     /// Returns the statement with which commits wait for the members. It asks for no less than the user's own
     /// synchronous replication: for as many standbys, and only for the members that the user has named, if any.

@@ -238,6 +238,10 @@ internal readonly record struct TransactionBaseline(uint? Next, bool IsFresh)
             ? Redo(record)
             : null;
 
+    /// <summary>Checks for the checkpoint that ends a shutdown or a crash recovery.</summary>
+    public static bool IsShutdownCheckpoint(in WalRecord record) =>
+        record is { ResourceManager: ResourceManager.Xlog, Operation: ShutdownCheckpoint };
+
     /// <summary>Returns the time of a promotion, in microseconds since 2000; null for other records.</summary>
     public static long? FindPromotion(in WalRecord record) =>
         record is { ResourceManager: ResourceManager.Xlog, Operation: EndOfRecovery }

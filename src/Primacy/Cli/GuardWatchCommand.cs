@@ -69,23 +69,30 @@ internal static class GuardWatchCommand
     {
         LocalServer.ReadVersion(directory);
         var files = new GuardFiles(directory);
+        var isRestrained = files.HasOwnRestraint;
+        if (isRestrained)
+            await RequestReleaseAsync(call, files);
         if (files.ReadRestraint() is Restraint.Fence)
             return call.Fail(
                 "the server is fenced, because another primary was seen. For the next step, run: primacy status"
             );
-        if (files.ReadRestraint() is Restraint.None)
-        {
-            call.Output.WriteLine("The guard makes no commits wait.");
-            return ExitCodes.Success;
-        }
+        if (files.HasOwnRestraint)
+            return call.Fail(ConsoleOutput.Sanitize(DescribeFailure(files.StandbyNames)));
+        call.Output.WriteLine(
+            isRestrained
+                ? "Commits go on. The guard holds them again only after a standby or Primacy has been back."
+                : "The guard makes no commits wait."
+        );
+        return ExitCodes.Success;
+    }
+
+    static async Task RequestReleaseAsync(CommandCall call, GuardFiles files)
+    {
         files.RequestRelease();
         var started = call.Time.GetTimestamp();
         try
         {
-            while (
-                files.ReadRestraint() is Restraint.Hold or Restraint.OwnFence
-                && call.Time.GetElapsedTime(started) < ReleaseTimeout
-            )
+            while (files.HasOwnRestraint && call.Time.GetElapsedTime(started) < ReleaseTimeout)
                 await Task.Delay(GuardState.Interval / 5, call.Time, call.Cancellation);
         }
         finally
@@ -94,12 +101,6 @@ internal static class GuardWatchCommand
             if (files.ReadRestraint() is not Restraint.None)
                 files.Arm();
         }
-        if (files.ReadRestraint() is not Restraint.None)
-            return call.Fail(ConsoleOutput.Sanitize(DescribeFailure(files.StandbyNames)));
-        call.Output.WriteLine(
-            "Commits go on. The guard holds them again only after a standby or Primacy has been back."
-        );
-        return ExitCodes.Success;
     }
 
     static string DescribeFailure(string standbyNames) =>

@@ -72,7 +72,10 @@ internal sealed partial class LocalServer(string dataDirectory, string programs,
     }
 
     /// <summary>Returns whether a lock file is that of a server which accepts connections.</summary>
-    public static bool IsReady(string lockFile) => ReadLines(lockFile) is [.., "ready", ""];
+    public static bool IsReady(string lockFile) => IsReady(ReadLines(lockFile));
+
+    /// <inheritdoc cref="IsReady(string)"/>
+    public static bool IsReady(string[] lockFile) => lockFile is [.., "ready", ""];
 
     /// <exception cref="RejoinException">This process runs as root, whose files the server could not use.</exception>
     public static void RefuseRoot()

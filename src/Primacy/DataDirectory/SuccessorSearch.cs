@@ -1,7 +1,4 @@
 using System.Globalization;
-using System.Net;
-using System.Net.NetworkInformation;
-using System.Net.Sockets;
 using Primacy.Evidence;
 using Primacy.Guarding;
 using Primacy.Monitoring;
@@ -87,11 +84,11 @@ internal sealed class SuccessorSearch(
         {
             cancellation.ThrowIfCancellationRequested();
             var failure = ProbeFailureClassifier.Classify(fault, "").Failure;
-            return $"{member.Port}" == port && await IsThisHostAsync(member.Host, deadline.Token)
+            return $"{member.Port}" == port && await HostAddresses.IsOfThisHostAsync(member.Host, deadline.Token)
                 ? null
                 : Answer(MemberRole.Unknown, $"does not respond: {ConnectionErrors.Describe(fault)}") with
                 {
-                    IsSilent = deadline.HasExpired || !(failure.IsDown || failure.IsRejection),
+                    Failure = deadline.HasExpired ? ProbeFailure.TimedOut : failure,
                 };
         }
 
@@ -118,28 +115,6 @@ internal sealed class SuccessorSearch(
         await probes.ProbeAllAsync(Timeout.InfiniteTimeSpan, cancellation);
         return probes.Newest.FirstOrDefault()?.State;
     }
-
-    /// <summary>Checks whether a name, an address or the directory of a socket belongs to this host.</summary>
-    public static async Task<bool> IsThisHostAsync(string host, CancellationToken cancellation)
-    {
-        if (host is ['/' or '@', ..])
-            return true;
-        try
-        {
-            if (await HostAddresses.ResolveAsync(host, cancellation) is not [var address, ..])
-                return false;
-            return IPAddress.IsLoopback(address)
-                || NetworkInterface
-                    .GetAllNetworkInterfaces()
-                    .SelectMany(one => one.GetIPProperties().UnicastAddresses)
-                    .Any(own => own.Address.Equals(address));
-        }
-        catch (Exception fault)
-            when (fault is SocketException or NetworkInformationException or OperationCanceledException)
-        {
-            return false;
-        }
-    }
 }
 
 /// <param name="Text">The member's name and role, as a sentence without a full stop.</param>
@@ -153,8 +128,8 @@ internal sealed record MemberAnswer(InstanceId Id, ConnectionSettings Connection
     /// <summary>The application_name with which a standby streams; null if it does not, or if that is hidden.</summary>
     public string? StreamsAs { get; init; }
 
-    /// <summary>True if its host has not responded at all, not even with a refusal.</summary>
-    public bool IsSilent { get; init; }
+    /// <summary>The reason why its role is unknown; else null.</summary>
+    public ProbeFailure? Failure { get; init; }
 
     /// <summary>Whether it shows that the stopped server would be a second primary.</summary>
     public bool IsRival =>

@@ -54,9 +54,10 @@ internal sealed class GuardLog(Action<string> write, string release, TimeProvide
             case (GuardAction.Fence, { } cause):
                 var next =
                     cause is GuardCause.Bypass
-                        ? $"The fence ends when the members follow this server again, or with: {release}"
+                        ? $"The fence ends when a standby or Primacy is back, or with: {release}"
                         : "For the next step, run: primacy status";
-                write($"The server is fenced after a hold of {End(cause)}, because {cause.Clause}. {next}");
+                var after = _holdStart is null ? "" : $" after a hold of {End(cause)}";
+                write($"The server is fenced{after}, because {cause.Clause}. {next}");
                 break;
             case (GuardAction.Lift, { } cause):
                 write($"The fence is lifted, because {cause.Clause}.");

@@ -23,7 +23,7 @@ internal sealed class GuardSession(
     public async Task RunAsync(CancellationToken cancellation)
     {
         // An earlier guard may have ended between its ALTER SYSTEM and the reload.
-        if (files.ReadRestraint() is Restraint.Hold or Restraint.OwnFence)
+        if (files.HasOwnRestraint)
             await server.Session.QueryAsync("SELECT pg_reload_conf()");
         while (await server.ReadAsync(Now) is var local && (local.HasClients || files.ReadyLockFile is not null))
         {
@@ -49,14 +49,15 @@ internal sealed class GuardSession(
         if (reading.Role is ServerRole.Standby)
             return reading;
         _surroundings ??= new(await server.IdentifyAsync(members.Name), members, Now, time);
+        // A person may have ended the hold in psql. Under a fence, the waiting commits get errors.
+        if (reading.Restraint is Restraint.None && _held is not null)
+            await _held.EndAsync();
         _held = reading.Restraint is Restraint.Hold ? _held ?? new(server, reading.At, time) : null;
-        if (_held is not null)
-            await _held.MarkAsync(local.Waiting);
         return reading with
         {
             Members = await _surroundings.GetResponsesAsync(server.Session),
             Leader = _surroundings.Leader,
-            IsHoldBypassed = _held is not null && await _held.IsBypassedAsync(local, cancellation),
+            IsHoldBypassed = _held is not null && await _held.FollowAsync(local, cancellation),
         };
     }
 
@@ -84,7 +85,7 @@ internal sealed class GuardSession(
                 break;
             case GuardAction.Release:
                 // Written down first: a commit must not be acknowledged while it is marked as waiting.
-                await (_held?.MarkAsync([]) ?? Task.CompletedTask);
+                await (_held?.EndAsync() ?? Task.CompletedTask);
                 await server.ReleaseAsync(cancellation);
                 break;
             case GuardAction.Fence:

@@ -1,11 +1,11 @@
 using System.Globalization;
 using System.Net;
-using Primacy.DataDirectory;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Repair.Fencing;
 using Primacy.Topology;
+using Primacy.Wal;
 
 namespace Primacy.Guarding;
 
@@ -32,7 +32,9 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
                              AND application_name <> '{SessionParameters.WalReaderName}'),
                string_agg(backend_xid::text, ' ') FILTER (WHERE wait_event = 'SyncRep'),
                bool_or(backend_xid IS NOT NULL AND {SessionQueries.IsApplication}),
-               bool_or({SessionQueries.IsApplication})
+               bool_or({SessionQueries.IsApplication}),
+               bool_or(query = $${SessionQueries.SuccessorNotice}$$ AND query_start > now() - interval '2 s'
+                       AND {SessionQueries.IsPrivileged})
           FROM pg_stat_get_activity(NULL) LEFT JOIN pg_stat_get_wal_senders() USING (pid)
         """;
 
@@ -62,7 +64,7 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
         {
             using var deadline = new Deadline(cluster.Timeout, time, cancellation);
             if (
-                await SuccessorSearch.IsThisHostAsync(member.Connection.Host, deadline.Token)
+                await HostAddresses.IsOfThisHostAsync(member.Connection.Host, deadline.Token)
                 && await TryOpenAsync(member, directory, time, cancellation) is { } server
             )
                 return server;
@@ -78,8 +80,12 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
         CancellationToken cancellation
     )
     {
-        // The guard leaves a server that shuts down by itself, as a probe does.
-        var parameters = new SessionParameters(SessionKind.Queries, Timeout, Timeout) { IsProbe = true };
+        // Waiting clients can fill the server. The guard leaves one that shuts down by itself, as a probe does.
+        var parameters = new SessionParameters(SessionKind.Queries, Timeout, Timeout)
+        {
+            IsProbe = true,
+            EntersFullServer = true,
+        };
         var session = await PostgresConnection.OpenAsync(member.Connection, parameters, time, cancellation);
         GuardedServer? server = null;
         try
@@ -115,13 +121,20 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
                 ? TimeSpan.FromSeconds(double.Parse(age, CultureInfo.InvariantCulture))
                 : null,
             Standbys = [.. Split(row[5], '\n').Select(line => line.Split('\t')).Select(ToStandby)],
+            IsSuccessorSeenByService = row[9] is "t",
             HasWriters = row[7] is "t",
         };
         EquatableArray<uint> waiting =
         [
             .. Split(row[6], ' ').Select(id => uint.Parse(id, CultureInfo.InvariantCulture)),
         ];
-        return new(reading, row[2]!, row[3] is { } flushed ? Lsn.Parse(flushed) : default, waiting, row[8] is "t");
+        return new(
+            reading,
+            TransactionSnapshot.Parse(row[2]!) ?? throw MessageFraming.UnexpectedRow(),
+            row[3] is { } flushed ? Lsn.Parse(flushed) : default,
+            waiting,
+            row[8] is "t"
+        );
 
         static string[] Split(string? text, char separator) => text?.Split(separator) ?? [];
 
@@ -177,12 +190,11 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
 
 /// <summary>The result of the guard's query.</summary>
 /// <param name="Reading">The part of the reading that the server shows.</param>
-/// <param name="Snapshot">The value of txid_current_snapshot().</param>
 /// <param name="Flushed">The end of a primary's durable WAL.</param>
 /// <param name="Waiting">The transactions whose commit waits for a standby.</param>
 internal sealed record ServerReading(
     GuardReading Reading,
-    string Snapshot,
+    TransactionSnapshot Snapshot,
     Lsn Flushed,
     EquatableArray<uint> Waiting,
     bool HasClients

@@ -14,35 +14,39 @@ internal sealed class HeldCommits(GuardedServer server, TimeSpan start, TimeProv
     /// <summary>The setting takes effect when the checkpointer has read it, which may be busy.</summary>
     static readonly TimeSpan EffectDelay = GuardState.Silence;
 
-    EquatableArray<uint> _marked;
+    /// <summary>The commits in the last mark; null before the first, which replaces that of an earlier guard.</summary>
+    EquatableArray<uint>? _waiting;
+    bool _hasEndedWait;
     ServerReading? _first;
-    (string Snapshot, Lsn Flushed) _checked;
+    Lsn _scannedTo;
     BypassScan? _scan;
 
-    /// <summary>Writes a <see cref="WaitMessage"/> for the commits that have begun or stopped to wait.</summary>
-    public async Task MarkAsync(EquatableArray<uint> waiting)
+    /// <summary>Marks the waiting commits. Returns true if a client's commit has ended during the hold.</summary>
+    public async Task<bool> FollowAsync(ServerReading reading, CancellationToken cancellation)
     {
-        await WriteAsync(new(IsWaiting: true, [.. waiting.Except(_marked)]));
-        await WriteAsync(new(IsWaiting: false, [.. _marked.Except(waiting)]));
-        _marked = waiting;
+        // A session shows no wait while it handles a signal, so only the snapshot shows the end of one.
+        var hasEnded = (_waiting ?? []).ToLookup(reading.Snapshot.Contains);
+        await MarkAsync([.. hasEnded[false].Union(reading.Waiting)]);
+        // PostgreSQL reports a wait that its client has cancelled as a success.
+        _hasEndedWait |= hasEnded[true].Any();
+        return _hasEndedWait || await HasCommitWithoutWaitAsync(reading, cancellation);
     }
 
-    /// <summary>Checks whether a client's commit has ended. The WAL is only read if some transaction has.</summary>
-    public async Task<bool> IsBypassedAsync(ServerReading reading, CancellationToken cancellation)
+    /// <summary>Marks that no commit waits any more, because they have been or will be acknowledged.</summary>
+    public Task EndAsync() => MarkAsync([]);
+
+    /// <summary>The WAL is only read if some transaction has ended.</summary>
+    async Task<bool> HasCommitWithoutWaitAsync(ServerReading reading, CancellationToken cancellation)
     {
         if (reading.Reading.At - start < EffectDelay)
             return false;
         _first ??= reading;
-        var (first, present) = (Parse(_first.Snapshot), Parse(reading.Snapshot));
-        if (present.Next == first.Next)
+        if (reading.Snapshot.Next == _first.Snapshot.Next)
             return false;
-        if ((reading.Snapshot, reading.Flushed) != _checked && await ReadWalAsync(first, _first.Flushed, cancellation))
-            _checked = (reading.Snapshot, reading.Flushed);
-        return _scan?.HasEndedCommit(present) is true;
+        if (reading.Flushed != _scannedTo && await ReadWalAsync(_first.Snapshot, _first.Flushed, cancellation))
+            _scannedTo = reading.Flushed;
+        return _scan?.HasEndedCommit(reading.Snapshot) is true;
     }
-
-    static TransactionSnapshot Parse(string text) =>
-        TransactionSnapshot.Parse(text) ?? throw MessageFraming.UnexpectedRow();
 
     /// <summary>Returns false if the WAL cannot be read now.</summary>
     async Task<bool> ReadWalAsync(TransactionSnapshot first, Lsn from, CancellationToken cancellation)
@@ -76,14 +80,15 @@ internal sealed class HeldCommits(GuardedServer server, TimeSpan start, TimeProv
         }
     }
 
-    async Task WriteAsync(WaitMessage message)
+    async Task MarkAsync(EquatableArray<uint> waiting)
     {
         try
         {
-            if (message.Transactions.Count > 0)
-                await server.Session.QueryAsync(message.ToSql());
+            if (waiting != _waiting)
+                await server.Session.QueryAsync(WaitMessage.ToSql(waiting));
         }
         // A site that has revoked the function is guarded nevertheless.
         catch (ServerErrorException error) when (error.SqlState is SqlStates.InsufficientPrivilege) { }
+        _waiting = waiting;
     }
 }

@@ -2,6 +2,7 @@ using Primacy.DataDirectory;
 using Primacy.Monitoring;
 using Primacy.Postgres;
 using Primacy.Repair;
+using Primacy.Topology;
 
 namespace Primacy.Guarding;
 
@@ -53,13 +54,21 @@ internal sealed class MemberQuestion(
     {
         if (_latest is null || (IsWitness && await TryAsWitnessAsync(cancellation)))
             return;
-        if (await _search.AskAsync(member, cancellation) is not { IsSilent: false } answer)
+        if (
+            await _search.AskAsync(member, cancellation) is not { } answer
+            || answer.Failure is { IsDown: false, IsRejection: false }
+        )
             return;
         if (answer.State?.StartedAt == own.StartedAt)
             _latest = null;
         else if (answer.Role is not MemberRole.Foreign || !await TryAsWitnessAsync(cancellation))
             _latest = new(
-                new(clock(), answer.Role, answer.Timeline) { StreamsAs = answer.StreamsAs, IsWitness = IsWitness }
+                new(clock(), answer.Role, answer.Timeline)
+                {
+                    IsDown = answer.Failure is { IsDown: true },
+                    StreamsAs = answer.StreamsAs,
+                    IsWitness = IsWitness,
+                }
             );
     }
 

@@ -98,6 +98,12 @@ internal sealed class ClusterProbes(
         return hasFence ? ProbeScope.Rollbacks : ProbeScope.Details;
     }
 
+    /// <inheritdoc cref="InstanceProbe.OpenTimeline"/>
+    TimelineId? FindOpenTimeline() =>
+        _newest
+            .Select(one => one?.State is { Role: ServerRole.Primary, IsFenced: false } state ? state.Timeline : null)
+            .MaxBy(timeline => timeline?.Value);
+
     /// <summary>
     /// Starts the probes, and completes when the check can continue. If all members are late, the process itself may be
     /// overloaded: it then waits for the first result, instead of analysing the former ones again and again.
@@ -106,9 +112,10 @@ internal sealed class ClusterProbes(
     {
         var awaited = new List<Task>(_probes.Length);
         List<Task>? late = null;
-        var scope = ChooseScope();
+        var (scope, open) = (ChooseScope(), FindOpenTimeline());
         for (var i = 0; i < _probes.Length; i++)
         {
+            _probes[i].OpenTimeline = open;
             if (_probes[i].IsBackingOff)
                 continue;
             var probe = _probes[i].ProbeAsync(scope);

@@ -1,3 +1,4 @@
+using Primacy.Guarding;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -30,6 +31,9 @@ internal sealed class InstanceProbe(
 
     /// <inheritdoc cref="SessionParameters.EntersFullServer"/>
     public bool EntersFullServer { get; init; }
+
+    /// <summary>The latest timeline on which a member is a primary without a fence; null if none is.</summary>
+    public TimelineId? OpenTimeline { get; set; }
 
     public bool IsConnected => Connection is not null;
 
@@ -124,10 +128,17 @@ internal sealed class InstanceProbe(
         return outcome is null || attempt.TryComplete(outcome) || !isLogin ? null : outcome as ProbeOutcome.Failed;
     }
 
-    protected override Task<ServerState> SendOnAsync(ProbeConnection connection, ProbeAttempt request)
+    protected override async Task<ServerState> SendOnAsync(ProbeConnection connection, ProbeAttempt request)
     {
         request.MarkSent();
-        return connection.QueryAsync(request.Scope);
+        var state = await connection.QueryAsync(request.Scope);
+        // The guard would otherwise take this probe for the end of the danger, and acknowledge the waiting commits.
+        if (
+            state.Timeline?.Value < OpenTimeline?.Value
+            && Restraints.Of(state.SynchronousStandbyNames) is Restraint.Hold or Restraint.OwnFence
+        )
+            await connection.ShowSuccessorAsync();
+        return state;
     }
 
     protected override async Task<ServerState> ConnectAndSendAsync(ProbeAttempt request)

@@ -127,6 +127,9 @@ internal sealed class ProbeConnection(
         return await ReadDetailsAsync(scope);
     }
 
+    /// <inheritdoc cref="SessionQueries.SuccessorNotice"/>
+    public Task ShowSuccessorAsync() => connection.QueryAsync(SessionQueries.SuccessorNotice);
+
     /// <summary>Closes the connection if its query has taken too long. Thread-safe.</summary>
     public void AbortIfOverdue()
     {

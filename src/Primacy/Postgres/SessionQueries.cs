@@ -19,6 +19,9 @@ internal static class SessionQueries
     /// <summary>The comment in the statements by which the guard of a member recognises the service.</summary>
     public const string ServiceVoice = "/* Primacy watches */";
 
+    /// <summary>The service's statement on a primary that a guard holds, while it sees a successor.</summary>
+    public const string SuccessorNotice = $"{ServiceVoice} SELECT 'another primary has replaced this one'";
+
     /// <summary>The beginning of the application_name of a guard's sessions.</summary>
     public const string GuardName = "primacy-guard";
 

@@ -21,17 +21,15 @@ public sealed class IsolationRuleTests
         new("Patroni only reads its DCS once", "Hold Silence") { Cycle = 12, Seconds = 20 },
         new("all members refuse connections", "") { Members = [Down, Down], Connected = [] },
         new("one member refuses, and one is silent", "Hold Silence") { Members = [Down, Silent], Connected = [] },
-        new("a firewall rejects the packets of a connected standby", "Hold Silence") { Members = [Down, Down] },
+        new("a firewall rejects the packets of a connected standby", "Hold Silence")
+        {
+            Members = [Down],
+            First = Follower("db2"),
+        },
         new("the server is the only member", "") { Members = [] },
         new("the server is a standby", "") { Role = ServerRole.Standby },
         new("a member responds, but streams from a silent one", "Hold Silence") { Members = [Silent, Follower("db3")] },
-        new("only a standby that is not a member replies", "")
-        {
-            Members = [Follower("db2")],
-            Connected = ["db2", "reports"],
-            Replies = "reports",
-        },
-        new("the member beside that standby falls silent", "Hold Silence")
+        new("a standby that is not a member replies, and the member falls silent", "Hold Silence")
         {
             Members = [Follower("db2")],
             Connected = ["db2", "reports"],
@@ -65,10 +63,40 @@ public sealed class IsolationRuleTests
             Members = [Later(MemberRole.Fenced), Later(MemberRole.FollowsSuccessor)],
         },
         new("one standby was promoted by mistake", "") { Members = [Follower("db2"), Later(MemberRole.Successor)] },
-        new("the service stops during a split without a partition", "Hold Successor")
+        new("a successor responds, and the service does not", "Hold Successor, Fence Successor")
         {
             Members = [Later(MemberRole.Successor)],
             Connected = [],
+        },
+        new("the service returns, and a successor responds a second later", "Fence Successor")
+        {
+            Setting = Hold,
+            HasService = true,
+            Members = [Later(MemberRole.Successor)],
+            First = Silent,
+        },
+        new("the service returns, and only it sees the successor", "")
+        {
+            Setting = Hold,
+            HasService = true,
+            SeesSuccessor = true,
+        },
+        new("a standby has not followed the successor yet", "")
+        {
+            Setting = Hold,
+            Members = [Follower("db2"), Later(MemberRole.Successor)],
+        },
+        new("that standby replies", "Release Standby")
+        {
+            Setting = Hold,
+            Members = [Follower("db2"), Later(MemberRole.Successor)],
+            Replies = "db2",
+        },
+        new("a new guard gets replies of a standby that the hold does not name", "")
+        {
+            Setting = Hold,
+            Connected = ["reports"],
+            Replies = "reports",
         },
         new("clients bypass the hold", "Fence Bypass") { Setting = Hold, IsBypassed = true },
         new("a standby has confirmed those commits", "Release Standby")
@@ -77,12 +105,20 @@ public sealed class IsolationRuleTests
             IsBypassed = true,
             Members = [Follower("db2"), Silent],
         },
-        new("the members follow the server again", "Lift Standby")
+        new("a standby returns to the guard's fence", "Lift Standby")
         {
             Setting = OwnFence,
-            Members = [Follower("db2"), Down],
+            Members = [Follower("db2"), Silent],
         },
-        new("only some of them do", "") { Setting = OwnFence, Members = [Follower("db2"), Silent] },
+        new("the service returns to it", "Lift Service") { Setting = OwnFence, HasService = true },
+        new("a successor appears beside it", "Fence Successor")
+        {
+            Setting = OwnFence,
+            Members = [Later(MemberRole.Successor)],
+            IsReleased = true,
+        },
+        new("a standby has inherited it", "Lift Demotion") { Setting = OwnFence, Role = ServerRole.Standby },
+        new("a client overrides a fence", "MaintainFence") { Setting = FenceSettings.Mark, HasWriters = true },
         new("the fence is not the guard's", "") { Setting = FenceSettings.Mark, Members = [Follower("db2"), Down] },
         new("a person ends the hold", "Release Person") { Setting = Hold, IsReleased = true },
         new("a person ends the guard's fence", "Lift Person") { Setting = OwnFence, IsReleased = true },
@@ -94,7 +130,7 @@ public sealed class IsolationRuleTests
 
     static MemberResponse Silent => new(At: null);
 
-    static MemberResponse Down => new(TimeSpan.Zero);
+    static MemberResponse Down => new(TimeSpan.Zero) { IsDown = true };
 
     [Theory]
     [MemberData(nameof(Names))]
@@ -113,6 +149,7 @@ public sealed class IsolationRuleTests
                 GuardAction.Hold => one with { Setting = Hold },
                 GuardAction.Release or GuardAction.Lift => one with { Setting = "", IsBypassed = false },
                 GuardAction.Fence => one with { Setting = FenceSettings.Mark },
+                GuardAction.MaintainFence => one with { HasWriters = false },
                 GuardAction.Arm => one with { IsReleased = false },
                 _ => one,
             };
@@ -152,6 +189,13 @@ public sealed class IsolationRuleTests
         /// <summary>Those that have a time respond at each reading, until <see cref="SilentFrom"/>.</summary>
         public MemberResponse[] Members { get; init; } = [Silent, Silent];
 
+        /// <summary>The response of each member in the first second, if that differs.</summary>
+        public MemberResponse? First { get; init; }
+
+        public bool SeesSuccessor { get; init; }
+
+        public bool HasWriters { get; init; }
+
         public double SilentFrom { get; init; } = 1000;
 
         /// <summary>The WAL senders. All but that of <see cref="Replies"/> wait for a reply.</summary>
@@ -185,15 +229,14 @@ public sealed class IsolationRuleTests
                 Members =
                 [
                     .. Members.Select(one =>
-                        one.At is null
-                            ? one
-                            : one with
-                            {
-                                At = TimeSpan.FromSeconds(Math.Min(at.TotalSeconds, SilentFrom)),
-                            }
+                        at.TotalSeconds < 1 && First is not null ? First
+                        : one.At is null ? one
+                        : one with { At = TimeSpan.FromSeconds(Math.Min(at.TotalSeconds, SilentFrom)) }
                     ),
                 ],
                 Leader = Cycle is { } cycle ? new(at, (long)at.TotalSeconds / cycle * cycle) : null,
+                IsSuccessorSeenByService = SeesSuccessor,
+                HasWriters = HasWriters,
                 IsHoldBypassed = IsBypassed,
                 IsReleasedByPerson = IsReleased,
             };

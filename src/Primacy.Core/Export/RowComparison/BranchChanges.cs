@@ -139,8 +139,7 @@ internal sealed class BranchChanges(Lsn start, Lsn fork, int sizeMax)
     {
         if (Log is not null && record.Lsn >= Fork && FenceMessage.Read(record) is { } isFenced)
             Log.IsFenced = isFenced;
-        if (Log is not null && WaitMessage.Read(record) is { } waits)
-            Log.Add(waits);
+        Log?.AddWaits(record);
         switch (record.ResourceManager)
         {
             case ResourceManager.Sequence when record.Lsn >= Fork:

@@ -27,8 +27,11 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>A bit for each committed ID, in words of 64 consecutive IDs.</summary>
     readonly Dictionary<uint, ulong> _ids = [];
 
-    /// <summary>The commits that a <see cref="WaitMessage"/> has last named as waiting.</summary>
-    readonly HashSet<uint> _waiting = [];
+    /// <summary>The commits whose wait in a hold has ended with their session.</summary>
+    readonly HashSet<uint> _interrupted = [];
+
+    /// <summary>The commits in the last <see cref="WaitMessage"/>.</summary>
+    HashSet<uint> _waiting = [];
     int _replacedVersions;
     int _scratchRows;
 
@@ -52,17 +55,18 @@ internal sealed class TransactionLog(int countMax)
     /// <summary>Notes that the record which ends here deletes a row to insert it into another partition.</summary>
     public void AddMove(Lsn recordEnd) => _moves.Add(recordEnd);
 
-    public void Add(WaitMessage message)
+    /// <summary>Follows the commits that wait in the holds of a guard.</summary>
+    public void AddWaits(in WalRecord record)
     {
-        if (message.IsWaiting)
-            _waiting.UnionWith(message.Transactions);
-        else
-            _waiting.ExceptWith(message.Transactions);
+        if (WaitMessage.EndsWaits(record))
+            _interrupted.UnionWith(_waiting);
+        else if (WaitMessage.Read(record) is { } waiting)
+            _waiting = [.. waiting];
     }
 
     /// <summary>Checks whether a commit has waited under a fence or a hold, and was never acknowledged.</summary>
     public bool IsUnacknowledged(CommittedTransaction transaction) =>
-        transaction.IsFenced || _waiting.Contains(transaction.Id);
+        transaction.IsFenced || _waiting.Contains(transaction.Id) || _interrupted.Contains(transaction.Id);
 
     /// <summary>Notes a commit after the fork, also one that changed no rows.</summary>
     public void AddIds(in TransactionEnd end)

@@ -27,6 +27,8 @@ sealed class IsolatedCluster
     /// <summary>The host of the service, which is not a member.</summary>
     public IsolatedMember Service { get; } = new("service", null);
 
+    public bool ServiceReachesAll { get; set; }
+
     /// <summary>The witness of repmgr; null without one.</summary>
     public IsolatedMember? Witness { get; set; }
 
@@ -64,12 +66,21 @@ sealed class IsolatedCluster
 
     public void Promote(IsolatedMember standby) => (standby.Upstream, standby.Timeline) = (null, standby.Timeline + 1);
 
+    /// <summary>The service compares the timelines of the former probes, so its first probe reports nothing.</summary>
+    void Probe(IsolatedMember primary)
+    {
+        var hasSuccessor = Primaries.Any(one => one.Timeline > primary.Timeline && one.Restraint is Restraint.None);
+        if (hasSuccessor && primary.ProbedAt == Now - TickMilliseconds)
+            primary.NotifiedAt = Now;
+        primary.ProbedAt = Now;
+    }
+
     void Tick()
     {
         foreach (var primary in Primaries)
         {
-            if (Service.IsRunning && Reaches(Service, primary))
-                primary.ProbedAt = Now;
+            if (Service.IsRunning && (ServiceReachesAll || Reaches(Service, primary)))
+                Probe(primary);
             if (primary.Restraint is Restraint.None or Restraint.Hold && Now % CommitMilliseconds == 0)
                 (primary.WaitingSince, primary.WrittenAt) = (
                     primary.WaitingSince ?? Now,
@@ -80,7 +91,7 @@ sealed class IsolatedCluster
             foreach (
                 var standby in replying.Where(one => one.RepliedAt < primary.WrittenAt || Now - one.RepliedAt >= 10_000)
             )
-                standby.RepliedAt = Now;
+                (standby.RepliedAt, primary.ReplyAt) = (Now, Now);
             var awaited = SynchronousStandbys.Parse(primary.StandbyNames);
             var isConfirmed = replying.Count(one => awaited.Includes(one.Name)) >= awaited.Required;
             if (primary.WaitingSince is not { } since || !(isConfirmed || ClientsBypass))
@@ -121,9 +132,15 @@ sealed class IsolatedMember(string name, string? ownNames)
 
     public long RepliedAt { get; set; }
 
+    /// <summary>The time at which it has last got a reply of a standby.</summary>
+    public long ReplyAt { get; set; }
+
     public long WrittenAt { get; set; }
 
     public long? ProbedAt { get; set; }
+
+    /// <summary>The time of the last probe that has reported a successor.</summary>
+    public long? NotifiedAt { get; set; }
 
     /// <summary>The start of its client's present commit; null between two commits.</summary>
     public long? WaitingSince { get; set; }

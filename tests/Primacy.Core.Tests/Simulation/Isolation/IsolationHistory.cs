@@ -106,8 +106,16 @@ sealed class IsolationHistory : ISimulationResult
         if (Scheduler.Chance(0.5))
             Scheduler.Within(limit, promotion, () => _guards[0].Restart(1000));
         Scheduler.After(promotion, Promote);
-        Scheduler.Within(promotion + 5000, promotion + 40_000, heal);
+        Scheduler.Within(promotion + 100, promotion + (Scheduler.Chance(0.5) ? 5000 : 40_000), Heal);
         Scheduler.After(LengthMilliseconds - 1000 - cut, () => CheckFailover(cut + limit));
+
+        // The way to the service may return long before that to the members, or just after it.
+        void Heal()
+        {
+            Trace($"the partition heals");
+            _cluster.ServiceReachesAll = Scheduler.Chance(0.5);
+            Scheduler.Within(0, _cluster.ServiceReachesAll ? 20_000 : 1, heal);
+        }
     }
 
     void Promote()
@@ -122,6 +130,9 @@ sealed class IsolationHistory : ISimulationResult
 
     void CheckFailover(long limit)
     {
+        // A standby that reconnects before it follows the successor releases the commits, whatever the guard does.
+        if (Primary.ReplyAt > limit)
+            return;
         Require(
             Primary.AcknowledgedAt <= limit,
             $"13: {Primary.Name} has acknowledged a commit {Primary.AcknowledgedAt - limit} ms too late"

@@ -44,7 +44,7 @@ sealed class SimulatedGuard
         if (_state is not { Asks: true } || !_own.IsRunning)
             return;
         foreach (var other in Others.Where(one => IsolatedCluster.Reaches(_own, one)))
-            _responses[other] = other.IsRunning ? Respond(other) : new(Now);
+            _responses[other] = other.IsRunning ? Respond(other) : new(Now) { IsDown = true };
         if (_history.Patroni?.CycleOf(_own) is { } cycle)
             _leader = new(Now, cycle);
     }
@@ -93,6 +93,7 @@ sealed class SimulatedGuard
                 select new ConnectedStandby(one.Name, $"{one.Name} {one.RepliedAt}", one.RepliedAt < _own.WrittenAt),
             ],
             Members = [.. Others.Select(one => _responses.GetValueOrDefault(one, new(At: null)))],
+            IsSuccessorSeenByService = _own.NotifiedAt is not null && _own.NotifiedAt == _own.ProbedAt,
             Leader = _leader,
             IsHoldBypassed = _own.AcknowledgedAt > _heldSince + GuardState.Silence.TotalMilliseconds,
         };

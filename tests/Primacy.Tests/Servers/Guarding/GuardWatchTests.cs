@@ -41,10 +41,7 @@ public sealed class GuardWatchTests
             await server.PrimacyAsync(1, "guard", "-D", server.DirectoryOf(1), "--release"),
             StringComparison.Ordinal
         );
-        await lab.StopAsync(1, Cancellation);
-        var successor = $"host=127.0.0.1 port={lab.Instances[1].RealPort} user=postgres password={lab.Password}";
-        await server.PrimacyAsync(0, "rescue", "-D", server.DirectoryOf(1), "--primary", successor, "--export", "lost");
-        var merge = await RecoverRun.MergeAsync(lab, 2, $"{lab.Directory}/lost");
+        var merge = await MergeAsync(guarded);
         Assert.Contains("1 held back", merge, StringComparison.Ordinal);
         Assert.Contains("the guard made it wait", merge, StringComparison.Ordinal);
         await guarded.AssertHasOrdersAsync(2);
@@ -133,6 +130,61 @@ public sealed class GuardWatchTests
     }
 
     [Fact]
+    public async Task Service_ReturnsAloneAfterAFailover_DoesNotEndTheHold()
+    {
+        await using var guarded = await GuardedLab.StartAsync();
+        var lab = guarded.Lab;
+        await guarded.StartClientAsync();
+        await lab.PartitionAsync(2, Cancellation);
+        var acknowledged = await guarded.WaitsAsync();
+        await lab.PromoteAsync(2, Cancellation);
+
+        using var files = new TemporaryDirectory();
+        var both =
+            $"host=127.0.0.1,127.0.0.1 port={lab.Instances[0].RealPort},{lab.Instances[1].RealPort} user=primacy";
+        using var service = TestService.StartProgram(
+            lab.Password,
+            both,
+            "--state",
+            files.Path,
+            "--listen",
+            "127.0.0.1:0"
+        );
+        await service.LogsAsync("multiple-primaries is firing");
+
+        var waited = await lab.QueryScalarAsync<int?>(
+            1,
+            "SELECT extract(epoch FROM now() - query_start)::int FROM pg_stat_activity WHERE wait_event = 'SyncRep'",
+            Cancellation
+        );
+        Assert.Equal(acknowledged, await guarded.WaitsAsync(seconds: Assert.NotNull(waited) + 5));
+    }
+
+    [Fact]
+    public async Task CancelledWait_IsFenced_AndNoAcknowledgedCommitStaysMarked()
+    {
+        await using var guarded = await GuardedLab.StartAsync();
+        var (lab, server) = (guarded.Lab, guarded.Server);
+        await guarded.StartClientAsync();
+        await server.SqlAsync(2, "ALTER SYSTEM SET primary_conninfo = ''", "SELECT pg_reload_conf()");
+        await guarded.HoldsAsync("SELECT count(*) = 0 FROM pg_stat_replication");
+        await lab.PartitionAsync(2, Cancellation);
+        await guarded.WaitsAsync(seconds: 2);
+        await server.PrimacyAsync(0, "guard", "-D", server.DirectoryOf(1), "--release");
+        await guarded.CommitsAsync();
+        File.Delete(Assert.Single(Directory.GetFiles(server.DirectoryOf(1), "*guard-release")));
+        await guarded.WaitsAsync(seconds: 2);
+
+        await server.SqlAsync(1, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+
+        await guarded.LogsAsync("because clients committed without waiting");
+        await Assert.ThrowsAnyAsync<NpgsqlException>(() => guarded.Client);
+        await lab.PromoteAsync(2, Cancellation);
+        await MergeAsync(guarded);
+        await guarded.AssertHasOrdersAsync(2);
+    }
+
+    [Fact]
     public async Task ClientThatDoesNotWait_IsFenced_UntilTheStandbyIsBack()
     {
         await using var guarded = await GuardedLab.StartAsync();
@@ -207,5 +259,15 @@ public sealed class GuardWatchTests
 
         Task<string> CheckAsync(int expected, string members) =>
             server.PrimacyAsync(expected, "guard", "-D", server.DirectoryOf(1), members, "--watch", "--check-login");
+    }
+
+    /// <summary>Stops the old primary, and merges its commits on the new one.</summary>
+    static async Task<string> MergeAsync(GuardedLab guarded)
+    {
+        var (lab, server) = (guarded.Lab, guarded.Server);
+        await lab.StopAsync(1, Cancellation);
+        var successor = $"host=127.0.0.1 port={lab.Instances[1].RealPort} user=postgres password={lab.Password}";
+        await server.PrimacyAsync(0, "rescue", "-D", server.DirectoryOf(1), "--primary", successor, "--export", "lost");
+        return await RecoverRun.MergeAsync(lab, 2, $"{lab.Directory}/lost");
     }
 }
