@@ -384,7 +384,8 @@ internal sealed class ProtectionGaps(ProtectionFacts facts)
     }
 
     IEnumerable<ProtectionGap> OfRunningGuards() =>
-        GuardCoverage.FindMissing(View, facts.Hooks.Any(one => one.HasWatch)) is { Count: > 0 } missing
+        GuardCoverage.FindMissing(View, facts.Context.Options.HasGuardSidecar || facts.Hooks.Any(one => one.HasWatch))
+            is { Count: > 0 } missing
             ? [new(MemberHooks.WatchName, GuardCoverage.Describe(View, missing), HookDelay, View.At)]
             : [];
 

@@ -39,6 +39,9 @@ internal sealed record RepairOptions
     /// <summary>The pods of Bitnami's chart that lack the guard, and so may start as a second primary.</summary>
     public EquatableArray<string> UnguardedPods { get; init; }
 
+    /// <summary>True if a pod has the guard's sidecar, which may not run.</summary>
+    public bool HasGuardSidecar { get; init; }
+
     /// <summary>Time that a router gets to send clients to a new primary, before that may be fenced.</summary>
     public TimeSpan RouterTime { get; init; } = TimeSpan.FromMinutes(1);
 

@@ -63,6 +63,7 @@ internal static class DiscoveredClusterOptions
         {
             OffersPodHook = PodPlatform.Find(cluster.Key.Preset) is not null,
             UnguardedPods = cluster.UnguardedPods,
+            HasGuardSidecar = cluster.HasGuardSidecar,
         };
         if (cluster.SplitTolerance is { } tolerance)
             repair = repair.WithSplitTolerance(tolerance);

@@ -1,3 +1,4 @@
+using Primacy.Repair;
 using Primacy.Saving.Fetching;
 using Primacy.Topology;
 
@@ -12,7 +13,7 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
 {
     const string Renew = "Run: primacy hooks install";
 
-    public string Name => "watch";
+    public string Name => MemberHooks.WatchName;
 
     public string Question => "Keep the guard running?";
 

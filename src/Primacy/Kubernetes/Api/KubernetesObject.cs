@@ -179,6 +179,9 @@ internal sealed record Pod(ObjectMeta Meta) : KubernetesObject(Meta)
     /// <summary>True if a container starts with the guard.</summary>
     public bool HasGuard { get; init; }
 
+    /// <summary>True if a container keeps the guard running.</summary>
+    public bool HasGuardSidecar { get; init; }
+
     /// <summary>Set for a pgpool whose pcp port Primacy's values have opened.</summary>
     public PcpAccess? Pcp { get; init; }
 }

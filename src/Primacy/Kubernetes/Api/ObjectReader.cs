@@ -74,6 +74,7 @@ internal sealed class ObjectReader(IReadOnlySet<string> annotations)
                 ?.LastTransitionTime,
             IsCompleted = raw.Status?.Phase is "Succeeded" or "Failed",
             Ports = Ports(raw.Spec),
+            HasGuardSidecar = raw.Spec?.Containers?.Exists(one => one.Name is Pod.GuardName) is true,
             HasGuard = raw.Spec?.Containers?.Exists(one => one.Command?.Contains(Pod.GuardName) is true) is true,
             Pcp = ReadPcp(raw.Spec),
         };

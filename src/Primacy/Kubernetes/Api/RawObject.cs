@@ -57,6 +57,7 @@ internal sealed record RawObject
     internal sealed record TemplatePart(SpecPart? Spec);
 
     internal sealed record Container(
+        string? Name,
         List<Port>? Ports,
         List<string?>? Command,
         List<string?>? Args,

@@ -156,6 +156,7 @@ internal sealed class ClusterObjects(IPreset preset, ClusterKey key)
                 ),
             ],
             SplitTolerance = StatefulSets.Min(preset.GetSplitTolerance),
+            HasGuardSidecar = Pods.Any(pod => pod.HasGuardSidecar),
             UnguardedPods = [.. Pods.Where(preset.LacksGuard).Select(pod => pod.Name).Order(PodNames.ByOrdinal)],
             Pgpools =
             [

@@ -291,6 +291,7 @@ internal sealed partial class ClusterDiscovery(
             RepmgrDatabase = preset?.RepmgrDatabase,
             SplitTolerance = current?.SplitTolerance,
             UnguardedPods = current?.UnguardedPods ?? [],
+            HasGuardSidecar = current?.HasGuardSidecar is true,
             Pgpools = current?.Pgpools ?? [],
             WriteServices = current?.WriteServices ?? [],
             IsInstalling = IsInstalling(current),
@@ -385,6 +386,9 @@ internal sealed record ClusterTarget(ClusterKey Key, EquatableArray<ExpectedInst
 
     /// <inheritdoc cref="Repair.RepairOptions.UnguardedPods"/>
     public EquatableArray<string> UnguardedPods { get; init; }
+
+    /// <inheritdoc cref="Repair.RepairOptions.HasGuardSidecar"/>
+    public bool HasGuardSidecar { get; init; }
 }
 
 /// <summary>Credentials read from a Secret. The password is never printed.</summary>

@@ -38,6 +38,9 @@ internal sealed record DiscoveredCluster(ClusterKey Key)
     /// <inheritdoc cref="Repair.RepairOptions.UnguardedPods"/>
     public EquatableArray<string> UnguardedPods { get; init; }
 
+    /// <inheritdoc cref="Repair.RepairOptions.HasGuardSidecar"/>
+    public bool HasGuardSidecar { get; init; }
+
     /// <summary>The logins of its operator, the best one first.</summary>
     public EquatableArray<SecretReference> Secrets { get; init; }
 

@@ -117,6 +117,22 @@ public sealed class DiscoveredManagersTests
         Assert.Equal(TimeSpan.FromSeconds(seconds), options.RepairOptions.VetoTime);
     }
 
+    [Theory]
+    [InlineData("primacy-guard", true)]
+    [InlineData("metrics", false)]
+    public void RunningGuard_IsExpected_IfAPodHasItsSidecar(string container, bool isExpected)
+    {
+        var bitnami = OperatorClusters.Bitnami;
+        var pod = bitnami.Manifests.First(one => $"{one["metadata"]!["name"]}" == bitnami.Instances[0]).DeepClone();
+        pod["spec"]!["containers"]!.AsArray().Add(JsonNode.Parse($$"""{ "name": "{{container}}" }"""));
+        var found = Assert.Single(ManifestDiscovery.In([pod.AsObject()]).Clusters);
+        var cluster = Story with { HasGuardSidecar = found.HasGuardSidecar };
+
+        var options = DiscoveredClusterOptions.ToOptions("shop.story", cluster, Defaults, new EmptyFeed());
+
+        Assert.Equal(isExpected, options.RepairOptions.HasGuardSidecar);
+    }
+
     [Fact]
     public void Repmgr_and_pgpool_are_queried_with_credentials_from_a_Secret()
     {
