@@ -126,7 +126,7 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
         return [new("Release the commits that the guard makes wait", ReleaseAsync), .. changes];
     }
 
-    Task ReleaseAsync(CancellationToken cancellation) =>
+    Task<string> ReleaseAsync(CancellationToken cancellation) =>
         member.Owner.RunScriptAsync(
             """exec "$@" """,
             [.. program, "guard", "-D", member.DataDirectory, "--release"],
