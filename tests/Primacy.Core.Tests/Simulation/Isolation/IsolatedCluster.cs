@@ -64,8 +64,6 @@ sealed class IsolatedCluster
         };
     }
 
-    public void Promote(IsolatedMember standby) => (standby.Upstream, standby.Timeline) = (null, standby.Timeline + 1);
-
     /// <summary>The service compares the timelines of the former probes, so its first probe reports nothing.</summary>
     void Probe(IsolatedMember primary)
     {

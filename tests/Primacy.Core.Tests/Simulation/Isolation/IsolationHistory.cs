@@ -123,7 +123,7 @@ sealed class IsolationHistory : ISimulationResult
         var successor = Standbys[0];
         Trace($"{successor.Name} is promoted");
         Splits++;
-        _cluster.Promote(successor);
+        (successor.Upstream, successor.Timeline) = (null, successor.Timeline + 1);
         foreach (var other in Standbys[1..].Append(_cluster.Witness).OfType<IsolatedMember>())
             Scheduler.Within(0, 4000, () => (other.Upstream, other.Timeline) = (successor, successor.Timeline));
     }
