@@ -42,7 +42,7 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
     /// <summary>
     /// Returns the unit for a command. It has no private /tmp, which may hold the server's socket, and no RemoveIPC,
     /// which would remove the server's shared memory. ReadWritePaths would keep the data volume mounted, and lose a
-    /// directory that a clone replaces.
+    /// directory that a clone replaces. The guard lists the host's addresses through netlink, to find its own server.
     /// </summary>
     public string TextOf(string[] command)
     {
@@ -80,7 +80,7 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
             ProtectProc=invisible
             LockPersonality=yes
             MemoryDenyWriteExecute={(isNative ? "yes" : "no")}
-            RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
+            RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
             RestrictNamespaces=yes
             RestrictRealtime=yes
             RestrictSUIDSGID=yes
