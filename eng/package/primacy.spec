@@ -47,14 +47,21 @@ fi
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now primacy.service
-    # Without the program, nobody could end a hold.
+    # A hold outlasts its guard, and only a person knows whether it may end.
+    systemctl stop 'primacy-guard-watch-*.service'
     for file in /etc/systemd/system/primacy-guard-watch-*.service; do
         [ -e "$file" ] || continue
-        runuser -u "$(sed -n 's/^User=//p' "$file")" -- \
-            primacy guard -D "$(sed -n 's/^X-DataDirectory=//p' "$file")" --release || :
-        systemctl stop "${file##*/}"
+        data=$(sed -n 's/^X-DataDirectory=//p' "$file")
+        if grep -qsE "^synchronous_standby_names = '.*primacy_(hold|fence_guard)" "${data}postgresql.auto.conf"; then
+            for unit in /etc/systemd/system/primacy-guard-watch-*.service; do
+                systemctl start "${unit##*/}"
+            done
+            echo "The guard makes commits wait, and nothing would end that after its removal." >&2
+            echo "If no other member was promoted, first run: primacy guard -D '$data' --release" >&2
+            exit 1
+        fi
     done
+    systemctl disable --now primacy.service
 fi
 
 %postun

@@ -66,7 +66,12 @@ internal sealed class HooksCommand(CommandCall call, ManagedMember member)
     readonly string[] _program = LabProgram.CommandOf("primacy");
 
     IHook[] All =>
-        [new RewindHook(), CatchUpCommand.CreateHook(call), new GuardHook(_program), new WatchHook(_program)];
+        [
+            new RewindHook(),
+            CatchUpCommand.CreateHook(call),
+            new GuardHook(_program),
+            new WatchHook(_program, call.GetValue(WithWatch)),
+        ];
 
     bool MustAsk => !call.GetValue(Yes) && call.Services.ReadLine is not null;
 

@@ -44,7 +44,7 @@ internal sealed record PatroniApi(Uri Url, ClientTls Tls)
             : new(url, new(authority));
     }
 
-    /// <summary>Returns the members whose Patroni runs, in the order of their names.</summary>
+    /// <summary>Returns the members whose Patroni runs.</summary>
     public async Task<List<(string Name, ServerAddress Address)>> ListMembersAsync(
         Account owner,
         CancellationToken cancellation
@@ -66,8 +66,7 @@ internal sealed record PatroniApi(Uri Url, ClientTls Tls)
             [
                 .. (cluster.Members ?? [])
                     .OfType<PatroniMember>()
-                    .Select(one => (Name: one.Name ?? "", Address: AddressOf(one)))
-                    .OrderBy(one => one.Name, StringComparer.Ordinal),
+                    .Select(one => (Name: one.Name ?? "", Address: AddressOf(one))),
             ];
         }
         catch (Exception fault) when (fault is ManagerClientException or TimeoutException)

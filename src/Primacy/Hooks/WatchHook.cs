@@ -1,6 +1,5 @@
 using Primacy.Repair;
 using Primacy.Saving.Fetching;
-using Primacy.Topology;
 
 namespace Primacy.Hooks;
 
@@ -9,7 +8,8 @@ namespace Primacy.Hooks;
 /// the manager's configuration goes into a file of the server's user, because everybody may read a unit.
 /// </summary>
 /// <param name="program">The words that start Primacy.</param>
-internal sealed class WatchHook(string[] program) : IOfferedHook
+/// <param name="isRequested">True with the option --watch, which also drops members that Patroni does not list.</param>
+internal sealed class WatchHook(string[] program, bool isRequested) : IOfferedHook
 {
     const string Renew = "Run: primacy hooks install";
 
@@ -29,15 +29,24 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
 
     public async Task<List<HookChange>> PlanInstallAsync(ManagedMember member, CancellationToken cancellation)
     {
-        if (!member.IsRunning)
-            return IsExpected(member)
-                ? []
-                : throw new HookException(
-                    $"the guard takes the members from {member.ManagerName}: start the server first"
-                );
-        var (setup, unit) = (await WatchSetup.ReadAsync(member, cancellation), UnitOf(member));
-        if (setup.Need is not WatchNeed.Needed)
-            return [HookChange.Notice(Describe(member, setup.Need)), .. await PlanEndAsync(member, cancellation)];
+        var unit = UnitOf(member);
+        WatchSetup setup;
+        try
+        {
+            setup = await ReadSetupAsync(member, cancellation);
+        }
+        catch (HookException obstacle) when (unit.Read() is { } installed)
+        {
+            // That must not keep the other hooks from being renewed.
+            return
+            [
+                HookChange.Notice($"The running guard keeps its settings, because {obstacle.Message}"),
+                .. await unit.PlanWriteAsync(installed, mustRestart: false, cancellation),
+                .. PlanMark(member),
+            ];
+        }
+        if (setup.Need is not WatchNeed.Needed && !IsExpected(member))
+            return [HookChange.Notice(Describe(member, setup.Need))];
         var password = PlanPassword(member, setup);
         var writes = await unit.PlanWriteAsync(TextOf(member, setup), !password.IsDone, cancellation);
         return
@@ -49,8 +58,7 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
             },
             password,
             .. writes,
-            .. member.SetNote(HookNotes.Removed + Name, null),
-            .. member.Mark(Name, "--watch", unit.Path, program[^1]),
+            .. PlanMark(member),
         ];
     }
 
@@ -68,14 +76,11 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
             throw new HookException($"{unit.Name} is not running: see 'journalctl -u {unit.Name}'. {Renew}");
         if (!member.IsRunning)
             return "is installed. 'primacy hooks check' tries it when the server runs.";
-        var setup = await WatchSetup.ReadAsync(member, cancellation);
-        if (setup is { Need: WatchNeed.Single, Patroni: not null })
-            return "is installed, but Patroni lists no other member. If none will return, remove the hooks and "
-                + "install them again.";
-        if (!unit.Has(TextOf(member, setup)) || !PlanPassword(member, setup).IsDone)
+        var setup = await ReadSetupAsync(member, cancellation);
+        if (unit.Read() != TextOf(member, setup) || !PlanPassword(member, setup).IsDone)
             throw new HookException(
                 $"the members, {member.ManagerName}'s settings or Primacy have changed since {unit.Name} was "
-                    + $"installed. When all members run, run: primacy hooks install"
+                    + $"installed. {Renew}"
             );
         var logins = await TryAsync(member, setup, cancellation);
         return Systemd.IsRunning
@@ -92,11 +97,16 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
             ? "A witness needs no running guard, because clients do not write to it."
             : $"{member.ManagerName} lists no other member, and a single member needs no running guard.";
 
-    /// <summary>Patroni also leaves out a member that is only down, so its list does not end a guard.</summary>
-    async Task<List<HookChange>> PlanEndAsync(ManagedMember member, CancellationToken cancellation) =>
-        member.Manager is HaManagers.Repmgr && IsExpected(member)
-            ? [.. await PlanRemoveAsync(member, cancellation), .. member.SetNote(HookNotes.Removed + Name, "")]
-            : [];
+    Task<WatchSetup> ReadSetupAsync(ManagedMember member, CancellationToken cancellation) =>
+        member.IsRunning
+            ? WatchSetup.ReadAsync(member, isRequested ? [] : [.. UnitOf(member).ReadOthers()], cancellation)
+            : throw new HookException($"the guard takes the members from {member.ManagerName}: start the server first");
+
+    HookChange[] PlanMark(ManagedMember member) =>
+        [
+            .. member.SetNote(HookNotes.Removed + Name, null),
+            .. member.Mark(Name, "--watch", UnitOf(member).Path, program[^1]),
+        ];
 
     static HookChange PlanPassword(ManagedMember member, WatchSetup setup) =>
         setup.Login.PassFileText is { } text
@@ -104,7 +114,11 @@ internal sealed class WatchHook(string[] program) : IOfferedHook
             : member.Delete(PassFileOf(member));
 
     string TextOf(ManagedMember member, WatchSetup setup) =>
-        UnitOf(member).TextOf(CommandOf(member, setup with { Login = setup.Login.WithPassFile(PassFileOf(member)) }));
+        UnitOf(member)
+            .TextOf(
+                CommandOf(member, setup with { Login = setup.Login.WithPassFile(PassFileOf(member)) }),
+                setup.Servers.Skip(1)
+            );
 
     string[] CommandOf(ManagedMember member, WatchSetup setup) =>
         [

@@ -11,14 +11,19 @@ internal sealed record WatchSetup(MemberLogin Login, IReadOnlyList<ServerAddress
     public WatchNeed Need { get; init; }
 
     /// <summary>Reads the members of a running server's cluster.</summary>
-    public static async Task<WatchSetup> ReadAsync(ManagedMember member, CancellationToken cancellation)
+    /// <param name="known">Other members to keep under Patroni, which does not list one that is down.</param>
+    public static async Task<WatchSetup> ReadAsync(
+        ManagedMember member,
+        ServerAddress[] known,
+        CancellationToken cancellation
+    )
     {
         var setup = await (
             member.Configuration is PatroniConfiguration patroni
-                ? AskPatroniAsync(member, patroni, cancellation)
+                ? AskPatroniAsync(member, patroni, known, cancellation)
                 : AskRepmgrAsync(member, cancellation)
         );
-        return setup.Need is WatchNeed.Needed && await FindLocalAsync(member, setup.Login, cancellation) is { } local
+        return await FindLocalAsync(member, setup.Login, cancellation) is { } local
             ? setup with
             {
                 Servers = [local, .. setup.Servers.Skip(1)],
@@ -42,6 +47,7 @@ internal sealed record WatchSetup(MemberLogin Login, IReadOnlyList<ServerAddress
     static async Task<WatchSetup> AskPatroniAsync(
         ManagedMember member,
         PatroniConfiguration patroni,
+        ServerAddress[] known,
         CancellationToken cancellation
     )
     {
@@ -49,7 +55,9 @@ internal sealed record WatchSetup(MemberLogin Login, IReadOnlyList<ServerAddress
         var members = await api.ListMembersAsync(member.Owner, cancellation);
         if (!members.Exists(one => one.Name == name))
             throw new HookException($"Patroni at {api.Url} does not list this member, {name}: wait until it does");
-        ServerAddress[] servers = [.. members.OrderBy(one => one.Name != name).Select(one => one.Address)];
+        var own = members.Find(one => one.Name == name).Address;
+        var others = members.Select(one => one.Address).Concat(known).Except([own]);
+        ServerAddress[] servers = [own, .. others.OrderBy(one => $"{one}", StringComparer.Ordinal)];
         return new(MemberLogin.OfPatroni(patroni, member.Owner), servers, api)
         {
             Need = servers is [_] ? WatchNeed.Single : WatchNeed.Needed,

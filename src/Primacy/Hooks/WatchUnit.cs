@@ -12,6 +12,7 @@ namespace Primacy.Hooks;
 internal sealed class WatchUnit(ManagedMember member, string[] program)
 {
     const string Prefix = "primacy-guard-watch-";
+    const string MemberKey = "X-Member=";
     const string Wanted = $"{Systemd.Units}/multi-user.target.wants";
 
     /// <summary>The hash keeps data directories with the same last part apart.</summary>
@@ -23,10 +24,6 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
     public string Path => $"{Systemd.Units}/{Name}";
 
     public bool IsEnabled => File.Exists($"{Wanted}/{Name}");
-
-    bool Holds =>
-        member.HasServer
-        && new GuardFiles(member.DataDirectory).ReadRestraint() is Restraint.Hold or Restraint.OwnFence;
 
     /// <summary>systemd ignores this line. The slash keeps a last backslash from joining the next line.</summary>
     string Signature => $"X-HookDirectory={member.HookDirectory}/";
@@ -44,7 +41,8 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
     /// which would remove the server's shared memory. ReadWritePaths would keep the data volume mounted, and lose a
     /// directory that a clone replaces. The guard lists the host's addresses through netlink, to find its own server.
     /// </summary>
-    public string TextOf(string[] command)
+    /// <param name="others">The other members, for <see cref="ReadOthers"/>.</param>
+    public string TextOf(string[] command, params IEnumerable<ServerAddress> others)
     {
         Systemd.RefuseControlCharacters([.. command, member.Owner.Name, member.HookDirectory, member.DataDirectory]);
         var isInSystem = member.DataDirectory.Split('/') is ["", "usr" or "etc" or "boot", ..];
@@ -60,7 +58,7 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
             StartLimitIntervalSec=0
             X-DataDirectory={member.DataDirectory}/
             {Signature}
-
+            {string.Concat(others.Select(one => $"{MemberKey}{one.Port} {one.Host}\n"))}
             [Service]
             ExecStart={string.Join(' ', command.Select(Systemd.Quote))}
             User={Escape(member.Owner.Name)}
@@ -94,7 +92,15 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
             """;
     }
 
-    public bool Has(string text) => File.Exists(Path) && File.ReadAllText(Path) == text;
+    /// <summary>Returns the text of the installed unit; null if there is none.</summary>
+    public string? Read() => File.Exists(Path) ? File.ReadAllText(Path) : null;
+
+    /// <summary>Returns the other members that the installed guard asks.</summary>
+    public IEnumerable<ServerAddress> ReadOthers() =>
+        from line in (Read() ?? "").Split('\n')
+        where line.StartsWith(MemberKey, StringComparison.Ordinal)
+        let words = line[MemberKey.Length..].Split(' ', 2)
+        select new ServerAddress(words[^1], words[0]);
 
     public async Task<bool> IsActiveAsync(CancellationToken cancellation) =>
         Systemd.IsRunning
@@ -104,7 +110,7 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
     public async Task<List<HookChange>> PlanWriteAsync(string text, bool mustRestart, CancellationToken cancellation)
     {
         var changes = List().Where(one => one != Path).Select(Delete).ToList();
-        if (Has(text) && IsEnabled && !mustRestart && (!Systemd.IsRunning || await IsActiveAsync(cancellation)))
+        if (Read() == text && IsEnabled && !mustRestart && (!Systemd.IsRunning || await IsActiveAsync(cancellation)))
             return changes;
         // The link is that of 'systemctl enable'. One step leaves no new unit beside a guard with the old members.
         const string Enable = $$"""
@@ -116,22 +122,39 @@ internal sealed class WatchUnit(ManagedMember member, string[] program)
         return [.. changes, Systemd.AsRoot($"{description} {Path}", Enable, [Path, text], restart)];
     }
 
-    /// <summary>A hold outlasts its guard, so it is ended first. A fence stays, as does one of the service.</summary>
+    /// <summary>A hold outlasts its guard, and only a person knows whether it may end.</summary>
     public List<HookChange> PlanDelete()
     {
         var changes = List().Select(Delete).ToList();
-        if (changes is [] || !Holds)
+        if (changes is [])
             return changes;
-        // Without a running guard, the command fails with the SQL that does the same.
-        return [new("Release the commits that the guard makes wait", ReleaseAsync), .. changes];
+        RefuseWhileHolding();
+        return Systemd.IsRunning && File.Exists(Path) ? [new($"Stop {Name}", StopAsync), .. changes] : changes;
     }
 
-    Task<string> ReleaseAsync(CancellationToken cancellation) =>
-        member.Owner.RunScriptAsync(
-            """exec "$@" """,
-            [.. program, "guard", "-D", member.DataDirectory, "--release"],
-            cancellation
-        );
+    void RefuseWhileHolding()
+    {
+        if (member.HasServer && new GuardFiles(member.DataDirectory).HasOwnRestraint)
+            throw new HookException(
+                "the guard makes commits wait, and nothing would end that after its removal. If no other member was "
+                    + $"promoted, first run: primacy guard -D {ShellWord.Of(member.DataDirectory)} --release"
+            );
+    }
+
+    /// <summary>A hold may have begun while the user read the plan.</summary>
+    async Task StopAsync(CancellationToken cancellation)
+    {
+        await Account.Current.RunScriptAsync("""systemctl stop -- "$1" """, [Name], cancellation);
+        try
+        {
+            RefuseWhileHolding();
+        }
+        catch (HookException)
+        {
+            await Account.Current.RunScriptAsync("""systemctl restart -- "$1" """, [Name], cancellation);
+            throw;
+        }
+    }
 
     static HookChange Delete(string path) =>
         Systemd.AsRoot(

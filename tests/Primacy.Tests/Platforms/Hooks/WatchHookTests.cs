@@ -33,7 +33,7 @@ public sealed class WatchHookTests
         """;
 
     [Fact]
-    public async Task Watch_UnderPatroni_HoldsWithItsLogin_AndItsRemovalEndsTheHold()
+    public async Task Watch_UnderPatroni_HoldsWithItsLogin_AndIsRemovedOnlyWithoutAHold()
     {
         await using var hosts = CreateHosts(PeerKind.Patroni);
         var stack = new PatroniStack(hosts, new(PeerKind.Patroni) { Nodes = 2, TimeoutSeconds = 9 });
@@ -67,12 +67,30 @@ public sealed class WatchHookTests
         );
         await hosts.RunAsync("db1", $"[ $(stat -c %a patroni.yml.hooks/watch.pgpass) = 600 ] && [ -e {Marker} ]");
 
+        await stack.KillManagerAsync("db2");
+        await hosts.RunAsync(
+            "db1",
+            "timeout 60 sh -c 'while patronictl -c patroni.yml list | grep -q db2; do sleep 0.2; done'"
+        );
+        Assert.False(await ChangesAsync(hosts, $"install {Config} --yes"));
+
         await stack.KillManagerAsync("db1");
+        Assert.Contains(
+            "The running guard keeps its settings",
+            await HooksAsync(hosts, $"install {Config} --dry-run"),
+            StringComparison.Ordinal
+        );
         await hosts.CutAsync("db1", ["db2"]);
         await hosts.UntilAsync(() => Holds(hosts), "the guard holds");
+        Assert.Contains(
+            "--release",
+            await HooksAsync(hosts, $"remove {Config} --yes", succeeds: false),
+            StringComparison.Ordinal
+        );
+        Assert.True(Holds(hosts));
+        await hosts.RunAsync("db1", $"{TestedProgram.Path} guard -D data --release");
         await HooksAsync(hosts, $"remove {Config} --yes");
 
-        Assert.False(Holds(hosts));
         await stack.QueryAsync("db1", "INSERT INTO commits VALUES ('released')", "orders");
         await hosts.RunAsync(
             "db1",
@@ -150,8 +168,11 @@ public sealed class WatchHookTests
 
         await stack.QueryAsync("db1", "DELETE FROM repmgr.nodes WHERE node_id = 2", "repmgr");
         await HooksAsync(hosts, $"install {Config} --yes");
-        Assert.Empty(UnitsOf(hosts));
-        await hosts.RunAsync("db1", $"[ ! -e guard.pid -a ! -e {Marker} -a -e {RemovalNote} ]");
+        Assert.DoesNotContain(
+            $"X-Member=5432 {hosts.Address("db2")}",
+            await File.ReadAllTextAsync(Assert.Single(UnitsOf(hosts)), hosts.Cancellation),
+            StringComparison.Ordinal
+        );
 
         Task SetNodesAsync(string change) => stack.QueryAsync("db1", $"UPDATE repmgr.nodes SET {change}", "repmgr");
     }
