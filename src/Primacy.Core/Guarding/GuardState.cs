@@ -23,6 +23,9 @@ internal sealed record GuardState
     /// </summary>
     public static readonly TimeSpan Confirmation = 3 * Interval;
 
+    /// <summary>A service that reports a successor for this long, and sets no fence, lets this server go on.</summary>
+    static readonly TimeSpan Acceptance = TimeSpan.FromSeconds(10);
+
     /// <summary>The application_name of each standby that may confirm held commits.</summary>
     public EquatableArray<string> StandbyNames { get; private init; }
 
@@ -50,7 +53,11 @@ internal sealed record GuardState
 
     TimeSpan? RepliedAt { get; init; }
 
-    TimeSpan? SuccessorSeenAt { get; init; }
+    /// <summary>The service's reports of a successor.</summary>
+    Voice? Notice { get; init; }
+
+    /// <inheritdoc cref="GuardSituation.IsSplitAccepted"/>
+    bool IsSplitAccepted { get; init; }
 
     /// <summary>Takes a reading, and decides by <see cref="IsolationRule"/>.</summary>
     public (GuardState State, GuardStep Step) Next(GuardReading reading)
@@ -90,7 +97,7 @@ internal sealed record GuardState
             Last = reading,
             Start = Last is null ? now : Start,
             RepliedAt = hasReplied ? now : RepliedAt,
-            SuccessorSeenAt = reading.IsSuccessorSeenByService ? now - reading.ServiceAge : SuccessorSeenAt,
+            Notice = Voice.After(Notice, reading.IsSuccessorSeenByService ? now - reading.ServiceAge : null),
             Standby = Voice.After(
                 Standby,
                 hasReplied ? now : reading.Members.Where(one => Follows(one, reading)).Max(one => one.At)
@@ -103,11 +110,22 @@ internal sealed record GuardState
             Last is null || reading.Standbys.ExceptBy(Last.Standbys.Select(one => one.Name), one => one.Name).Any();
         return state with
         {
+            IsSplitAccepted = state.AcceptsSplit(reading),
             Asks = isQuiet || hasNewStandby || reading.Restraint is Restraint.Hold or Restraint.OwnFence,
             Lock = isQuiet
                 ? LockRenewals.After(Lock, now - reading.Leader?.At < Silence ? reading.Leader : null)
                 : null,
         };
+    }
+
+    /// <summary>Clients may change sides during a partition, so a silent member ends the acceptance.</summary>
+    bool AcceptsSplit(GuardReading reading)
+    {
+        if (reading.Restraint is not Restraint.None)
+            return IsSplitAccepted && reading.Members.All(one => one.IsWitness || IsRecent(one, reading));
+        // A service that has just started reports nothing yet.
+        var isOver = Service?.Length >= 2 * Silence && Service.Latest - Notice?.Latest >= Silence;
+        return (IsSplitAccepted || Notice?.Length >= Acceptance) && !isOver;
     }
 
     GuardSituation Summarize(GuardReading reading)
@@ -138,7 +156,8 @@ internal sealed record GuardState
             IsMemberSilent =
                 recent.Length < members.Length || (members is not [] && ListMembers(reading).Any(one => one.IsBehind)),
             HasSuccessor = roles.Any(role => role is MemberRole.Successor or MemberRole.FollowsSuccessor),
-            IsSuccessorSeenByService = now - SuccessorSeenAt < Silence,
+            IsSuccessorSeenByService = now - Notice?.Latest < Silence,
+            IsSplitAccepted = IsSplitAccepted,
             IsStarting = now - Start < Silence,
             IsHoldBypassed = reading.IsHoldBypassed,
             IsReleasedByPerson = reading.IsReleasedByPerson,

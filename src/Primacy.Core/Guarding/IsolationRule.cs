@@ -38,8 +38,13 @@ internal static class IsolationRule
             // PostgreSQL has released the waiting commits already.
             { Restraint: Restraint.Hold, HasReply: true } => new(end, GuardCause.Standby),
             { Voice: GuardCause.Lock } => new(end, GuardCause.Lock),
+            // The service may only have restarted, and must find the split as it has left it.
+            { IsSplitAccepted: true, IsVoiceConfirmed: true } => new(end, situation.Voice),
             // A standby that still follows this server may not have changed sides yet, or the promotion is a mistake.
-            { HasSuccessor: true, Voice: not GuardCause.Standby } => new(GuardAction.Fence, GuardCause.Successor),
+            { HasSuccessor: true, IsSplitAccepted: false, Voice: not GuardCause.Standby } => new(
+                GuardAction.Fence,
+                GuardCause.Successor
+            ),
             { IsReleasedByPerson: true } => new(end, GuardCause.Person),
             { IsVoiceConfirmed: true, HasSuccessor: false, IsSuccessorSeenByService: false } => new(
                 end,
@@ -74,6 +79,9 @@ internal sealed record GuardSituation(ServerRole Role, Restraint Restraint)
 
     /// <summary>True if the service has just reported a primary on a later timeline that is not fenced.</summary>
     public bool IsSuccessorSeenByService { get; init; }
+
+    /// <summary>True if the service has let this server go on beside a successor, with no partition since.</summary>
+    public bool IsSplitAccepted { get; init; }
 
     /// <summary>True if the guard has not watched this primary for long enough to receive a voice.</summary>
     public bool IsStarting { get; init; }

@@ -34,6 +34,7 @@ internal sealed class ClusterProbes(
     ];
 
     readonly Observation?[] _newest = new Observation?[cluster.Instances.Count];
+    readonly (ServerState? State, long At)[] _lastKnown = new (ServerState?, long)[cluster.Instances.Count];
     readonly bool[] _isLate = new bool[cluster.Instances.Count];
 
     /// <summary>Whether details may be carried over from earlier probes.</summary>
@@ -86,7 +87,7 @@ internal sealed class ClusterProbes(
         async Task ReadAsync(int index)
         {
             _isSteady = false;
-            _newest[index] = await _probes[index].ProbeAgainAsync(cancellation);
+            Keep(index, await _probes[index].ProbeAgainAsync(cancellation));
         }
     }
 
@@ -98,10 +99,14 @@ internal sealed class ClusterProbes(
         return hasFence ? ProbeScope.Rollbacks : ProbeScope.Details;
     }
 
-    /// <inheritdoc cref="InstanceProbe.OpenTimeline"/>
+    /// <summary>
+    /// Returns <see cref="InstanceProbe.OpenTimeline"/>. A primary that has just stopped responding still counts,
+    /// because it may only be restarting.
+    /// </summary>
     TimelineId? FindOpenTimeline() =>
-        _newest
-            .Select(one => one?.State is { Role: ServerRole.Primary, IsFenced: false } state ? state.Timeline : null)
+        _lastKnown
+            .Where(one => time.GetElapsedTime(one.At) < SettleTime)
+            .Select(one => one.State is { Role: ServerRole.Primary, IsFenced: false } state ? state.Timeline : null)
             .MaxBy(timeline => timeline?.Value);
 
     /// <summary>
@@ -148,9 +153,16 @@ internal sealed class ClusterProbes(
             hasChanged |= result.Failure is { } failure
                 ? failure != _newest[i]?.Failure
                 : !IsUnchanged(result.State, _newest[i]?.State);
-            _newest[i] = result;
+            Keep(i, result);
         }
         return hasChanged;
+    }
+
+    void Keep(int index, Observation result)
+    {
+        _newest[index] = result;
+        if (result.State is { } state)
+            _lastKnown[index] = (state, time.GetTimestamp());
     }
 
     bool IsSettled()

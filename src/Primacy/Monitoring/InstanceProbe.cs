@@ -133,12 +133,16 @@ internal sealed class InstanceProbe(
         request.MarkSent();
         var state = await connection.QueryAsync(request.Scope);
         // The guard would otherwise take this probe for the end of the danger, and acknowledge the waiting commits.
-        if (
-            state.Timeline?.Value < OpenTimeline?.Value
-            && Restraints.Of(state.SynchronousStandbyNames) is Restraint.Hold or Restraint.OwnFence
-        )
+        if (state.Timeline?.Value < OpenTimeline?.Value && IsGuarded(state))
             await connection.ShowSuccessorAsync();
         return state;
+
+        static bool IsGuarded(ServerState state) =>
+            Restraints.Of(state.SynchronousStandbyNames) switch
+            {
+                Restraint.None => state is { Role: ServerRole.Primary, Usage.Guard: not null },
+                var restraint => restraint is not Restraint.Fence,
+            };
     }
 
     protected override async Task<ServerState> ConnectAndSendAsync(ProbeAttempt request)

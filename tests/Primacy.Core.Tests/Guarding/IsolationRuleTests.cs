@@ -81,6 +81,37 @@ public sealed class IsolationRuleTests
             HasService = true,
             SeesSuccessor = true,
         },
+        new(
+            "the service restarts twice during a split that it has let go on",
+            "Hold Successor, Release Service, Hold Successor, Release Service"
+        )
+        {
+            Members = [Later(MemberRole.Successor)],
+            Connected = [],
+            HasService = true,
+            SeesSuccessor = true,
+            ServiceGaps = [(11, 16), (18, 23)],
+            Seconds = 30,
+        },
+        new("the service stops as soon as it sees the split", "Hold Successor, Fence Successor")
+        {
+            Members = [Later(MemberRole.Successor)],
+            Connected = [],
+            HasService = true,
+            SeesSuccessor = true,
+            ServiceGaps = [(3, 8)],
+            Seconds = 12,
+        },
+        new("a partition follows a split that the service has let go on", "Hold Silence")
+        {
+            Members = [Later(MemberRole.Successor)],
+            Connected = [],
+            HasService = true,
+            SeesSuccessor = true,
+            ServiceGaps = [(11, 16)],
+            SilentFrom = 10.5,
+            Seconds = 22,
+        },
         new("a standby has not followed the successor yet", "")
         {
             Setting = Hold,
@@ -205,6 +236,9 @@ public sealed class IsolationRuleTests
 
         public bool HasService { get; init; }
 
+        /// <summary>The periods in which the service has no session.</summary>
+        public (int From, int To)[] ServiceGaps { get; init; } = [];
+
         /// <summary>The seconds between two cycles of Patroni; null without it.</summary>
         public int? Cycle { get; init; }
 
@@ -217,7 +251,10 @@ public sealed class IsolationRuleTests
         public GuardReading ReadAt(TimeSpan at) =>
             new(at, Role, Setting)
             {
-                ServiceAge = HasService ? TimeSpan.Zero : null,
+                ServiceAge =
+                    HasService && !ServiceGaps.Any(gap => gap.From <= at.TotalSeconds && at.TotalSeconds < gap.To)
+                        ? TimeSpan.Zero
+                        : null,
                 Standbys =
                 [
                     .. Connected.Select(name => new ConnectedStandby(

@@ -158,6 +158,36 @@ public sealed class GuardWatchTests
             Cancellation
         );
         Assert.Equal(acknowledged, await guarded.WaitsAsync(seconds: Assert.NotNull(waited) + 5));
+        // The successor may only be restarting.
+        await lab.StopAsync(2, Cancellation);
+        Assert.Equal(acknowledged, await guarded.WaitsAsync(seconds: Assert.NotNull(waited) + 12));
+    }
+
+    [Fact]
+    public async Task Service_PausesDuringASplitThatItLetsGoOn_CostsNoError()
+    {
+        await using var guarded = await GuardedLab.StartAsync();
+        var lab = guarded.Lab;
+        using var files = new TemporaryDirectory();
+        using var service = TestService.StartProgram(
+            lab.Password,
+            lab.Conninfo(),
+            "--state",
+            files.Path,
+            "--listen",
+            "127.0.0.1:0"
+        );
+        await service.ReadyAsync();
+        await guarded.StartClientAsync();
+        await lab.PromoteAsync(2, Cancellation);
+        await service.LogsAsync("multiple-primaries is firing");
+        await guarded.HoldsAsync($"SELECT now() > '{DateTimeOffset.UtcNow.AddSeconds(13):O}'");
+
+        service.Freeze();
+        await guarded.WaitsAsync(seconds: 3);
+        service.Resume();
+
+        await guarded.CommitsAsync();
     }
 
     [Fact]
