@@ -168,6 +168,9 @@ public sealed class GuardWatchTests
     {
         await using var guarded = await GuardedLab.StartAsync();
         var lab = guarded.Lab;
+        // A guard that sees the split before the service does sets a fence.
+        await guarded.KillGuardAsync();
+        await lab.PromoteAsync(2, Cancellation);
         using var files = new TemporaryDirectory();
         using var service = TestService.StartProgram(
             lab.Password,
@@ -177,11 +180,10 @@ public sealed class GuardWatchTests
             "--listen",
             "127.0.0.1:0"
         );
-        await service.ReadyAsync();
         await guarded.StartClientAsync();
-        await lab.PromoteAsync(2, Cancellation);
-        await service.LogsAsync("multiple-primaries is firing");
-        await guarded.HoldsAsync($"SELECT now() > '{DateTimeOffset.UtcNow.AddSeconds(13):O}'");
+        await service.LogsAsync("both accept writes: since the fork");
+        await guarded.StartGuardAsync();
+        await guarded.HoldsAsync($"SELECT now() > '{DateTimeOffset.UtcNow.AddSeconds(15):O}'");
 
         service.Freeze();
         await guarded.WaitsAsync(seconds: 3);
