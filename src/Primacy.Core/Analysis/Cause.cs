@@ -73,4 +73,9 @@ internal enum CauseCode
     /// A router or an HA manager leads clients away from the primary, which explains a failing address.
     /// </summary>
     Misrouted,
+
+    /// <summary>
+    /// The application's addresses lead to these writable primaries, of which Primacy cannot reach at least one.
+    /// </summary>
+    AddressLeadsTo,
 }

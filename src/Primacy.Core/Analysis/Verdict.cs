@@ -48,6 +48,9 @@ internal sealed record Verdict
     public bool IsInterruptedSplit =>
         Code is VerdictCode.MultiplePrimaries && Split is null && Primaries.Count < Subjects.Count;
 
+    /// <summary>True if the application's address proves that an unreachable primary accepts writes, too.</summary>
+    public bool IsSplitAtAddress => Code is VerdictCode.IsolatedPrimarySuspected && Has(CauseCode.AddressLeadsTo);
+
     /// <summary>True if there is evidence that writes fail.</summary>
     public bool IsOutage =>
         Code is (VerdictCode.NoPrimary or VerdictCode.WritesBlocked) && !Has(CauseCode.NoCommitSeen);

@@ -81,6 +81,8 @@ internal sealed record IncidentPolicy
     /// <summary>Returns that time for one incident. The effects of a planned restart get time to pass.</summary>
     public TimeSpan? ForIncident(Incident incident)
     {
+        if (incident.Verdict.IsSplitAtAddress)
+            return For(VerdictCode.MultiplePrimaries);
         if (Find(ForOverrides, incident.Code) is { } configured)
             return configured;
         if (incident.Verdict is { Code: VerdictCode.OutdatedPrimary, SubKind: SubKind.Empty })

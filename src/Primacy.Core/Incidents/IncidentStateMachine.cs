@@ -99,6 +99,7 @@ internal static class IncidentStateMachine
             VerdictCode.NoPrimary => NoPrimary.HasCause(verdict),
             VerdictCode.WritesBlocked => WritesBlocked.HasCause(verdict),
             VerdictCode.ReplicationBroken => verdict.Causes.Count > 0,
+            VerdictCode.IsolatedPrimarySuspected => verdict.IsSplitAtAddress,
             _ => false,
         };
 

@@ -63,6 +63,7 @@ internal sealed record LastPrimary(InstanceId Instance, bool IsArchiveFailing)
             || assessment.Of(VerdictCode.PrimaryUnreachable) is not Detection.Present
             || view.Unreachable is not [{ LastKnown: { } known }]
             || known.Instance != Instance
+            || AddressFaults.FindServedBySilentPrimary(view) is not null
         )
             return assessment;
         if (PrimaryUnreachable.IsHeardAfter(view, known.SeenAt))

@@ -70,7 +70,7 @@ internal static class RoutineChanges
         void Withdraw(VerdictCode code, IEnumerable<InstanceId> expected)
         {
             if (
-                assessment.Of(code) is Detection.Present found
+                assessment.Of(code) is Detection.Present { Verdict.IsSplitAtAddress: false } found
                 && !found.Verdict.Subjects.Except(expected).Any()
                 && !open.Any(incident => incident.Code == code && incident.Phase is IncidentPhase.Firing)
             )

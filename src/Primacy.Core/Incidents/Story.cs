@@ -74,6 +74,7 @@ internal sealed class Story(
     public bool KeepsOpen(VerdictCode code) =>
         code is VerdictCode.NoPrimary
         && assessment.Of(VerdictCode.IsolatedPrimarySuspected) is Detection.Present { Verdict: var suspicion }
+        && !suspicion.IsSplitAtAddress
         && !policy.HasConfiguredDuration(suspicion.Code)
         && !suspicion.Subjects.All(WasSeenStopped)
         && suspicion.Subjects.All(IsNamedByOutage)
@@ -192,6 +193,7 @@ internal sealed class Story(
                 && !finding.Subjects.Any(one => IsStreaming(one) || StaysFenced(one)),
             // A host that reboots refuses connections before it is silent.
             VerdictCode.IsolatedPrimarySuspected => IsSettling
+                && !finding.IsSplitAtAddress
                 && (KeepsOpen(VerdictCode.NoPrimary) || finding.Subjects.All(WasSeenStopped)),
             _ => false,
         };

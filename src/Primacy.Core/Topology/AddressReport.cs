@@ -43,15 +43,36 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// </summary>
     public int? Successes { get; init; }
 
+    /// <summary>The start of the last primary that it has led to; null if there was none. Not stored.</summary>
+    public DateTimeOffset? LastPrimaryStart { get; init; }
+
+    /// <summary>The logins that have reached that primary since it led to another one, up to 3. Not stored.</summary>
+    public int LastPrimaryLogins { get; init; }
+
+    /// <summary>False while a load balancer may be alternating between two primaries.</summary>
+    public bool HasSettled() => LastPrimaryLogins >= SuccessesMin;
+
+    /// <summary>Continues the history of the address from before a restart or a reload.</summary>
+    public AddressReport Resume(AddressReport earlier) =>
+        this with
+        {
+            HasWorked = earlier.HasWorked,
+            FailingSince = earlier.FailingSince,
+            LastPrimaryStart = earlier.Server is { IsInRecovery: false, IsFenced: false } last ? last.StartedAt : null,
+        };
+
     /// <summary>Adds the history of the address to the result of a login.</summary>
     public AddressReport After(AddressReport earlier)
     {
         if (Server is not { IsInRecovery: false })
             return Failed(earlier, At!.Value);
         var successes = earlier.Successes + 1 < CalmSuccesses ? earlier.Successes + 1 : null;
+        var logins = Server.StartedAt == earlier.LastPrimaryStart ? earlier.LastPrimaryLogins : 0;
         return this with
         {
             HasWorked = true,
+            LastPrimaryStart = Server.StartedAt,
+            LastPrimaryLogins = Math.Min(logins + 1, SuccessesMin),
             Successes = successes,
             FailingSince = successes < SuccessesMin ? earlier.FailingSince : null,
             IsIntermittent = earlier.IsIntermittent && successes is not null,
@@ -65,6 +86,8 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
         this with
         {
             HasWorked = earlier.HasWorked,
+            LastPrimaryStart = earlier.LastPrimaryStart,
+            LastPrimaryLogins = earlier.LastPrimaryLogins,
             Successes = 0,
             FailingSince = earlier.FailingSince ?? at,
             IsIntermittent = earlier.IsIntermittent || earlier.Successes > 0,
@@ -72,7 +95,14 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
 }
 
 /// <summary>A server behind an address. Its start identifies it, because a proxy hides its name and address.</summary>
-internal sealed record ReachedServer(DateTimeOffset StartedAt, bool IsInRecovery);
+internal sealed record ReachedServer(DateTimeOffset StartedAt, bool IsInRecovery)
+{
+    /// <summary>True if it has a fence by settings.</summary>
+    public bool IsFenced { get; init; }
+
+    /// <summary>True if its commits wait for synchronous standbys.</summary>
+    public bool IsSynchronous { get; init; }
+}
 
 /// <summary>The way in which Primacy knows of an address.</summary>
 internal enum AddressOrigin

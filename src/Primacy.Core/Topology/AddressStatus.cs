@@ -7,6 +7,20 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     /// <summary>An older report shows nothing about the present.</summary>
     static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(30);
 
+    /// <summary>Two logins that time out do not show that the clients have left a primary.</summary>
+    static readonly TimeSpan FailingMax = TimeSpan.FromSeconds(15);
+
+    /// <summary>
+    /// The primary that Primacy cannot reach, if the address leads there, or did until moments ago; otherwise null.
+    /// </summary>
+    public Member? CutOffPrimary { get; private init; }
+
+    /// <summary>The start of the writable server that its clients may be using; null if there is none.</summary>
+    public DateTimeOffset? WritableStart =>
+        State is AddressState.Works or AddressState.Elsewhere || CutOffPrimary is not null
+            ? Report.Server?.StartedAt ?? Report.LastPrimaryStart
+            : null;
+
     /// <summary>The address with its kind: "pgpool (pool1:9999)".</summary>
     public string Name =>
         Report.Origin switch
@@ -53,21 +67,69 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
             ? []
             : view.GetOrCompute(static view => view.Evidence.Addresses.Select(one => Of(one, view)).ToArray());
 
-    static AddressStatus Of(AddressReport report, ClusterView view)
+    static AddressStatus Of(AddressReport report, ClusterView view) =>
+        Locate(report, view) with
+        {
+            CutOffPrimary = FindCutOffPrimary(report, view),
+        };
+
+    static AddressStatus Locate(AddressReport report, ClusterView view)
     {
         if (!IsCurrent(report, view))
             return new(report, AddressState.Unknown);
         if (report.Server is not { } server)
             return new(report, report.IsOwnLoginRejected ? AddressState.LoginRejected : AddressState.Unreachable);
+        var member = Identify(server, view);
+        if (!AcceptsWrites(server, member))
+            return new(report, AddressState.ReadOnly, member);
+        return new(report, member is null ? AddressState.Elsewhere : AddressState.Works, member);
+    }
+
+    /// <summary>The session has the settings of Primacy's role, so a member's own state decides if known.</summary>
+    static bool AcceptsWrites(ReachedServer server, Member? member) =>
+        member switch
+        {
+            _ when server.IsInRecovery => false,
+            { State: { } state } => state is { IsFenced: false, IsReadOnly: false },
+            // A session in another database does not show that those of the application are closed.
+            { LastKnown.WasFenced: true } when member.KnownStart == server.StartedAt => false,
+            _ => !server.IsFenced,
+        };
+
+    static Member? Identify(ReachedServer server, ClusterView view)
+    {
         // Copies of a running virtual machine have the same start, and only a primary of them can have answered so.
         var member = view
             .Members.Where(one => one.KnownStart == server.StartedAt)
             .OrderBy(one => view.Primaries.Contains(one) == server.IsInRecovery)
             .FirstOrDefault();
-        // The session's own settings are those of Primacy's role, so the member's state shows whether it can write.
-        if (server.IsInRecovery || member?.State is { IsFenced: true } or { IsReadOnly: true })
-            return new(report, AddressState.ReadOnly, member);
-        return new(report, member is null ? AddressState.Elsewhere : AddressState.Works, member);
+        if (member is not null || server.IsInRecovery)
+            return member;
+        // The only silent member may have been restarted behind a partition.
+        return
+            view.Unreachable is [var silent] && view.WasPrimary(silent) && server.StartedAt > silent.LastKnown!.SeenAt
+            ? silent
+            : null;
+    }
+
+    static Member? FindCutOffPrimary(AddressReport report, ClusterView view)
+    {
+        if (view.UnreachablePrimaries.Count == 0)
+            return null;
+        var server =
+            report.Server
+            ?? (
+                report.LastPrimaryStart is { } start && !((view.At - report.FailingSince)?.Duration() >= FailingMax)
+                    ? new(start, IsInRecovery: false)
+                    : null
+            );
+        return
+            server is not null
+            && Identify(server, view) is { } member
+            && view.UnreachablePrimaries.Contains(member)
+            && AcceptsWrites(server, member)
+            ? member
+            : null;
     }
 
     static bool IsCurrent(AddressReport report, ClusterView view) =>

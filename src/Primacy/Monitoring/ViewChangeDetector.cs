@@ -118,7 +118,13 @@ internal static class ViewChangeDetector
             Postmasters = member.Postmasters is { } known ? known with { SeenAt = null } : null,
         };
 
-    static AddressReport IgnoreVolatile(AddressReport report) => report with { At = default, Successes = null };
+    static AddressReport IgnoreVolatile(AddressReport report) =>
+        report with
+        {
+            At = default,
+            Successes = null,
+            LastPrimaryLogins = 0,
+        };
 
     static ManagerReport IgnoreVolatile(ManagerReport report) => report with { At = default };
 }

@@ -215,6 +215,8 @@ internal static partial class StoredMapper
     private static partial StoredAddressReport ToStored(AddressReport report);
 
     [MapperIgnoreTarget(nameof(AddressReport.Successes))]
+    [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryStart))]
+    [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryLogins))]
     private static partial AddressReport ToAddress(StoredAddressReport stored);
 
     static IReadOnlyList<StoredAddressReport>? ToStored(EquatableArray<AddressReport> reports) =>

@@ -24,7 +24,12 @@ internal sealed record StoredAddressReport(
     DateTimeOffset? FailingSince = null
 );
 
-internal sealed record StoredReachedServer(DateTimeOffset StartedAt, bool IsInRecovery);
+internal sealed record StoredReachedServer(
+    DateTimeOffset StartedAt,
+    bool IsInRecovery,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsFenced = false,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsSynchronous = false
+);
 
 internal sealed record StoredCommitPause(
     string Instance,

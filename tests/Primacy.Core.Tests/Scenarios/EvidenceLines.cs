@@ -5,7 +5,8 @@ namespace Primacy.Scenarios;
 
 /// <summary>
 /// Parses evidence lines of scenarios: "lineage c tl=2 from=1@0/5000 written=62m", "compare b c forked=0/5000 b=12/3
-/// c=40/40", "claim Patroni quorum a=primary b=standby". Each line is valid until another one replaces it.
+/// c=40/40", "claim Patroni quorum a=primary b=standby", "address vip a". Each line is valid until another one replaces
+/// it.
 /// </summary>
 sealed class EvidenceLines(ScenarioCluster cluster)
 {
@@ -14,8 +15,10 @@ sealed class EvidenceLines(ScenarioCluster cluster)
     readonly Dictionary<string, TimelineHistory> _histories = [];
     readonly Dictionary<string, WalComparison> _comparisons = [];
     readonly Dictionary<string, (ManagerReport Report, TimeSpan? Age)> _reports = [];
+    readonly Dictionary<string, ScenarioAddress> _addresses = [];
 
-    public static bool IsEvidence(string line) => line.Trim().Split(' ')[0] is "lineage" or "compare" or "claim";
+    public static bool IsEvidence(string line) =>
+        line.Trim().Split(' ')[0] is "lineage" or "compare" or "claim" or "address";
 
     public SupplementaryEvidence At(DateTimeOffset now) =>
         new()
@@ -25,6 +28,7 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             ManagerReports = _reports
                 .Values.Select(c => c.Report with { At = now - (c.Age ?? default) })
                 .ToEquatableArray(),
+            Addresses = [.. _addresses.Values.Select(address => address.At(now))],
         };
 
     public void Apply(string line, DateTimeOffset now)
@@ -41,10 +45,35 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             case ["claim", var manager, .. var rest]:
                 _reports[manager] = rest.Aggregate((ReportOf(manager, now), (TimeSpan?)null), With);
                 break;
+            case ["address", var name, var targets, .. var rest]:
+                _addresses.TryAdd(name, new(name));
+                _addresses[name].LeadTo(targets.Split(',').Select(target => rest.Aggregate(Reach(target), With)));
+                break;
             default:
                 throw new ScenarioException($"'{line}' is incomplete.");
         }
     }
+
+    /// <summary>
+    /// Returns the server that a login finds, which is a primary unless Primacy sees a standby. Its start identifies
+    /// it, so the members need different ones.
+    /// </summary>
+    ReachedServer? Reach(string target) =>
+        target is "timed-out"
+            ? null
+            : new(ObservationBuilder.Started + cluster[target].Started, cluster[target].Kind is MemberLine.Standby);
+
+    static ReachedServer? With(ReachedServer? server, string word) =>
+        word.Split('=', 2) switch
+        {
+            ["fenced"] => server! with { IsFenced = true, IsSynchronous = true },
+            ["synchronous"] => server! with { IsSynchronous = true },
+            ["started", var after] => server! with
+            {
+                StartedAt = ObservationBuilder.Started + ScenarioDuration.Parse(after),
+            },
+            _ => throw new ScenarioException($"address: unknown setting '{word}'."),
+        };
 
     TimelineHistory HistoryOf(string name, DateTimeOffset now) =>
         new()

@@ -27,7 +27,7 @@ sealed class PollingSequence(string instances)
     /// <summary>The result of reading a new primary's WAL.</summary>
     public CommitPause? CommitPause { get; set; }
 
-    /// <summary>The reports of the application's addresses.</summary>
+    /// <summary>The reports of further addresses than those of the lines.</summary>
     public EquatableArray<AddressReport> Addresses { get; set; }
 
     /// <param name="isMeasured">False for a step while Primacy is down.</param>
@@ -44,12 +44,13 @@ sealed class PollingSequence(string instances)
             _cluster.Apply(MemberLine.Parse(line));
         foreach (var line in lines.Where(EvidenceLines.IsEvidence))
             _evidence.Apply(line, Now);
+        var evidence = _evidence.At(Now);
         var seen = new ClusterObservations(
             _cluster.Observe(Now),
-            _evidence.At(Now) with
+            evidence with
             {
                 CommitPause = CommitPause,
-                Addresses = Addresses,
+                Addresses = [.. evidence.Addresses, .. Addresses],
             }
         )
         {

@@ -7,6 +7,9 @@ namespace Primacy.Analysis.Detectors;
 /// </summary>
 internal static class AddressFaults
 {
+    /// <summary>A login this soon after the last probe of a server may have preceded its crash.</summary>
+    static readonly TimeSpan ProbeGap = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// Returns the addresses whose failure is an outage. With several pgpools, the application may use a virtual
     /// address that leads to any of them, so they count only if all fail.
@@ -104,6 +107,20 @@ internal static class AddressFaults
                 && (isSilentToAll || one.Report is { Server: not null } or { IsFailureAnswered: true })
         );
     }
+
+    /// <summary>
+    /// Returns an address through which clients still commit on an unreachable primary; null if there is none, or if
+    /// another one fails. Synchronous commits may hang there, which no login shows.
+    /// </summary>
+    public static AddressStatus? FindServedBySilentPrimary(ClusterView view) =>
+        FindBroken(view) is []
+            ? Array.Find(
+                AddressStatus.OfAll(view),
+                one =>
+                    one is { State: AddressState.Works, CutOffPrimary: { } silent, Report.Server.IsSynchronous: false }
+                    && one.Report.At - silent.LastKnown!.SeenAt > ProbeGap
+            )
+            : null;
 
     /// <summary>
     /// Describes the configured addresses that show nothing about the application. Primacy has found the other ones

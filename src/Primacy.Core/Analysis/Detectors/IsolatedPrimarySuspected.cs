@@ -4,7 +4,10 @@ using Primacy.Topology;
 
 namespace Primacy.Analysis.Detectors;
 
-/// <summary>There is a new primary, and the former one is unreachable: it may still accept writes.</summary>
+/// <summary>
+/// There is a new primary, and the former one is unreachable: it may still accept writes. If an address of the
+/// application leads to it, that is proven.
+/// </summary>
 /// <remarks>
 /// One that was rewound unseen, and has not responded since, stays suspected until its upstream reports that it has
 /// replayed more than it had written.
@@ -16,9 +19,30 @@ internal static class IsolatedPrimarySuspected
         new("isolated-primary-suspected", Severity.Critical, Detect)
         {
             FiresAfter = TimeSpan.FromSeconds(5),
-            Title = VerdictTitles.OfSubjects("may still accept writes", "may still accept writes"),
-            NextStep = _ => "Find out whether the unreachable primary still accepts writes.",
+            Title = Title,
+            NextStep = NextStep,
         };
+
+    static string Title(Verdict verdict, Func<InstanceId, string> name)
+    {
+        if (verdict.Find(CauseCode.AddressLeadsTo) is not { Subjects: var used })
+            return VerdictTitles.OfSubjects("may still accept writes", "may still accept writes")(verdict, name);
+        InstanceId[] sides = [.. used.Union(verdict.Primaries)];
+        return $"{sides.Length} primaries, {Names(sides)}; clients use {Names(used)}";
+
+        string Names(IEnumerable<InstanceId> members) => string.Join(" and ", members.Select(name));
+    }
+
+    static string NextStep(Verdict verdict)
+    {
+        if (verdict.Find(CauseCode.AddressLeadsTo) is not { Subjects: var used })
+            return "Find out whether the unreachable primary still accepts writes.";
+        var meanwhile = used is [var only]
+            ? $"keep clients away from {HumanReadable.List(verdict.Primaries)}, and do not rewind {only}"
+            : "lead all clients to one primary, and rewind none";
+        return $"Restore the network to {HumanReadable.List(used.Except(verdict.Primaries))}, so that Primacy can "
+            + $"compare the primaries. Until then, {meanwhile}.";
+    }
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
     {
@@ -32,7 +56,7 @@ internal static class IsolatedPrimarySuspected
         if (suspects.Length == 0)
             return Detection.None;
         var names = suspects.Select(m => m.Id).ToArray();
-        return new Verdict
+        var suspicion = new Verdict
         {
             Code = VerdictCode.IsolatedPrimarySuspected,
             Summary = $"{primary.Id} is the primary now, while {HumanReadable.List(names)}, {Describe(suspects)}",
@@ -45,6 +69,29 @@ internal static class IsolatedPrimarySuspected
                     .. DivergedMemberDescription.MissingWal(view, primary),
                     .. MemberEvidence.MissingPrivileges(view),
                 ],
+        };
+        return WithProof(suspicion, view, primary) ?? suspicion;
+    }
+
+    /// <summary>
+    /// Adds where the addresses lead; null unless one has reached a suspect. An address counts only if it was tried
+    /// after the other primary had appeared, so both have accepted writes at the same time.
+    /// </summary>
+    static Verdict? WithProof(Verdict suspicion, ClusterView view, Member primary)
+    {
+        var working = Array.FindAll(AddressStatus.OfAll(view), one => one.State is AddressState.Works);
+        InstanceId[] proven = [.. suspicion.Subjects.Intersect(working.Select(one => one.Member!.Id))];
+        if (proven is [] || primary.State is { IsFenced: true } or { IsReadOnly: true })
+            return null;
+        EquatableArray<InstanceId> used = [.. proven.Union(working.Select(one => one.Member!.Id))];
+        var ways = string.Join(", and ", working.Select(one => $"{one.Name} leads to {one.Member!.Id}"));
+        return suspicion with
+        {
+            Summary =
+                $"The cluster is split: {HumanReadable.List(proven.Append(primary.Id))} accept writes, and the clients "
+                + $"use {HumanReadable.List(used)}. Primacy cannot reach {HumanReadable.List(suspicion.Subjects)}, "
+                + $"but {ways}.",
+            Causes = [new(CauseCode.AddressLeadsTo, used)],
         };
     }
 

@@ -48,6 +48,8 @@ internal static class NoPrimary
             return Detection.None;
         if (view.Unreachable.Count == 0)
             return DescribeOutage(view, "", []);
+        if (AddressFaults.FindServedBySilentPrimary(view) is not null)
+            return Detection.None;
         if (IsLostToStandbys(view))
             return DescribeUnreachable(view, "and no standby streams from there");
         // A primary that responds with an error is reported as blocked writes.

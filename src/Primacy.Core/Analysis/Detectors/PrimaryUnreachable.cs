@@ -4,8 +4,8 @@ using Primacy.Topology;
 namespace Primacy.Analysis.Detectors;
 
 /// <summary>
-/// Primacy cannot reach the primary, but standbys still stream from it. This points to a network problem between
-/// Primacy and the primary.
+/// Primacy cannot reach the primary, but standbys still stream from it, or the application's address leads to it. This
+/// points to a network problem between Primacy and the primary.
 /// </summary>
 internal static class PrimaryUnreachable
 {
@@ -18,7 +18,10 @@ internal static class PrimaryUnreachable
         {
             FiresAfter = TimeSpan.FromSeconds(10),
             Title = VerdictTitles.OfSubjects("is unreachable", "are unreachable"),
-            NextStep = _ => "Check whether the primary or the network to it is down.",
+            NextStep = verdict =>
+                verdict.Has(CauseCode.AddressLeadsTo)
+                    ? "Check the network to the primary. Promote no standby while it has the clients."
+                    : "Check whether the primary or the network to it is down.",
         };
 
     static Detection Detect(ClusterView view, AnalysisPolicy policy, SplitHistory history)
@@ -32,6 +35,8 @@ internal static class PrimaryUnreachable
         if (AddressFaults.FindBesideSilentPrimary(view) is not null)
             return Detection.None;
         var streaming = view.Standbys.Where(m => StreamsFromPrimary(view, m)).ToArray();
+        if (AddressFaults.FindServedBySilentPrimary(view) is { } address)
+            return DescribeServing(view, address, streaming);
         if (streaming.Length == 0)
             return view.Standbys.Count > 0 ? Detection.None : new Detection.Undetermined("no standby is reachable");
         var suspects = view.UnreachablePrimaries;
@@ -46,6 +51,20 @@ internal static class PrimaryUnreachable
                 : $"{names} cannot be reached by Primacy, but {standbys} still "
                     + $"{(isOne ? "streams" : "stream")} from it.",
             Subjects = [.. suspects.Select(m => m.Id)],
+            LazyEvidence = () => [.. view.Unreachable.Select(MemberEvidence.Unanswered), .. streaming.Select(Stream)],
+        };
+    }
+
+    static Verdict DescribeServing(ClusterView view, AddressStatus address, Member[] streaming)
+    {
+        var primary = address.Member!.Id;
+        var replication = NoPrimary.IsLostToStandbys(view) ? " No standby streams from it." : "";
+        return new()
+        {
+            Code = VerdictCode.PrimaryUnreachable,
+            Summary = $"{primary} cannot be reached by Primacy, but {address.Name} {address.Sentence}.{replication}",
+            Subjects = [.. view.UnreachablePrimaries.Select(m => m.Id)],
+            Causes = [new(CauseCode.AddressLeadsTo, [primary])],
             LazyEvidence = () => [.. view.Unreachable.Select(MemberEvidence.Unanswered), .. streaming.Select(Stream)],
         };
     }
