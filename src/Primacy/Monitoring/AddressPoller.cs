@@ -23,6 +23,9 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     Task[] _polling = [];
     volatile ClusterView? _view;
 
+    /// <summary>Completes when a further primary becomes unreachable.</summary>
+    volatile TaskCompletionSource _nextCutOff = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     /// <summary>The newest report of each address. Rethrows an unexpected error of the poller.</summary>
     public EquatableArray<AddressReport> Latest
     {
@@ -39,23 +42,36 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
         foreach (var address in _addresses)
         {
             if (earlier.FirstOrDefault(one => one.Address == address.Report.Address) is { } known)
-                address.Report = address.Report with { HasWorked = known.HasWorked, FailingSince = known.FailingSince };
+                address.Report = address.Report.Resume(known);
         }
         _polling = [.. _addresses.Select(address => Task.Run(() => PollAsync(address)))];
     }
 
     /// <summary>Passes on the members' newest answers, which decide whether a login could do harm.</summary>
-    public void Follow(ClusterView view) => _view = view;
+    public void Follow(ClusterView view)
+    {
+        var isCutOff = _addresses.Length > 0 && view.UnreachablePrimaries.Count > _view?.UnreachablePrimaries.Count;
+        _view = view;
+        if (!isCutOff)
+            return;
+        var awaited = _nextCutOff;
+        _nextCutOff = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        awaited.SetResult();
+    }
 
     /// <summary>Tries each address once, for callers that check only once.</summary>
     public Task PollOnceAsync(CancellationToken cancellation) =>
-        IsPointless(_view) ? Task.CompletedTask : Task.WhenAll(_addresses.Select(one => AskAsync(one, cancellation)));
+        IsPointless(_view)
+            ? Task.CompletedTask
+            : Task.WhenAll(_addresses.Select(one => AskAsync(one, _ => false, cancellation)));
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
         // Errors have been reported by Latest.
         await Task.WhenAll(_polling).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        foreach (var address in _addresses)
+            await address.KeepAsync(null);
         _stop.Dispose();
     }
 
@@ -81,22 +97,40 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
                 await Task.Delay(cluster.Interval, time, _stop.Token);
                 continue;
             }
-            await AskAsync(address, _stop.Token);
-            // The pause begins after the answer, so that a slow router gets a rest.
-            await Task.Delay(Interval, time, _stop.Token);
+            var cutOff = _nextCutOff.Task;
+            await AskAsync(address, IsOnlyReachedByAddress, _stop.Token);
+            // The pause begins after the answer, so that a slow router gets a rest. But the guard of a primary that
+            // has just been cut off must notice the service before it makes commits wait.
+            await cutOff.WaitAsync(Interval, time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    async Task AskAsync(PolledAddress address, CancellationToken cancellation)
+    /// <summary>Checks for a primary whose guard gets no probes, so that only this session shows the service.</summary>
+    bool IsOnlyReachedByAddress(ReachedServer server) =>
+        !server.IsInRecovery
+        && _view is { Unreachable.Count: > 0 } view
+        && !view.Members.Any(one => one.State?.StartedAt == server.StartedAt);
+
+    async Task AskAsync(PolledAddress address, Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
     {
-        var report = await address.Probe.AskAsync(AwaitsSessions(_view!), cancellation);
-        address.Report = report.After(address.Report);
+        var login = await address.Probe.LogInAsync(AwaitsSessions(_view!), staysOn, cancellation);
+        address.Report = login.Report.After(address.Report);
+        // New sessions of pgpool hang while a standby is cut off, but open ones work. Any answer ends the former
+        // session, because a smart shutdown would wait for it.
+        if (!login.HasTimedOut)
+            await address.KeepAsync(login.Session);
     }
 
     sealed class PolledAddress(AddressProbe probe, AddressReport untried)
     {
         public volatile AddressReport Report = untried;
 
+        KeptSession? _session;
+
         public AddressProbe Probe => probe;
+
+        /// <summary>Replaces the session that stays open.</summary>
+        public ValueTask KeepAsync(KeptSession? session) =>
+            Interlocked.Exchange(ref _session, session)?.DisposeAsync() ?? ValueTask.CompletedTask;
     }
 }

@@ -20,28 +20,49 @@ internal sealed record WriteAddress(ConnectionSettings Connection, AddressOrigin
 /// </summary>
 internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeProvider time, QueryDefects? defects)
 {
+    /// <summary>JSON has the same format of a time under every DateStyle.</summary>
+    public const string StartSql = "pg_catalog.to_json(pg_catalog.pg_postmaster_start_time())";
+
     /// <summary>
-    /// The comment keeps pgpool from asking a standby. JSON has the same format of a time under every DateStyle. All
-    /// names are qualified, because the session has the search_path of its role.
+    /// The first comment keeps pgpool from asking a standby. All names are qualified, because the session has the
+    /// search_path of its role.
     /// </summary>
-    const string Sql = """
-        /*NO LOAD BALANCE*/ SELECT pg_catalog.pg_is_in_recovery(),
-            pg_catalog.to_json(pg_catalog.pg_postmaster_start_time())
+    const string Sql = $"""
+        /*NO LOAD BALANCE*/ {SessionQueries.ServiceVoice} SELECT pg_catalog.pg_is_in_recovery(), {StartSql},
+            pg_catalog.current_setting('synchronous_standby_names')
         """;
+
+    /// <summary>A guard ignores a session whose last statement is 2 seconds old.</summary>
+    static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Reads the result of <see cref="StartSql"/>.</summary>
+    public static DateTimeOffset ParseStart(string? json) =>
+        DateTimeOffset.Parse($"{json}".Trim('"'), CultureInfo.InvariantCulture).ToUniversalTime();
 
     /// <param name="releasesServer">
     /// True to leave within a transaction. A pooler then closes its own connection for Primacy's role, which it would
     /// otherwise keep open, and for which a smart shutdown would wait.
     /// </param>
     /// <returns>A report without the history of the address.</returns>
-    public async Task<AddressReport> AskAsync(bool releasesServer, CancellationToken cancellation)
+    public async Task<AddressReport> AskAsync(bool releasesServer, CancellationToken cancellation) =>
+        (await LogInAsync(releasesServer, _ => false, cancellation)).Report;
+
+    /// <summary>Like <see cref="AskAsync"/>, but the session can stay, so that the server's guard notices it.</summary>
+    /// <param name="staysOn">Decides that for the server that has answered, and again before each repetition.</param>
+    public async Task<AddressLogin> LogInAsync(
+        bool releasesServer,
+        Func<ReachedServer, bool> staysOn,
+        CancellationToken cancellation
+    )
     {
         var report = new AddressReport(address.Name, address.Origin) { At = time.GetUtcNow() };
-        using var deadline = new Deadline(timeout, time, cancellation);
+        var deadline = new Deadline(timeout, time, cancellation);
+        PostgresConnection? session = null;
+        KeptSession? kept = null;
         try
         {
             var settings = address.Connection with { IsRouter = true };
-            await using var session = await PostgresConnection.OpenAsync(
+            session = await PostgresConnection.OpenAsync(
                 settings,
                 SessionKind.Application,
                 timeout,
@@ -49,16 +70,22 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
                 deadline.Token
             );
             var row = await session.QueryRowAsync(Sql);
+            var server = new ReachedServer(ParseStart(row[1]), IsInRecovery: row[0] is "t")
+            {
+                IsFenced = FenceSettings.Parse(row[2] ?? "") is not null,
+                IsSynchronous = row[2] is [_, ..],
+            };
             if (releasesServer)
                 await session.QueryAsync("BEGIN");
-            var startedAt = DateTimeOffset.Parse($"{row[1]}".Trim('"'), CultureInfo.InvariantCulture);
-            return report with { Server = new(startedAt.ToUniversalTime(), IsInRecovery: row[0] is "t") };
+            else if (staysOn(server))
+                kept = new(stop => RepeatAsync(session, deadline, () => staysOn(server), stop));
+            return new(report with { Server = server }, kept);
         }
         catch (Exception fault) when (!cancellation.IsCancellationRequested)
         {
             var error = deadline.HasExpired ? new TimeoutException() : fault;
             defects?.Log(error);
-            return report with
+            report = report with
             {
                 Error = Describe(error),
                 IsOwnLoginRejected = LoginErrors.IsAboutOwnLogin(error),
@@ -66,7 +93,41 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
                     error is ServerErrorException
                     || ProbeFailureClassifier.Classify(error, "").Failure is ProbeFailure.Disconnected,
             };
+            return new(report, null) { HasTimedOut = deadline.HasExpired };
         }
+        finally
+        {
+            if (kept is null)
+                await CloseAsync(session, deadline);
+        }
+    }
+
+    /// <summary>Repeats the statement, and then closes the session. The next login reports any failure.</summary>
+    async Task RepeatAsync(PostgresConnection session, Deadline deadline, Func<bool> stays, CancellationToken stop)
+    {
+        try
+        {
+            while (true)
+            {
+                deadline.Restart(RepeatInterval + timeout);
+                await Task.Delay(RepeatInterval, time, stop);
+                if (!stays())
+                    return;
+                await session.QueryRowAsync(Sql);
+            }
+        }
+        catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
+        finally
+        {
+            await CloseAsync(session, deadline);
+        }
+    }
+
+    static async Task CloseAsync(PostgresConnection? session, Deadline deadline)
+    {
+        if (session is not null)
+            await session.DisposeAsync();
+        deadline.Dispose();
     }
 
     /// <summary>A pooler's own error is quoted, because the usual explanations are about servers.</summary>
@@ -81,5 +142,28 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             ProbeFailure.Disconnected => "closes the connection without a response",
             _ => $"{failed.Failure.Sentence} ({failed.Detail})",
         };
+    }
+}
+
+/// <summary>The result of a login at an address.</summary>
+/// <param name="Session">Its session if that stays open; otherwise null.</param>
+internal sealed record AddressLogin(AddressReport Report, KeptSession? Session)
+{
+    public bool HasTimedOut { get; init; }
+}
+
+/// <summary>A session that repeats its statement in the background, until it fails or is disposed of.</summary>
+internal sealed class KeptSession : IAsyncDisposable
+{
+    readonly CancellationTokenSource _stop = new();
+    readonly Task _repeating;
+
+    public KeptSession(Func<CancellationToken, Task> repeat) => _repeating = repeat(_stop.Token);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _repeating;
+        _stop.Dispose();
     }
 }
