@@ -19,6 +19,8 @@ internal static class LossDescription
             var rest = loss.State is LossState.UnknownEnd ? RestOf(cluster, loss) : default;
             return new(outcome.Text, NextAction.None, rest.Next, rest.Command);
         }
+        if (loss.IsInUse)
+            return new(DescribeUse(loss), NextAction.None, "End the split first", $"primacy status {cluster}");
         var (next, command) = NextOf(cluster, key, loss);
         var detail = FindWayOut(cluster, key, loss) is { } way ? $"{DetailOf(loss)} {way}" : DetailOf(loss);
         return new(AmountOf(loss), NextAction.Recover, next, command) { Detail = detail };
@@ -48,7 +50,7 @@ internal static class LossDescription
         {
             Code = VerdictCode.LostCommits,
             IsUnconfirmed = !loss.IsCritical,
-            Summary = loss.Outcome?.Text ?? $"{AmountOf(loss)} {DetailOf(loss)}",
+            Summary = loss.Outcome?.Text ?? (loss.IsInUse ? DescribeUse(loss) : $"{AmountOf(loss)} {DetailOf(loss)}"),
             Primaries = [loss.Kept],
             Subjects = [loss.Instance],
             Evidence = [.. EvidenceOf(loss).Select(text => new EvidenceItem(loss.Instance, text))],
@@ -66,6 +68,10 @@ internal static class LossDescription
 
     /// <summary>Names the server that lacks the commits, and gets their merge.</summary>
     public static string PrimaryOf(Loss loss) => loss.IsKeptReplaced ? "the primary" : loss.Kept.Name;
+
+    static string DescribeUse(Loss loss) =>
+        $"{loss.Instance} still has its commits and the application's clients. "
+        + "What is lost depends on how the split ends.";
 
     static string RestoredAmountOf(Loss loss) =>
         loss switch

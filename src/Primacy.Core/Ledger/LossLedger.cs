@@ -114,6 +114,8 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         // An entry is stored before the view that has led to it is published.
         foreach (var (incident, loss) in Entries.Where(one => one.Incident.Since <= view.At))
         {
+            if (loss.Outcome is null)
+                ledger = ledger.Update(incident.Key, one => one with { IsInUse = IsInUse(one, view) });
             if (IsRestored(loss) || branches.IsLive(loss))
                 continue;
             if (!loss.IsOfSystem(view.System))
@@ -169,7 +171,7 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
         var ledger = this;
         foreach (var incident in Incidents)
         {
-            if (incident.Loss is not { Outcome: null } loss)
+            if (incident.Loss is not { Outcome: null, IsInUse: false } loss)
                 continue;
             if (
                 incident.Phase is IncidentPhase.Pending
@@ -194,6 +196,13 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
     bool IsNewest(Incident incident, Loss loss) => loss.Outcome is null || (Find(loss) ?? incident).Key == incident.Key;
 
     static bool IsRestored(Loss loss) => loss.Outcome?.Kind is LossEnding.Restored;
+
+    static bool IsInUse(Loss loss, ClusterView view) =>
+        AddressStatus
+            .OfAll(view)
+            .Any(one =>
+                one.CutOffPrimary is { } used && (used.Id, used.KnownTimeline) == (loss.Instance, loss.Timeline)
+            );
 
     /// <summary>Closes the entries whose commits another one has saved, so that none is counted twice.</summary>
     LossLedger CloseContained(IReadOnlyList<SavedCopy> copies)

@@ -32,7 +32,7 @@ internal static class LossNews
 
     /// <summary>Checks for a known loss whose alert only waits for a reading.</summary>
     public static bool IsAlertHeld(Incident incident, DateTimeOffset now) =>
-        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true } loss }
+        incident is { Phase: IncidentPhase.Pending, Loss: { IsCertain: true, IsInUse: false } loss }
         && (loss.Copies.ReadingSince is not null || AwaitsCount(loss, now))
         && HasLasted(incident, loss, now);
 

@@ -36,6 +36,12 @@ internal sealed record Loss(InstanceId Instance, InstanceId Kept, TimelineId? Ti
     /// <summary>True if another member than <see cref="Kept"/> is the primary by now. It is not stored.</summary>
     public bool IsKeptReplaced { get; init; }
 
+    /// <summary>
+    /// True while the application's address leads to <see cref="Instance"/>, which Primacy cannot reach. Its clients
+    /// then lack nothing, and the other primary may be the one to give up. It is not stored.
+    /// </summary>
+    public bool IsInUse { get; init; }
+
     /// <summary>The way in which the members are run, for the next step.</summary>
     public ClusterPlatform Platform { get; init; }
 

@@ -42,6 +42,7 @@ internal static partial class StoredMapper
     [MapPropertyFromSource(nameof(Loss.Count))]
     [MapPropertyFromSource(nameof(Loss.Copies))]
     [MapperIgnoreTarget(nameof(Loss.IsKeptReplaced))]
+    [MapperIgnoreTarget(nameof(Loss.IsInUse))]
     public static partial Loss ToLoss(this StoredLoss stored);
 
     public static partial StoredBranchTracker ToStored(this BranchTracker tracker);

@@ -11,7 +11,8 @@ namespace Primacy.Cli.Recover;
 
 /// <summary>A superuser's login on the primary.</summary>
 /// <param name="System">The system identifier of its cluster.</param>
-internal sealed record PrimaryLogin(string Name, ConnectionSettings Settings, string System);
+/// <param name="StartedAt">The start of its postmaster, which identifies it under any name.</param>
+internal sealed record PrimaryLogin(string Name, ConnectionSettings Settings, string System, DateTimeOffset StartedAt);
 
 /// <summary>Finds the primary, and a superuser that can log in there. The service hands out no password.</summary>
 internal sealed class PrimaryFinder(
@@ -23,8 +24,10 @@ internal sealed class PrimaryFinder(
 {
     const string UsualSuperuser = "postgres";
 
-    const string StateSql =
-        "SELECT pg_is_in_recovery(), current_setting('is_superuser'), system_identifier FROM pg_control_system()";
+    const string StateSql = $"""
+        SELECT pg_is_in_recovery(), current_setting('is_superuser'), system_identifier, {AddressProbe.StartSql}
+        FROM pg_control_system()
+        """;
 
     readonly List<string> _refusals = [];
 
@@ -36,6 +39,17 @@ internal sealed class PrimaryFinder(
 
     public static bool HasPassword(string conninfo) =>
         ConnectionStringParser.Parse(conninfo, out _).Any(one => one.Keyword is "password" or "sslpassword");
+
+    /// <summary>Returns the primary for a merge or an undo. A dry run only warns if clients use another one.</summary>
+    public async Task<PrimaryLogin> FindTargetAsync()
+    {
+        var primary = await FindAsync();
+        if (!RecoverOptions.IsDryRun(call))
+            await RequireUsedAsync(primary);
+        else if (service is not null && await service.FindOtherUsedServerAsync(primary) is { } warning)
+            dialog.Warn(warning);
+        return primary;
+    }
 
     public async Task<PrimaryLogin> FindAsync()
     {
@@ -120,6 +134,7 @@ internal sealed class PrimaryFinder(
             if (current.Name != primary.Name)
                 throw Promoted(current.Name);
         }
+        await RequireUsedAsync(primary);
         foreach (var (name, settings) in _others)
         {
             var asSuperuser = settings with { User = primary.Settings.User, Password = primary.Settings.Password };
@@ -129,6 +144,12 @@ internal sealed class PrimaryFinder(
 
         static RecoveryException Promoted(string name) =>
             new($"{name} has become a primary, so nothing was changed: check the cluster, and repeat this");
+    }
+
+    async Task RequireUsedAsync(PrimaryLogin primary)
+    {
+        if (service is not null && await service.FindOtherUsedServerAsync(primary) is { } refusal)
+            throw new RecoveryException(refusal);
     }
 
     /// <summary>A server that is down does not prevent a merge: it is often the loser.</summary>
@@ -212,7 +233,7 @@ internal sealed class PrimaryFinder(
                 var state = await dialog.WaitAsync($"Connecting to {name}", () => ReadStateAsync(login));
                 var (isStandby, isSuperuser) = (state[0] is "t", state[1] is "on");
                 if (isSuperuser && !isStandby)
-                    return new(name, login, state[2] ?? "");
+                    return new(name, login, state[2] ?? "", AddressProbe.ParseStart(state[3]));
                 _refusals.Add(isStandby ? $"{name} is a standby." : $"{login.User} is not a superuser.");
             }
             catch (ConnectionFailureException fault)

@@ -218,7 +218,7 @@ internal sealed class RecoverCommand(
     /// <summary>Merges or lists these losses, or the copy of --from.</summary>
     async Task<RecoveryReport> MergeAsync(LossReport[] losses, ScratchDirectory scratch)
     {
-        var primary = await Primaries.FindAsync();
+        var primary = await Primaries.FindTargetAsync();
         var answers = CreateKeeper(primary);
         var runner = CreateRunner(primary);
         await answers.LoadAsync(given, await runner.ListDatabasesAsync());
@@ -347,7 +347,7 @@ internal sealed class RecoverCommand(
 
     async Task<RecoveryReport> UndoAsync()
     {
-        var primary = await Primaries.FindAsync();
+        var primary = await Primaries.FindTargetAsync();
         var undone = await new MergeUndo(
             call,
             dialog,

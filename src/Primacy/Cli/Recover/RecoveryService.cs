@@ -68,6 +68,24 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
         };
     }
 
+    /// <summary>
+    /// Returns why nothing may be written on a primary while the application uses another one; null if it does not.
+    /// The rows would be where no client reads them, on a server that may be given up.
+    /// </summary>
+    public async Task<string?> FindOtherUsedServerAsync(PrimaryLogin primary)
+    {
+        var addresses = (await ReadSiteAsync(LeadingSite)).Addresses ?? [];
+        if (
+            addresses.FirstOrDefault(one => one.WritableStartedAt is { } start && start != primary.StartedAt)
+            is not { } used
+        )
+            return null;
+        var way = used.Instance is { } member ? $"leads to {member}" : "last led to another server";
+        return $"the application's address {used.Address} {way}, which accepts writes, and not to {primary.Name}. "
+            + $"End that split first: see 'primacy status {LeadingSite}'. If {primary.Name} is the primary to keep, "
+            + $"stop the other one, lead the address to {primary.Name}, and repeat this.";
+    }
+
     /// <summary>An undecided split or an outdated primary has no loss yet, but "no open loss" would hide one.</summary>
     public async Task RequireNoUndecidedSplitAsync()
     {

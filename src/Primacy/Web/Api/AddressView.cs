@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Primacy.Topology;
 
 namespace Primacy.Web.Api;
@@ -9,6 +10,16 @@ namespace Primacy.Web.Api;
 /// <param name="Summary">The same as a sentence.</param>
 internal sealed record AddressView(string Address, string State, string? Instance, string Summary)
 {
+    /// <summary>
+    /// The start time of the writable server that its clients may be using, which identifies that server; missing if
+    /// there is none.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public DateTimeOffset? WritableStartedAt { get; init; }
+
     public static AddressView From(AddressStatus status) =>
-        new(status.Report.Address, status.Slug, status.Member?.Id.Name, status.Summary);
+        new(status.Report.Address, status.Slug, status.Member?.Id.Name, status.Summary)
+        {
+            WritableStartedAt = status.WritableStart,
+        };
 }
