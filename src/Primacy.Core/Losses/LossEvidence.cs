@@ -267,10 +267,10 @@ internal static class LossEvidence
     public static Loss WithCountOf(this Loss loss, SavedCopy copy)
     {
         // Only the count of a split recognises the roles and definitions that an operator writes on a new primary.
-        // But only an export can tell the options of a client from those of a fence.
+        // But only an export can tell the options of a client from those of a fence, and where a merge came from.
         if (
             loss is { Branch.Split: not null, Count.Commits: 0 }
-            && copy is { Tables: [], Commits: > 0, MayHaveOptions: false }
+            && copy is { Commits: > 0, MayHaveOptions: false } and ({ Tables: [] } or { HasOnlyMergesOfRival: true })
             && !loss.HasUncountedCommit
         )
             return loss;

@@ -51,6 +51,9 @@ internal sealed record SavedCopy(CopyKind Kind, InstanceId Instance, string Path
     /// <summary>True if it has a client's transaction without rows, which may have changed an option.</summary>
     public bool MayHaveOptions { get; init; }
 
+    /// <summary>True if all its rows were merged from the other side of its fork, which has the originals.</summary>
+    public bool HasOnlyMergesOfRival { get; init; }
+
     /// <summary>True if it was read completely up to <see cref="To"/>, and has nothing but bookkeeping.</summary>
     public bool RulesOutClients { get; init; }
 

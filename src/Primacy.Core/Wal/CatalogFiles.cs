@@ -15,6 +15,9 @@ internal static class CatalogFiles
     /// <summary>pg_database.</summary>
     public const uint Databases = 1262;
 
+    /// <summary>pg_am.</summary>
+    public const uint AccessMethods = 2601;
+
     /// <summary>pg_db_role_setting.</summary>
     public const uint DefaultSettings = 2964;
 

@@ -23,6 +23,9 @@ internal sealed class TransactionCounter
     /// <summary>Transactions whose changes are bookkeeping if they commit soon after a promotion.</summary>
     readonly HashSet<uint> _definingTransactions = [];
 
+    /// <summary>The merges in progress; null if they count as the work of clients.</summary>
+    readonly HashSet<uint>? _merges;
+
     readonly Lsn _start;
     readonly Bookkeeping? _bookkeeping;
     Queue<ClientCommit> _newest = new();
@@ -38,10 +41,13 @@ internal sealed class TransactionCounter
     (TimeSpan Length, DateTimeOffset? End) _longestPause;
 
     /// <param name="start">Start of reading; earlier changes are unknown.</param>
-    /// <param name="bookkeeping">The changes that are not the work of clients; null for none.</param>
+    /// <param name="bookkeeping">
+    /// The changes that, like Primacy's merges, are not the work of clients; null to count all changes.
+    /// </param>
     public TransactionCounter(Lsn start, Bookkeeping? bookkeeping = null)
     {
         _bookkeeping = bookkeeping is { Files.Count: 0, Operator: OperatorWrites.None } ? null : bookkeeping;
+        _merges = bookkeeping is null ? null : [];
         (_clientTransactions, _start, From, To) = ([], start, start, start);
     }
 
@@ -55,6 +61,7 @@ internal sealed class TransactionCounter
         (_clientTransactions, _start, From, To) = (clientTransactions, parent._start, from, to);
         (_baseline, _isSaturated, _bookkeeping) = (parent._baseline, parent._isSaturated, parent._bookkeeping);
         (_definingTransactions, _promotedAt) = ([.. parent._definingTransactions], parent._promotedAt);
+        _merges = parent._merges is { } merges ? [.. merges] : null;
     }
 
     public Lsn From { get; }
@@ -124,6 +131,8 @@ internal sealed class TransactionCounter
             if (TransactionBaseline.FindPromotion(record) is { } promotedAt)
                 _promotedAt = Time(promotedAt);
         }
+        else if (MergeMark.IsIn(record))
+            _merges?.Add(record.TransactionId);
         else if (
             record.TransactionId is var id and not 0
             && id != _lastClientTransaction
@@ -166,6 +175,8 @@ internal sealed class TransactionCounter
         isClientCommit |= Remove(_clientTransactions, end);
         if (_definingTransactions.Count > 0 && Remove(_definingTransactions, end))
             isClientCommit |= !((Time(end.At) - _promotedAt)?.Duration() < Bookkeeping.PromotionTime);
+        if (_merges is { Count: > 0 } && Remove(_merges, end))
+            isClientCommit = false;
         if (!end.IsCommit)
             return;
         _commits++;
@@ -278,6 +289,9 @@ internal static class ClientChanges
     const byte UpdateOnPage = 0x40;
 
     public static bool IsUpdate(in WalRecord record) => (record.Operation & HeapOperations) is Update or UpdateOnPage;
+
+    public static bool IsRowLock(in WalRecord record) =>
+        record.ResourceManager is ResourceManager.Heap && (record.Operation & HeapOperations) is Lock;
 
     public static bool Contains(in WalRecord record) =>
         record.ResourceManager switch

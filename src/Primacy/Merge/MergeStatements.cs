@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Unicode;
 using Primacy.Merge.Decisions;
 using Primacy.Postgres;
+using Primacy.Wal;
 
 namespace Primacy.Merge;
 
@@ -60,7 +61,8 @@ internal static class MergeStatements
     /// </summary>
     public static MergeStatement Finish() => RunFrom("lock_all");
 
-    public static string End(MergeOptions options) => options.IsDryRun ? "ROLLBACK" : MergeSql.Read("Commit");
+    public static string End(MergeOptions options) =>
+        options.IsDryRun ? "ROLLBACK" : $"{MergeMark.Sql};\n{MergeSql.Read("Commit")}";
 
     /// <exception cref="InvalidDataException">The content is not UTF-8.</exception>
     public static string DecodeDecisions(byte[] content)

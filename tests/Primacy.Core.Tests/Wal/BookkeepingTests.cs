@@ -2,12 +2,14 @@ using Xunit;
 
 namespace Primacy.Wal;
 
-/// <summary>The definitions that an operator writes at a promotion, and those of clients.</summary>
+/// <summary>An operator's definitions at a promotion, Primacy's merges, and the work of clients.</summary>
 public sealed class BookkeepingTests
 {
     const uint Functions = 1255;
     const uint LargeObjects = 2613;
     const uint UserTable = 16384;
+    const byte InsertRow = 0x00;
+    const byte LockRow = 0x60;
     const long PromotedAt = 500_000_000;
 
     [Theory]
@@ -42,6 +44,28 @@ public sealed class BookkeepingTests
         wal.Commit(10);
 
         Assert.Equal((1, 1), Count(wal, OperatorWrites.Definitions));
+    }
+
+    [Theory]
+    [InlineData(LockRow, CatalogFiles.AccessMethods, 1)]
+    [InlineData(LockRow, UserTable, 2)]
+    [InlineData(InsertRow, CatalogFiles.AccessMethods, 2)]
+    public void Transaction_IsAMerge_OnlyWithTheLockThatNeedsASuperuser(
+        byte operation,
+        uint relation,
+        int clientCommits
+    )
+    {
+        var wal = Start(isPromoted: true);
+        wal.Insert(11, UserTable);
+        wal.Insert(12, UserTable);
+        wal.Insert(10, UserTable);
+        wal.Change(ResourceManager.Heap, operation, 10, relation);
+        wal.Commit(12);
+        wal.Commit(10, 11);
+
+        Assert.Equal((2, clientCommits), Count(wal, OperatorWrites.None));
+        Assert.Equal(2, WalReaderExtensions.Count(wal, wal.Start).Counts.ClientCommits);
     }
 
     static WalBuilder Start(bool isPromoted)

@@ -109,6 +109,30 @@ internal static class TransactionFile
         return [];
     }
 
+    /// <summary>
+    /// Checks whether all transactions of a file are merges of a branch that begins at this fork; false for an
+    /// unreadable file.
+    /// </summary>
+    public static bool HasOnlyMergesOf(string path, string fork)
+    {
+        try
+        {
+            var merges = (
+                from facts in Read(path).OfType<FactsPart>()
+                where facts.Fact is FactKind.Origins
+                from line in facts.Lines
+                let fields = line.Split('\t')
+                where fields is [_, var origin] && origin.StartsWith($"fork={fork} ", StringComparison.Ordinal)
+                select fields[0]
+            ).ToHashSet();
+            return merges.Count > 0 && ReadCommits(path).All(commit => merges.Contains(commit.Split(' ')[0]));
+        }
+        catch (InvalidDataException)
+        {
+            return false;
+        }
+    }
+
     /// <summary>Counts the transactions that the export itself does not hold back; 0 in an unreadable file.</summary>
     public static long CountApplicable(string path)
     {

@@ -66,6 +66,7 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
             Applicable = side.Applicable,
             Period = side.Period,
             MayHaveOptions = side is { WorkWithoutRows: true, OnlyRows: false },
+            HasOnlyMergesOfRival = side.OnlyMergesOfRival,
             RulesOutClients =
                 side is { Commits: 0, Applicable: 0, Databases: [], OnlyRows: true, WorkWithoutRows: false },
             Bookkeeping = side.Commits > 0 ? side.Bookkeeping : 0,
@@ -121,6 +122,8 @@ internal sealed record ExportSummary(DateTimeOffset At, SavedSide[] Sides, strin
                         paths.SelectMany(TransactionFile.ReadCommitTimes).Select(at => new CommitPeriod(at, at))
                     ),
                     Bookkeeping = side.CountBookkeeping(paths),
+                    OnlyMergesOfRival =
+                        paths.Any() && paths.All(file => TransactionFile.HasOnlyMergesOf(file, side.Fork)),
                     Databases = side
                         .Databases?.Union(paths.Select(file => TransactionFile.ReadSource(file).Database))
                         .ToArray(),
@@ -172,6 +175,10 @@ internal sealed record SavedSide(string Instance, string Fork, long Commits, Los
     /// <inheritdoc cref="LossCount.Bookkeeping"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long Bookkeeping { get; init; }
+
+    /// <inheritdoc cref="SavedCopy.HasOnlyMergesOfRival"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool OnlyMergesOfRival { get; init; }
 
     /// <summary>True if tables were left out of <see cref="Tables"/>. It is not stored.</summary>
     bool HasOmittedTables { get; init; }
