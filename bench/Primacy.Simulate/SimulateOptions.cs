@@ -18,7 +18,7 @@ internal sealed record SimulateOptions(
     bool ContinuesAfterFailure
 )
 {
-    const string AllKinds = "wild,storm,split,quiet,protect,partition,traffic,router,second,isolation,advice";
+    const string AllKinds = "wild,storm,split,quiet,protect,partition,traffic,router,second,address,isolation,advice";
 
     public static SimulateOptions Read(BenchSettings settings) =>
         new(

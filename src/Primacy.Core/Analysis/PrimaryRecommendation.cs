@@ -92,6 +92,9 @@ internal enum RecommendationBasis
     /// <summary>No client transaction is lost with any other primary.</summary>
     NothingLost,
 
+    /// <summary>The majority and the application's addresses have left the others, whatever their work.</summary>
+    LeftBehind,
+
     /// <summary>Patroni cannot be asked, and runs on only one of them, which the data would not choose.</summary>
     OnlyManaged,
 

@@ -10,6 +10,9 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
 {
     bool HasQuorum => view.Evidence.ManagerReports.Any(report => report.CanHaveQuorum);
 
+    /// <summary>One of two members is never a majority.</summary>
+    bool CanBeLeftBehind => view.Members.Count > 2 && view.Evidence.Addresses.Any(report => report.HasWorked);
+
     string Stops =>
         $"Primacy stops the writes on the {(HasQuorum ? "primary that is not the leader" : "second primary")}";
 
@@ -18,7 +21,7 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
             Describe("passed-over", SplitKind.PassedOver),
             Describe("returned", SplitKind.Returned),
             Describe("unused-primary", SplitKind.UnusedPrimary),
-            Describe("writes-on-both", SplitKind.WritesOnBoth),
+            Describe("writes-on-both", CanBeLeftBehind ? SplitKind.LeftBehind : SplitKind.WritesOnBoth),
         ];
 
     SplitOutlook Describe(string name, SplitKind kind)
@@ -39,6 +42,12 @@ internal sealed class AutomationOutlook(RepairContext context, ClusterView view,
                 name,
                 false,
                 "This does not apply: no HA manager with a leader lock is configured."
+            ),
+            (_, SplitKind.LeftBehind, false) => new(
+                name,
+                true,
+                "Primacy stops the writes on the old primary once most members and the application's address have left "
+                    + $"it. {DescribeRejoin()} Until they have, Primacy alerts, and you choose the primary to keep."
             ),
             (RepairAction.UrgentFence, _, _) => new(
                 name,

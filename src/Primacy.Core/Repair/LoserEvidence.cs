@@ -20,6 +20,7 @@ internal sealed class LoserEvidence(
             { Basis: RecommendationBasis.Returned } => SplitKind.Returned,
             { LosesNothing: true } when Succession is { } pair && ReturnedPrimary.HasReturned(view, pair) =>
                 SplitKind.Returned,
+            _ when IsLeftBehind => SplitKind.LeftBehind,
             { LosesNothing: true } or { Basis: RecommendationBasis.Fenced } => SplitKind.UnusedPrimary,
             _ => SplitKind.WritesOnBoth,
         };
@@ -40,6 +41,11 @@ internal sealed class LoserEvidence(
 
     /// <summary>A recommendation stands while its manager does not respond, which is not enough to act.</summary>
     bool HasQuorum => ManagerVotes.QuorumChoice(split.Split?.Votes ?? [])?.Instance == keep.Instance;
+
+    /// <summary>A fence needs the evidence of this poll. Behind it, one failed login does not end the repair.</summary>
+    bool IsLeftBehind =>
+        (IsFenced && keep.Basis is RecommendationBasis.LeftBehind)
+        || (Succession is { } pair && Incumbent.IsLeftBehind(view, pair, split.Split?.Votes ?? []));
 
     /// <summary>The pair in which the primary to keep is the newer one; null if the loser is.</summary>
     Divergence? Succession => split.Divergences.FirstOrDefault(one => (one.Newer, one.Older) == (keep.Instance, loser));
@@ -97,6 +103,7 @@ internal sealed class LoserEvidence(
             SplitKind.Returned => HasClientWork || IsRouted || (!IsFenced && KeptSide?.Clients > 0)
                 ? null
                 : AwaitClients(),
+            SplitKind.LeftBehind => null,
             SplitKind.UnusedPrimary when !HasClientWork => AwaitClients(),
             // A pgpool in a pod that has gone to a fenced loser may stay there until the repair ends.
             SplitKind.UnusedPrimary => context.Managers.InPods && HasRepairBegun ? null : AwaitRouter(),

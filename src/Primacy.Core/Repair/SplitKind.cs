@@ -9,6 +9,9 @@ internal enum SplitKind
     /// <summary>It was down while its successor was promoted.</summary>
     Returned,
 
+    /// <summary>The majority of the members and the application's addresses have both left it.</summary>
+    LeftBehind,
+
     /// <summary>It has no client work.</summary>
     UnusedPrimary,
 
@@ -22,7 +25,7 @@ internal static class SplitKinds
     public static RepairAction? FindFence(this SplitKind kind) =>
         kind switch
         {
-            SplitKind.PassedOver or SplitKind.Returned => RepairAction.UrgentFence,
+            SplitKind.PassedOver or SplitKind.Returned or SplitKind.LeftBehind => RepairAction.UrgentFence,
             SplitKind.UnusedPrimary => RepairAction.Fence,
             _ => null,
         };

@@ -54,6 +54,10 @@ public sealed class PrimaryChoiceTests
         ["waits-uncounted"] = (null, [$"{Blocked} waiting=2; {Able}; {Fork} a=2/2@0/5180 b=0/0 refused", "+1m"]),
         ["returned"] = ("b", ["a refused", "+10s", New, "+10s", $"{Old} started=2h; {Fork} a=2/2@0/5200@1m..2m b=3/3"]),
         ["comparison-awaited"] = (null, [Split]),
+        ["left-behind"] = (
+            "b",
+            [$"{Split} started=1m; c standby of=b; address vip b", "+2s", "+2s", $"{Fork} a=300/300 b=1/1"]
+        ),
         ["possible-drill"] = (null, [$"{Old} clients=2; {New}; {Fork} a=0/0 b=3/3"]),
         ["idle-with-clients"] = (null, [$"{Old}; {New} clients=2; {Fork} b=0/0"]),
         ["count-behind"] = (null, [$"{Split}; {Fork} a=2/2 b=0/0@0/5080"]),

@@ -92,7 +92,10 @@ internal static class ProtectedSplits
         ).Decide();
 
     public static string Outcome(SplitCluster cluster, RepairContext? context = null) =>
-        Decide(cluster, context) switch
+        OutcomeOf(Decide(cluster, context));
+
+    public static string OutcomeOf(AutomationDecision decision) =>
+        decision switch
         {
             { Effect: { Plan: null } fence, IsUrgent: var isUrgent } =>
                 $"fence {fence.Server.Instance} {(isUrgent ? "now" : "later")}",

@@ -25,7 +25,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
     int _completed;
 
     /// <summary>
-    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, isolation, advice or
+    /// Creates a batch of a kind: wild, storm, split, quiet, protect, partition, second, address, isolation, advice or
     /// synchronous.
     /// </summary>
     public static SimulationBatch Of(
@@ -44,6 +44,7 @@ sealed class SimulationBatch(Func<int, HistoryRecorder?, ISimulationResult> run,
                 "partition" => (seed, _) => Protection.ProtectionHistory.RunPartition(seed),
                 "traffic" => (seed, _) => Protection.ProtectionHistory.RunTraffic(seed),
                 "router" => (seed, _) => Protection.ProtectionHistory.RunRouter(seed),
+                "address" => (seed, _) => Protection.ProtectionHistory.RunAddress(seed),
                 "second" => (seed, _) => Protection.ProtectionHistory.RunSecondFailure(seed),
                 "isolation" => (seed, _) => Isolation.IsolationHistory.Run(seed),
                 "advice" or "synchronous" => (seed, _) => Advice.AdviceHistory.Run(seed, kind is "synchronous"),

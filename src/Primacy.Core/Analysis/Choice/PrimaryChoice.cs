@@ -61,12 +61,14 @@ internal sealed record PrimaryChoice(ChoiceCase Case, PrimaryRecommendation Reco
             // The same, but the newest WAL of the others is not counted.
             new("waits-uncounted", Ask, (cases, weaker) => cases.Blocked.WaitsUncounted(weaker.Value)),
         ],
-        // Client work and members. The work comes before the majority, because it is what would be lost.
+        // Client work and members. The work comes before a majority alone, because it is what would be lost.
         [
             // One primary was promoted while the others were down, and has served clients since.
             new("returned", Keep, (cases, _) => cases.Work.Returned()),
             // The WAL has not been compared yet.
             new("comparison-awaited", Wait, (cases, _) => cases.Work.AwaitComparison()),
+            // The majority and the application's addresses have gone from the others to their successor.
+            new("left-behind", Keep, (cases, _) => cases.Work.LeftBehind()),
             // Only the new primary has client work, but the old one never failed, and has clients.
             new("possible-drill", Ask, (cases, _) => cases.Work.PossibleDrill()),
             // Another primary has no client work so far, but it has all clients, and commits cannot be counted.

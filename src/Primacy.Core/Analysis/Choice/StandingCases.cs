@@ -132,8 +132,8 @@ internal sealed class StandingCases(Contenders split, SplitHistory history)
         );
 
     /// <summary>
-    /// Checks whether clients have since done work on another side that the rule does not allow for, or a manager that
-    /// named this primary with a quorum answers and no longer does.
+    /// Checks whether clients have since done work on another side that the rule does not allow for, their address or
+    /// the majority has gone back, or a manager that named this primary with a quorum answers and no longer does.
     /// </summary>
     bool IsRefuted(RecommendationBasis basis, InstanceId kept) =>
         basis switch
@@ -151,6 +151,13 @@ internal sealed class StandingCases(Contenders split, SplitHistory history)
                 kept
             )
                 is not null,
+            RecommendationBasis.LeftBehind => split.Primaries.Any(other =>
+                other.Id != kept
+                && (
+                    AddressStatus.OfAll(View).Any(one => one.State is AddressState.Works && one.Member!.Id == other.Id)
+                    || VoteCounting.HasMajority(View, split.Votes, other.Id)
+                )
+            ),
             RecommendationBasis.Quorum => ManagerCases.CanAskQuorum(View),
             _ => false,
         };

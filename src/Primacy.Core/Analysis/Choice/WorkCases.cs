@@ -30,7 +30,7 @@ internal sealed class WorkCases
     public WorkCases(Contenders split)
     {
         (_view, _primaries, _pairs, _votes) = split;
-        _supported = _primaries.FirstOrDefault(one => CountVotes(one) * 2 > _view.Members.Count);
+        _supported = _primaries.FirstOrDefault(one => VoteCounting.HasMajority(_view, _votes, one.Id));
         _lossless = FindLossless();
     }
 
@@ -53,6 +53,26 @@ internal sealed class WorkCases
         return _pairs.Any(pair => !pair.IsCounted && IsPending(_view[pair.Older]!, _view[pair.Newer]!, since))
             ? PrimaryRecommendation.Pending("their WAL is being compared, which shows where clients have written")
             : null;
+    }
+
+    /// <summary>If nothing is lost with the others, a later case keeps the same primary for that reason.</summary>
+    public PrimaryRecommendation.Keep? LeftBehind()
+    {
+        if (_supported is not { Id: var keep } || _lossless?.Primary.Id == keep)
+            return null;
+        Rival[] rivals = [.. Rivals(_supported)];
+        if (
+            !rivals.All(one =>
+                one.Pair is { } pair && pair.Newer == keep && Incumbent.IsLeftBehind(_view, pair, _votes)
+            )
+        )
+            return null;
+        return new(
+            keep,
+            $"{CountVotes(_supported)} of {_view.Members.Count} members and the application's address have left "
+                + $"{HumanReadable.List(rivals.Select(one => one.Name))} for it",
+            RecommendationBasis.LeftBehind
+        );
     }
 
     public PrimaryRecommendation.Undecidable? PossibleDrill() =>

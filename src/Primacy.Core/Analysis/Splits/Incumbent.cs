@@ -15,9 +15,17 @@ internal static class Incumbent
             return null;
         if (WasStandbyOf(older, newer))
             return IsOpen(newer) ? newer : null;
-        var isPredecessor = pair.IsNested || WasStandbyOf(newer, older);
-        return isPredecessor && IsOpen(older) && !ReturnedPrimary.HasReturned(view, pair) ? older : null;
+        return IsOpen(older) && HasOutlastedPromotion(view, pair) ? older : null;
     }
+
+    /// <summary>
+    /// Checks whether the majority of the members and the application's addresses have both gone from the older primary
+    /// to its successor. Its own writes do not save it then.
+    /// </summary>
+    public static bool IsLeftBehind(ClusterView view, Divergence pair, EquatableArray<Vote> votes) =>
+        VoteCounting.HasMajority(view, votes, pair.Newer)
+        && IsOnlyOneAtAddresses(view, pair.Newer)
+        && HasOutlastedPromotion(view, pair);
 
     /// <summary>Returns the incumbent that has been up during all promotions and ever since; otherwise null.</summary>
     public static Member? FindUninterrupted(ClusterView view, EquatableArray<Divergence> pairs) =>
@@ -53,6 +61,24 @@ internal static class Incumbent
     /// <summary>Checks whether a router is configured, also if it does not respond now.</summary>
     public static bool HasRouter(ClusterView view) =>
         view.Evidence.ManagerReports.Any(report => report.IsRouter) || FindRouters(view).Any();
+
+    /// <summary>Checks that the older primary is the predecessor of the newer one, and has not returned.</summary>
+    static bool HasOutlastedPromotion(ClusterView view, Divergence pair) =>
+        (view[pair.Older], view[pair.Newer]) is ({ } older, { } newer)
+        && !WasStandbyOf(older, newer)
+        && (pair.IsNested || WasStandbyOf(newer, older))
+        && !ReturnedPrimary.HasReturned(view, pair);
+
+    /// <summary>An address that has worked, and that Primacy cannot ask now, may still lead to another one.</summary>
+    static bool IsOnlyOneAtAddresses(ClusterView view, InstanceId primary) =>
+        Array.FindAll(
+            AddressStatus.OfAll(view),
+            one => one is { Report.HasWorked: true, State: not AddressState.ReadOnly }
+        )
+            is [_, ..] addresses
+        && addresses.All(one =>
+            one.State is AddressState.Works && one.Member!.Id == primary && one.Report.HasSettled()
+        );
 
     static bool IsOpen(Member member) => member.State is { Role: ServerRole.Primary, IsFenced: false };
 

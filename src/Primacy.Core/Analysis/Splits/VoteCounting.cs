@@ -29,6 +29,10 @@ internal static class VoteCounting
         ];
     }
 
+    /// <summary>Checks for a majority of the declared members, not just of the reachable ones.</summary>
+    public static bool HasMajority(ClusterView view, EquatableArray<Vote> votes, InstanceId primary) =>
+        votes.Count(vote => vote.Weight is VoteWeight.Member && vote.For == primary) * 2 > view.Members.Count;
+
     /// <summary>
     /// Returns the standbys that are about to vote: after a promotion, they need some seconds to connect to a primary,
     /// and then have to stay with it.

@@ -1,3 +1,4 @@
+using Primacy.Scenarios;
 using Primacy.Simulation.Actors;
 using Primacy.Simulation.Model;
 using Primacy.Topology;
@@ -31,6 +32,7 @@ sealed class SimulatedEvidenceCollector
     readonly double _failureRate;
     int _generation;
     SupplementaryEvidence? _evidence;
+    AddressReport? _address;
 
     public SimulatedEvidenceCollector(
         EventScheduler scheduler,
@@ -61,7 +63,37 @@ sealed class SimulatedEvidenceCollector
             TimelineHistories = [.. _histories.Values],
             WalComparisons = [.. _comparisons.Values],
             ManagerReports = [.. _reports.Values],
+            Addresses = _address is null ? [] : [_address],
         };
+
+    /// <summary>Logs in at the application's address from now on.</summary>
+    /// <param name="route">Returns the server that a login reaches; null if it fails.</param>
+    public void WatchAddress(Func<SimulatedServer?> route)
+    {
+        var untried = _address = new("address", AddressOrigin.Configured);
+        _scheduler.Every(ManagerPollMilliseconds, LogIn);
+
+        void LogIn()
+        {
+            var login = route() is { } server
+                ? untried with
+                {
+                    Server = new(
+                        ObservationBuilder.ServerTime(server.StartedAtMilliseconds),
+                        server.Mode is ServerMode.Standby
+                    )
+                    {
+                        IsFenced = server.Fence is not SimulatedFence.None,
+                    },
+                }
+                : untried with
+                {
+                    Error = "does not respond in time",
+                };
+            login = login with { At = _clock.Now };
+            _scheduler.Within(10, AnswerMillisecondsMax, () => (_address, _evidence) = (login.After(_address), null));
+        }
+    }
 
     public void Ask(EquatableArray<EvidenceRequest> requests)
     {
@@ -109,6 +141,7 @@ sealed class SimulatedEvidenceCollector
         _histories.Clear();
         _comparisons.Clear();
         _reports.Clear();
+        _address = _address is null ? null : new AddressReport(_address.Address, _address.Origin).Resume(_address);
     }
 
     bool Answer(EvidenceRequest request)

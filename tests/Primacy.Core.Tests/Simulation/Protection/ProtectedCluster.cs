@@ -66,6 +66,18 @@ sealed class ProtectedCluster : ISimulatedManager
             },
         };
 
+    /// <summary>Creates a cluster without a quorum or a router that Primacy could ask.</summary>
+    public static ProtectedCluster WithoutManager(ProtectionHistory history) =>
+        new(history, "orders", history.Scheduler.Random.Next(2, 6))
+        {
+            Stack = SimulatedStack.Plain,
+            HasHeartbeat = false,
+            Configuration = new(RepairMode.Protect, new() { RouterTime = TimeSpan.FromSeconds(4) })
+            {
+                Managers = new(true, HaManagers.None),
+            },
+        };
+
     public string Name { get; }
 
     public SimulatedCluster Model { get; }
@@ -86,6 +98,9 @@ sealed class ProtectedCluster : ISimulatedManager
 
     /// <summary>The pod of pgpool; null if only its choice of a primary is simulated.</summary>
     public SimulatedPgpool? Pgpool { get; set; }
+
+    /// <summary>Returns the server to which the application's address leads; null if none is configured.</summary>
+    public Func<SimulatedServer?>? Address { get; set; }
 
     /// <summary>True if a job commits on every primary, in a table that is not listed as bookkeeping.</summary>
     public bool HasHeartbeat { get; private init; }
@@ -204,7 +219,10 @@ sealed class Episode
     /// <summary>True if that client overrides a fence by settings.</summary>
     public bool Overrides { get; init; }
 
-    /// <summary>The primary that was in service during a promotion, and that nothing has left.</summary>
+    /// <summary>
+    /// The primary that was in service during a promotion, and must not be fenced: nothing has left it, or it has
+    /// commits of its own, and keeps the majority or the application's address.
+    /// </summary>
     public SimulatedServer? Incumbent { get; set; }
 
     /// <summary>True if the incumbent has been up and reachable all the time.</summary>

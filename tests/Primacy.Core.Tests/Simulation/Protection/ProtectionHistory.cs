@@ -90,6 +90,18 @@ sealed class ProtectionHistory : ISimulationResult
         return Run(history, SecondFailureEpisode.LengthMilliseconds);
     }
 
+    /// <summary>Runs one <see cref="AddressEpisode"/>.</summary>
+    public static ProtectionHistory RunAddress(int seed)
+    {
+        var history = new ProtectionHistory(seed);
+        var cluster = ProtectedCluster.WithoutManager(history);
+        var episode = new AddressEpisode(history, cluster);
+        cluster.Address = episode.Route;
+        history.Services.Add(new(history, "first", [cluster]));
+        episode.Begin();
+        return Run(history, AddressEpisode.LengthMilliseconds);
+    }
+
     static ProtectionHistory Run(ProtectionHistory history, long milliseconds)
     {
         try

@@ -30,6 +30,8 @@ sealed class SimulatedWorker : IWatchObserver
     {
         (_history, Service, Cluster, _clock) = (history, service, cluster, new(history.Scheduler));
         var collector = new SimulatedEvidenceCollector(Scheduler, cluster.Model, _clock, cluster.Managers);
+        if (cluster.Address is { } route)
+            collector.WatchAddress(route);
         var noise = Scheduler.Chance(0.5) ? new ProbeNoise(0, 0) : new ProbeNoise(Lost: 0.01, Late: 0.05);
         Watcher = new(Scheduler, cluster.Model, _clock, collector, this, noise) { InPods = cluster.Pgpool is not null };
         _checks = new(Scheduler, this);
