@@ -31,9 +31,17 @@ internal static class LossReports
     /// Adds a rescue as evidence: it lowers no count, and replaces no copy. It may be that of a standby, which has only
     /// a part of the branch. So its count is exact only if all members but the former primary are running.
     /// </summary>
-    public static LossLedger AddRescue(this LossLedger ledger, Loss rescue, ClusterView view)
+    /// <param name="hasOnlyMergesOfRival">See <see cref="SavedCopy.HasOnlyMergesOfRival"/>.</param>
+    public static LossLedger AddRescue(
+        this LossLedger ledger,
+        Loss rescue,
+        ClusterView view,
+        bool hasOnlyMergesOfRival = false
+    )
     {
         var known = ledger.Find(rescue)?.Loss;
+        if (hasOnlyMergesOfRival && known?.HasNoClientWorkInSplit() is true)
+            return ledger;
         var stopped = view.Members.Where(one => one.State is null).Select(one => one.Id).ToArray();
         var instance =
             known is { Branch.Reached: not null } ? known.Instance

@@ -266,13 +266,7 @@ internal static class LossEvidence
     /// <summary>Adds the transactions that a copy of its branch has.</summary>
     public static Loss WithCountOf(this Loss loss, SavedCopy copy)
     {
-        // Only the count of a split recognises the roles and definitions that an operator writes on a new primary.
-        // But only an export can tell the options of a client from those of a fence, and where a merge came from.
-        if (
-            loss is { Branch.Split: not null, Count.Commits: 0 }
-            && copy is { Commits: > 0, MayHaveOptions: false } and ({ Tables: [] } or { HasOnlyMergesOfRival: true })
-            && !loss.HasUncountedCommit
-        )
+        if (loss.HasNoClientWorkInSplit() && ShowsNoOtherWork(copy, loss.Count))
             return loss;
         loss = loss with
         {
@@ -286,6 +280,21 @@ internal static class LossEvidence
         return loss.WithCount(copy.Commits, isExact, copy.Tables, copy.Databases, copy.To)
             .WithBookkeeping(copy.Bookkeeping, copy.Commits);
     }
+
+    /// <summary>Checks for a second primary on which the count of its split has found no client's commit.</summary>
+    public static bool HasNoClientWorkInSplit(this Loss loss) =>
+        loss is { Branch.Split: not null, Count.Commits: 0, HasUncountedCommit: false };
+
+    /// <summary>
+    /// Only the count of a split recognises a merge, and the roles and definitions that an operator writes on a new
+    /// primary. But only an export can tell the options of a client from those of a fence, and where a merge came from.
+    /// </summary>
+    static bool ShowsNoOtherWork(SavedCopy copy, LossCount ofSplit) =>
+        copy is { Commits: > 0, MayHaveOptions: false }
+        && (
+            copy is { Tables: [] } or { HasOnlyMergesOfRival: true }
+            || (copy.Kind is CopyKind.Count && (ofSplit.ReachesEnd || copy.To <= ofSplit.To))
+        );
 
     /// <summary>Adds the results in some databases. A database that could not be read keeps its last result.</summary>
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)

@@ -38,7 +38,8 @@ internal sealed class RescueReport(CommandCall call) : IRescueReport
                 Commits: result.Commits,
                 Tables: [.. result.Tables.Take(TablesMax)],
                 Gaps: [.. Gap.Describe(result.Gaps).Take(GapsMax)],
-                Databases: result.Databases.Count <= TablesMax ? [.. result.Databases] : null
+                Databases: result.Databases.Count <= TablesMax ? [.. result.Databases] : null,
+                OnlyMerges: result.HasOnlyMergesOfRival ? true : null
             )
         );
     }

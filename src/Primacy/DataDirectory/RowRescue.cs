@@ -32,6 +32,7 @@ internal sealed class RowRescue(LocalServer local, Action<string> report, TimePr
         var result = new RescueResult(read.Sides[0].Fork, saved.Commits, [.. saved.Tables], read.Gaps)
         {
             Databases = [.. saved.Databases ?? []],
+            HasOnlyMergesOfRival = saved.OnlyMergesOfRival && read is { Unapplied: [], Gaps: [] },
         };
         if (result.IsEmpty)
             Directory.Delete(path, recursive: true);
@@ -82,6 +83,9 @@ internal sealed record RescueResult(Lsn Fork, long Commits, EquatableArray<LostT
 {
     /// <inheritdoc cref="LossCount.Databases"/>
     public EquatableArray<string> Databases { get; init; }
+
+    /// <inheritdoc cref="SavedCopy.HasOnlyMergesOfRival"/>
+    public bool HasOnlyMergesOfRival { get; init; }
 
     public bool IsEmpty => Commits == 0 && Gaps.Count == 0;
 

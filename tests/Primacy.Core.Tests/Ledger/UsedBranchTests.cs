@@ -71,14 +71,23 @@ public sealed class UsedBranchTests
     public void SecondPrimary_WithOnlyAMerge_HasLostNothingIfTheRowsCameFromItsRival(bool isOfRival, int missing)
     {
         var loss = new Loss(new("b"), new("a"), new(4), new(0x5000)) { Branch = new() { Split = "split" } };
-        var export = new SavedCopy(CopyKind.Export, loss.Instance, "rows", new Lsn(0x5000))
+        var counted = loss.WithCount(0, isExact: true);
+        var reading = new SavedCopy(CopyKind.Count, loss.Instance, "", new Lsn(0x5000))
         {
             Commits = 10,
             Tables = [new("shop", "public.sold", 8, 0, 0)],
-            HasOnlyMergesOfRival = isOfRival,
+        };
+        var export = reading with { Kind = CopyKind.Export, HasOnlyMergesOfRival = isOfRival };
+        var rescue = loss with
+        {
+            Branch = new(),
+            Count = new() { Commits = 10 },
         };
 
-        Assert.Equal(missing, loss.WithCount(0, isExact: true).WithCountOf(export).Missing);
+        var rescued = _cluster.Ledger.Add(counted).AddRescue(rescue, _cluster.View, isOfRival);
+
+        Assert.Equal(missing, counted.WithCountOf(reading).WithCountOf(export).Missing);
+        Assert.Equal(missing, Assert.Single(rescued.Losses).Missing);
     }
 
     void Promote() =>

@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Primacy.Incidents;
 using Primacy.Losses;
 
@@ -14,6 +15,7 @@ namespace Primacy.Web.Api;
 /// <param name="Gaps">The parts that the export lacks, one sentence each.</param>
 /// <param name="Error">The reason of a failure.</param>
 /// <param name="Databases">All databases with changed rows or definitions; null if some may be missing.</param>
+/// <param name="OnlyMerges">True if it has nothing but merges of rows from the other side of its fork.</param>
 internal sealed record RescueRequest(
     string? System = null,
     long? Timeline = null,
@@ -24,5 +26,6 @@ internal sealed record RescueRequest(
     IReadOnlyList<LostTable>? Tables = null,
     IReadOnlyList<string>? Gaps = null,
     string? Error = null,
-    IReadOnlyList<string>? Databases = null
+    IReadOnlyList<string>? Databases = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] bool? OnlyMerges = null
 );

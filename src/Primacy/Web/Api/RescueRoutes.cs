@@ -52,7 +52,15 @@ internal sealed class RescueRoutes(
         // The ledger keeps the report even if the journal is full, because it is not repeated.
         losses.Change(
             view.Cluster,
-            ledger => ledger.AddRescue(rescue with { Branch = rescue.Branch with { System = view.System } }, view)
+            ledger =>
+                ledger.AddRescue(
+                    rescue with
+                    {
+                        Branch = rescue.Branch with { System = view.System },
+                    },
+                    view,
+                    body.OnlyMerges is true
+                )
         );
         audit.Save(
             new AuditEntry(time.GetUtcNow(), request.Actor, AuditEntry.RescueAction, view.Cluster, result),
