@@ -293,8 +293,12 @@ internal static class LossEvidence
         copy is { Commits: > 0, MayHaveOptions: false }
         && (
             copy is { Tables: [] } or { HasOnlyMergesOfRival: true }
-            || (copy.Kind is CopyKind.Count && (ofSplit.ReachesEnd || copy.To <= ofSplit.To))
+            || (IsCountOfMerge(copy) && (ofSplit.ReachesEnd || copy.To <= ofSplit.To))
         );
+
+    static bool IsCountOfMerge(SavedCopy copy) =>
+        copy.Kind is CopyKind.Count
+        && copy.Tables.Any(table => table.Name.StartsWith("primacy_merge.", StringComparison.Ordinal));
 
     /// <summary>Adds the results in some databases. A database that could not be read keeps its last result.</summary>
     public static Loss WithMerges(this Loss loss, EquatableArray<LossMerge> merges)

@@ -75,7 +75,7 @@ public sealed class UsedBranchTests
         var reading = new SavedCopy(CopyKind.Count, loss.Instance, "", new Lsn(0x5000))
         {
             Commits = 10,
-            Tables = [new("shop", "public.sold", 8, 0, 0)],
+            Tables = [new("shop", "public.sold", 8, 0, 0), new("shop", "primacy_merge.transactions", 8, 0, 0)],
         };
         var export = reading with { Kind = CopyKind.Export, HasOnlyMergesOfRival = isOfRival };
         var rescue = loss with
