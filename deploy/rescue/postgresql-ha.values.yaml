@@ -6,7 +6,7 @@
 #   helm upgrade RELEASE CHART --version VERSION --reuse-values --values postgresql-ha.values.yaml
 #
 # The first time, these values RESTART THE DATABASE PODS AND PGPOOL. Installing Primacy's service later restarts
-# only pgpool.
+# pgpool, and the database pods only for the guard's sidecar.
 pgpool:
   # pgpool can miss a quick failover, and then sends writes to a standby for ever. The chart's own probe does not notice
   # that. The timing is the chart's default. Older charts ignore a custom probe while their own is enabled.

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using Primacy.Postgres;
 using Primacy.Repair;
 using Primacy.Saving.Fetching;
 
@@ -12,6 +14,9 @@ namespace Primacy.Hooks;
 internal sealed class WatchHook(string[] program, bool isRequested) : IOfferedHook
 {
     const string Renew = "Run: primacy hooks install";
+
+    /// <summary>The time that a guard gets to log in on a busy host.</summary>
+    static readonly TimeSpan StartTime = TimeSpan.FromSeconds(30);
 
     public string Name => MemberHooks.WatchName;
 
@@ -83,9 +88,30 @@ internal sealed class WatchHook(string[] program, bool isRequested) : IOfferedHo
                     + $"installed. {Renew}"
             );
         var logins = await TryAsync(member, setup, cancellation);
+        if (Systemd.IsRunning && !await AwaitSessionAsync(member, setup, cancellation))
+            throw new HookException(
+                $"{unit.Name} runs, but does not watch the server: see 'journalctl -u {unit.Name}'"
+            );
         return Systemd.IsRunning
             ? $"works, and runs as {unit.Name}. {logins}"
             : $"works, but systemd does not run, so nothing has started {unit.Name}. {logins}";
+    }
+
+    /// <summary>The unit's restrictions do not apply to the test of the login, so only this proves the unit.</summary>
+    static async Task<bool> AwaitSessionAsync(ManagedMember member, WatchSetup setup, CancellationToken cancellation)
+    {
+        const string Sql =
+            $"SELECT EXISTS (SELECT FROM pg_stat_activity WHERE starts_with(application_name, '{GuardSessionName.Start}'))";
+        for (
+            var clock = Stopwatch.StartNew();
+            clock.Elapsed < StartTime;
+            await Task.Delay(StartTime / 100, TimeProvider.System, cancellation)
+        )
+        {
+            if ((await setup.Login.QueryAsync(member, setup.Servers[0], Sql, cancellation)).Output.Trim() is "t")
+                return true;
+        }
+        return false;
     }
 
     WatchUnit UnitOf(ManagedMember member) => new(member, program);

@@ -9,7 +9,7 @@ namespace Primacy.Postgres;
 /// </summary>
 internal static class GuardSessionName
 {
-    const string Start = $"{SessionQueries.GuardName} watches ";
+    public const string Start = $"{SessionQueries.GuardName} watches ";
 
     /// <summary>An aggregate over pg_stat_activity. The session of a frozen guard stays, but does not count.</summary>
     public const string Aggregate = $"""

@@ -143,6 +143,13 @@ public sealed class WatchHookTests
             await HooksAsync(hosts, $"check {Config}", succeeds: false),
             StringComparison.Ordinal
         );
+        await hosts.RunAsync("db1", "setsid sleep 120 >/dev/null 2>&1 </dev/null & echo $! >guard.pid");
+        Assert.Contains(
+            "does not watch the server",
+            await HooksAsync(hosts, $"check {Config}", succeeds: false),
+            StringComparison.Ordinal
+        );
+        await WithSystemdAsync(hosts, "systemctl stop guard");
         Assert.True(await ChangesAsync(hosts, $"install {Config} --yes"));
         await HooksAsync(hosts, $"check {Config}");
 
