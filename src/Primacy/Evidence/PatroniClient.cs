@@ -238,7 +238,7 @@ internal sealed class PatroniClient(
             : $"did not list its members within {timeout.TotalSeconds:0.###} s";
 
     static bool NamesOneLeader(PatroniResponse response) =>
-        response.Cluster!.Members!.Count(member => member?.Role is "leader" or "standby_leader" or "master") == 1;
+        response.Cluster!.Members!.Count(member => member?.IsLeader is true) == 1;
 
     /// <summary>
     /// Combines the reports of two members that both hold a leader key. They use different stores, as after a move from
@@ -309,8 +309,7 @@ internal sealed record PatroniResponse(
     /// <summary>True if the error is that this member cannot read its DCS.</summary>
     public bool IsWithoutDcs { get; init; }
 
-    public string? LeaderName =>
-        Cluster?.Members?.FirstOrDefault(one => one?.Role is "leader" or "standby_leader" or "master")?.Name;
+    public string? LeaderName => Cluster?.Members?.FirstOrDefault(one => one?.IsLeader is true)?.Name;
 
     /// <summary>The members as reported; those without a name are left out.</summary>
     public EquatableArray<ReportedMember> Members =>
@@ -321,23 +320,12 @@ internal sealed record PatroniResponse(
             UntrustedText.Sanitize(member.Name!),
             UntrustedText.SanitizeHost(member.Host),
             member.Port is > 0 and < 65536 ? member.Port : null,
-            RoleOf(member.Role),
+            member.ServerRole,
             UntrustedText.Sanitize($"{member.Role ?? "no role"}, {member.State ?? "no state"}")
         )
         {
             Priority = new PatroniSettings(member.Tags).Priority,
             IsSynchronous = member.Role is "sync_standby" or "quorum_standby",
             IsUnbalanced = new PatroniSettings(member.Tags).IsOn("noloadbalance"),
-        };
-
-    /// <summary>
-    /// Maps a role. A standby leader leads the standbys of a standby cluster, and is in recovery as they are.
-    /// </summary>
-    static ServerRole? RoleOf(string? role) =>
-        role switch
-        {
-            "leader" or "master" or "primary" => ServerRole.Primary,
-            "standby_leader" or "sync_standby" or "quorum_standby" or "replica" => ServerRole.Standby,
-            _ => null,
         };
 }

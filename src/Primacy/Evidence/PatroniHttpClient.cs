@@ -6,6 +6,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Primacy.Files;
 using Primacy.Postgres;
+using Primacy.Topology;
 
 namespace Primacy.Evidence;
 
@@ -163,9 +164,7 @@ internal sealed record PatroniClusterResponse(
     /// <summary>True if the leader is that of a standby cluster; null while there is no leader.</summary>
     [JsonIgnore]
     public bool? HasStandbyLeader =>
-        Members?.FirstOrDefault(one => one?.Role is "standby_leader" or "leader" or "master" or "primary") is { } leader
-            ? leader.Role is "standby_leader"
-            : null;
+        Members?.FirstOrDefault(one => one?.IsLeader is true) is { } leader ? leader.Role is "standby_leader" : null;
 }
 
 /// <summary>Serializer metadata for Patroni's JSON; unknown properties are ignored.</summary>
@@ -184,7 +183,22 @@ internal sealed record PatroniMember(
     int? Port,
     Dictionary<string, JsonElement>? Tags = null,
     string? ApiUrl = null
-);
+)
+{
+    /// <summary>Null for an unknown role. The leader of a standby cluster is in recovery, as its standbys are.</summary>
+    [JsonIgnore]
+    public ServerRole? ServerRole =>
+        Role switch
+        {
+            "leader" or "master" or "primary" => Topology.ServerRole.Primary,
+            "standby_leader" or "sync_standby" or "quorum_standby" or "replica" => Topology.ServerRole.Standby,
+            _ => null,
+        };
+
+    /// <summary>True if it is listed as the holder of the leader key.</summary>
+    [JsonIgnore]
+    public bool IsLeader => ServerRole is Topology.ServerRole.Primary || Role is "standby_leader";
+}
 
 /// <summary>The part of a scheduled switchover that is used.</summary>
 internal sealed record PatroniSwitchover(DateTimeOffset At, string? To);
