@@ -190,7 +190,8 @@ internal sealed record PatroniMember(
     public ServerRole? ServerRole =>
         Role switch
         {
-            "leader" or "master" or "primary" => Topology.ServerRole.Primary,
+            // Patroni 5 lists the leader as "promoted" until one of its cycles has seen the promotion end.
+            "leader" or "promoted" or "master" or "primary" => Topology.ServerRole.Primary,
             "standby_leader" or "sync_standby" or "quorum_standby" or "replica" => Topology.ServerRole.Standby,
             _ => null,
         };

@@ -19,11 +19,12 @@ public sealed class PatroniResponseTests
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>Roles as version 4 reports them. A standby cluster has no primary of its own.</summary>
+    /// <summary>Roles as versions 4 and 5 report them. A standby cluster has no primary of its own.</summary>
     [Theory]
     [InlineData("leader", nameof(ServerRole.Primary))]
+    [InlineData("promoted", nameof(ServerRole.Primary))]
     [InlineData("standby_leader", nameof(ServerRole.Standby))]
-    public async Task Report_MapsRolesOfVersion4(string leader, string role)
+    public async Task Report_MapsRolesOfNewerVersions(string leader, string role)
     {
         var cluster = $$"""
             {"scope":"heads","members":[
