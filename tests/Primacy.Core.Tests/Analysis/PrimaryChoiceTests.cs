@@ -45,6 +45,7 @@ public sealed class PrimaryChoiceTests
         ["held"] = ("a", [$"{Split}; {WorkOnBoth}", "c refused"]),
         ["quorum"] = ("b", [$"{Split}; {WorkOnBoth}; {Quorum}"]),
         ["quorum-awaited"] = (null, [$"{Split}; {WorkOnBoth}; {Quorum} age=1s"]),
+        ["role-unknown"] = (null, [$"{Split}; {Fork} a=2/2 b=0/0; claim Patroni quorum a=standby b=crowned"]),
         ["only-managed"] = ("b", [$"{Old}; {New} patroni; {WorkOnBoth}"]),
         ["waits-awaited"] = (null, [$"{Blocked} waiting=1; {Able}; {TwoCommits} commits=1@1s,8@1s"]),
         ["clients-hang"] = (null, [$"{Blocked} waiting=1; {Able}; {TwoCommits} commits=8@9s,1@1s"]),

@@ -23,6 +23,21 @@ internal sealed class ManagerCases(Contenders split)
             )
             : null;
 
+    /// <summary>A newer version may have another name for its leader, and would rewind any other choice.</summary>
+    public PrimaryRecommendation.Undecidable? UnknownRole() =>
+        (
+            from report in split.View.Evidence.ManagerReports
+            where report is { CanHaveQuorum: true, IsPaused: false } && report.IsFresh(split.View.At)
+            where !report.Members.Any(one => one.Role is ServerRole.Primary)
+            from listed in report.Members
+            where listed.Role is null
+            join primary in split.Primaries on split.View.FindMember(listed)?.Id equals primary.Id
+            select new PrimaryRecommendation.Undecidable(
+                $"{report.DisplayName} lists {primary.Id} as '{listed.State}', and Primacy does not know whether that "
+                    + "is its leader"
+            )
+        ).FirstOrDefault();
+
     /// <summary>
     /// A running Patroni demotes its server unless it holds the leader key. If a weaker case keeps the same primary,
     /// its reason stays.

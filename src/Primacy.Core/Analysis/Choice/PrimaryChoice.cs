@@ -43,6 +43,8 @@ internal sealed record PrimaryChoice(ChoiceCase Case, PrimaryRecommendation Reco
             new("quorum", Keep, (cases, _) => cases.Managers.Quorum()),
             // Such a manager has not been asked since the last promotion.
             new("quorum-awaited", Wait, (cases, _) => cases.Managers.AwaitQuorum()),
+            // Such a manager names no leader, and lists one of the primaries with a role that is not known.
+            new("role-unknown", Ask, (cases, _) => cases.Managers.UnknownRole()),
             // Patroni cannot be asked, and runs on only one primary.
             new("only-managed", Keep, (cases, weaker) => cases.Managers.OnlyManaged(weaker.Value)),
         ],
