@@ -239,11 +239,22 @@ internal sealed class ConnectionStartup(ConnectionSettings settings, SessionPara
         return count > 0 ? response[..count] : throw new EndOfStreamException();
     }
 
-    /// <summary>Describes a first response. A server that cannot start a process sends "E" and plain text.</summary>
+    /// <summary>
+    /// Describes a first response. A full pgpool sends an error message, and a server that cannot start a process "E"
+    /// and plain text. Their codes are not used, because TLS has not proven the sender.
+    /// </summary>
     static ConnectionFailureException Unexpected(ReadOnlySpan<byte> response) =>
-        response is [(byte)'E', 0 or (>= (byte)'a' and <= (byte)'z'), ..]
-            ? new(ProbeFailure.ServerError, $"it rejects the connection with \"{Quote(response[1..])}\"")
-            : new(ProbeFailure.NotPostgres, $"it responds with \"{Quote(response)}\"");
+        response switch
+        {
+            [(byte)'E', 0, _, _, _, .. var fields] => Rejected(
+                Encoding.UTF8.GetBytes(ServerErrorException.Parse(fields).MessageText)
+            ),
+            [(byte)'E', >= (byte)'a' and <= (byte)'z', ..] => Rejected(response[1..]),
+            _ => new(ProbeFailure.NotPostgres, $"it responds with \"{Quote(response)}\""),
+        };
+
+    static ConnectionFailureException Rejected(ReadOnlySpan<byte> reason) =>
+        new(ProbeFailure.ServerError, $"it rejects the connection with \"{Quote(reason)}\"");
 
     /// <summary>Returns the first line of a response, with unprintable bytes as dots.</summary>
     static string Quote(ReadOnlySpan<byte> response)

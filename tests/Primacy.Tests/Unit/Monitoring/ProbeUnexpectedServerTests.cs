@@ -68,6 +68,24 @@ public sealed class ProbeUnexpectedServerTests
         Assert.Equal("it responds with \"HTTP/1.1 400 Bad Request\"", failure.Detail);
     }
 
+    /// <summary>With reserved_connections, pgpool sends this before it reads the request for TLS.</summary>
+    [Fact]
+    public async Task Probe_ErrorInPlaceOfTls_QuotesOnlyItsMessage()
+    {
+        var fields = "SFATAL\0C53300\0MSorry, too many clients already\0Fprotocol/child.c\0L280\0\0"u8.ToArray();
+        await using var server = FakePostgresServer.Start(async session =>
+        {
+            await session.WriteAsync([(byte)'E', 0, 0, 0, (byte)(fields.Length + 4), .. fields]);
+            await session.ReceiveLineAsync();
+        });
+        await using var probe = ProbeExtensions.Of(server, ProbeExtensions.GenerousTimeout, SslMode.Prefer);
+
+        var failure = await probe.ObserveFailureAsync();
+
+        Assert.Equal(ProbeFailure.ServerError, failure.Failure);
+        Assert.Equal("it rejects the connection with \"Sorry, too many clients already\"", failure.Detail);
+    }
+
     [Theory]
     [InlineData(SslMode.Disable)]
     [InlineData(SslMode.Prefer)]
