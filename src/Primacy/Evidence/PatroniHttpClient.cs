@@ -185,7 +185,7 @@ internal sealed record PatroniMember(
     string? ApiUrl = null
 )
 {
-    /// <summary>Null for an unknown role. The leader of a standby cluster is in recovery, as its standbys are.</summary>
+    /// <summary>Null for an unknown role. The leader of a standby cluster is in recovery, too.</summary>
     [JsonIgnore]
     public ServerRole? ServerRole =>
         Role switch

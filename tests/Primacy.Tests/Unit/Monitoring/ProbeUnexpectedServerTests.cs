@@ -75,7 +75,7 @@ public sealed class ProbeUnexpectedServerTests
         var fields = "SFATAL\0C53300\0MSorry, too many clients already\0Fprotocol/child.c\0L280\0\0"u8.ToArray();
         await using var server = FakePostgresServer.Start(async session =>
         {
-            await session.WriteAsync([(byte)'E', 0, 0, 0, (byte)(fields.Length + 4), .. fields]);
+            await session.WriteAsync((byte[])[(byte)'E', 0, 0, 0, (byte)(fields.Length + 4), .. fields]);
             await session.ReceiveLineAsync();
         });
         await using var probe = ProbeExtensions.Of(server, ProbeExtensions.GenerousTimeout, SslMode.Prefer);
