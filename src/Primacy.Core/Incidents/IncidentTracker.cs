@@ -40,6 +40,8 @@ internal static class IncidentTracker
                 story.Covers(verdict, next),
                 story.KeepsOpen(finding.Code)
             );
+            if (story.WithSuccessor(incident) is { } updated)
+                (incident, kind) = (updated, IncidentEventKind.Changed);
             if (incident is { Phase: not IncidentPhase.Resolved })
                 next.Add(incident);
             if (kind is { } eventKind)

@@ -80,6 +80,19 @@ internal sealed class Story(
         && suspicion.Subjects.All(IsNamedByOutage)
         && !Before.Any(one => one.IsFiringSplit || (one.Code == suspicion.Code && one.Phase is IncidentPhase.Firing));
 
+    /// <summary>Returns such an alert with the new primary; null if it is another one, or names it already.</summary>
+    public Incident? WithSuccessor(Incident? incident) =>
+        incident is { Phase: IncidentPhase.Firing }
+        && KeepsOpen(incident.Code)
+        && assessment.Of(incident.Code) is Detection.Absent
+        && assessment.Of(VerdictCode.IsolatedPrimarySuspected) is Detection.Present { Verdict: var suspicion }
+        && suspicion.Primaries != incident.Verdict.Primaries
+            ? incident with
+            {
+                Verdict = NoPrimary.AfterPromotion(incident.Verdict, suspicion),
+            }
+            : null;
+
     /// <summary>Checks whether a finding is a consequence of the event, and must not be notified by itself.</summary>
     /// <param name="open">The incidents of more important findings.</param>
     public bool Covers(Verdict finding, List<Incident> open) =>

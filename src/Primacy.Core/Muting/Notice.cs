@@ -119,10 +119,9 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
 
     static bool HasNewAdvice(Verdict told, Verdict now) =>
         now.Recommendation is { IsPending: false } advice
-        && (
-            told.Recommendation is null or { IsPending: true }
-            || (advice is PrimaryRecommendation.Keep && told.Recommendation is not PrimaryRecommendation.Keep)
-        );
+            ? told.Recommendation is null or { IsPending: true }
+                || (advice is PrimaryRecommendation.Keep && told.Recommendation is not PrimaryRecommendation.Keep)
+            : now.Has(CauseCode.SilentPrimaryReplaced) && !told.Has(CauseCode.SilentPrimaryReplaced);
 
     /// <summary>The notifications that a receiver has had so far.</summary>
     /// <param name="Subjects">The members that any of them was about.</param>
@@ -145,7 +144,7 @@ internal enum NoticeReason
     /// <summary>An automatic repair is about to start.</summary>
     Veto,
 
-    /// <summary>The primary to keep is known, or a person has to choose it.</summary>
+    /// <summary>The primary to keep is known, a person has to choose it, or a silent one has been replaced.</summary>
     Advice,
     Progress,
 }

@@ -94,7 +94,7 @@ public sealed class OutageMessagesTests
     }
 
     [Fact]
-    public void PowerCut_WhoseAddressDoesNotMove_TakesAtMostSixMessages()
+    public void PowerCut_WhoseAddressDoesNotMove_TakesOneUpdateBesideItsAlerts()
     {
         Write(70);
         Pass(31, "a timed-out", Crash[1], Crash[2]);
@@ -104,7 +104,11 @@ public sealed class OutageMessagesTests
         Commit();
         Pass(60);
         Pass(200, Rejoined);
-        Assert.True(_sent.Count <= 6, Sent);
+        Assert.Equal(
+            "Fired NoPrimary, Changed NoPrimary, Fired WritesBlocked, Fired IsolatedPrimarySuspected, "
+                + "Resolved NoPrimary, Resolved WritesBlocked, Resolved IsolatedPrimarySuspected",
+            Sent
+        );
         Assert.Empty(_polls.State.Incidents);
     }
 

@@ -117,10 +117,13 @@ public sealed class PageLimitTests
             .Where(one => one.Incident.Code is VerdictCode.NoPrimary or VerdictCode.IsolatedPrimarySuspected)
             .ToArray();
         Assert.Equal(
-            ["NoPrimary Fired", "IsolatedPrimarySuspected Fired", "NoPrimary Resolved"],
+            ["NoPrimary Fired", "NoPrimary Changed", "IsolatedPrimarySuspected Fired", "NoPrimary Resolved"],
             events.Select(one => $"{one.Incident.Code} {one.Kind}")
         );
         Assert.InRange(events[^1].Incident.LastSeen, promotion.AddSeconds(-1), promotion);
+        Assert.InRange(events[1].At, promotion, promotion.AddSeconds(1));
+        Assert.StartsWith("b is the primary now", events[1].Incident.Verdict.Summary, StringComparison.Ordinal);
+        Assert.True(Notice.Classify([events[0].Incident, events[1].Incident])[1] is { IsUpdate: true, IsUrgent: true });
     }
 
     [Fact]

@@ -11,9 +11,28 @@ internal static class NoPrimary
         new("no-primary", Severity.Critical, Detect)
         {
             FiresAfter = TimeSpan.FromSeconds(10),
-            Title = (verdict, _) => IsOnlySilent(verdict) ? "the primary is silent" : "no primary, writes fail",
+            Title = Title,
             NextStep = NextStep,
         };
+
+    /// <summary>Returns an outage's verdict after a promotion beside a primary that is still silent.</summary>
+    public static Verdict AfterPromotion(Verdict outage, Verdict suspicion) =>
+        suspicion with
+        {
+            Code = outage.Code,
+            Subjects = outage.Subjects,
+            Causes =
+            [
+                .. outage.Causes.Where(one => one.Code is not CauseCode.SilentPrimaryReplaced),
+                new(CauseCode.SilentPrimaryReplaced, suspicion.Subjects),
+            ],
+        };
+
+    static string Title(Verdict verdict, Func<InstanceId, string> name) =>
+        verdict.Find(CauseCode.SilentPrimaryReplaced) is { Subjects: var old }
+            ? $"{name(verdict.Primaries[0])} was promoted; {string.Join(" and ", old.Select(name))} may still accept writes"
+        : IsOnlySilent(verdict) ? "the primary is silent"
+        : "no primary, writes fail";
 
     static bool IsOnlySilent(Verdict verdict) => verdict.Has(CauseCode.PrimarySilent);
 
@@ -22,9 +41,11 @@ internal static class NoPrimary
         verdict.Has(CauseCode.PromotionWithheld) || verdict.Has(CauseCode.ArchivingFailed);
 
     static string NextStep(Verdict verdict) =>
-        verdict.Has(CauseCode.MembersUnreachable) || IsOnlySilent(verdict)
+        verdict.Find(CauseCode.SilentPrimaryReplaced) is { Subjects: var old }
+            ? $"Make sure that no client writes to {HumanReadable.List(old)}: stop PostgreSQL there, if it still runs."
+        : verdict.Has(CauseCode.MembersUnreachable) || IsOnlySilent(verdict)
             ? $"{FirstStep(verdict)} Promote no standby by hand while the primary may still run."
-            : FirstStep(verdict);
+        : FirstStep(verdict);
 
     static string FirstStep(Verdict verdict) =>
         verdict.Has(CauseCode.DcsUnavailable)
