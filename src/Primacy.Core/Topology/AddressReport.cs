@@ -97,7 +97,7 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
 /// <summary>A server behind an address. Its start identifies it, because a proxy hides its name and address.</summary>
 internal sealed record ReachedServer(DateTimeOffset StartedAt, bool IsInRecovery)
 {
-    /// <summary>True if it has a fence by settings.</summary>
+    /// <summary>True if it has a fence by settings, or if its guard holds its commits.</summary>
     public bool IsFenced { get; init; }
 
     /// <summary>True if its commits wait for synchronous standbys.</summary>

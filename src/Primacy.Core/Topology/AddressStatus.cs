@@ -37,6 +37,7 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
             AddressState.Works => $"leads to {Member!.Id}, which accepts writes",
             AddressState.ReadOnly when Member is null => "leads to a standby that is not a declared member",
             AddressState.ReadOnly when Report.Server!.IsInRecovery => $"leads to {Member.Id}, which is a standby",
+            AddressState.ReadOnly when Member.State is null => $"leads to {Member.Id}, which acknowledges no commit",
             AddressState.ReadOnly => $"leads to {Member.Id}, which is fenced or read-only",
             AddressState.Elsewhere => "leads to a primary that is not a declared member",
             AddressState.Unreachable or AddressState.LoginRejected => Report.Error!,

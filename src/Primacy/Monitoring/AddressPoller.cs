@@ -105,15 +105,19 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
         }
     }
 
-    /// <summary>Checks for a primary whose guard gets no probes, so that only this session shows the service.</summary>
+    /// <summary>
+    /// Checks for a primary whose guard gets no probes, so that only this session shows the service. That must not end
+    /// a hold beside another primary.
+    /// </summary>
     bool IsOnlyReachedByAddress(ReachedServer server) =>
         !server.IsInRecovery
         && _view is { Unreachable.Count: > 0 } view
+        && !(server.IsFenced && view.Primaries.Any(one => !one.State!.IsFenced))
         && !view.Members.Any(one => one.State?.StartedAt == server.StartedAt);
 
     async Task AskAsync(PolledAddress address, Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
     {
-        var login = await address.Probe.LogInAsync(AwaitsSessions(_view!), staysOn, cancellation);
+        var login = await address.Probe.LogInAsync(staysOn, cancellation);
         address.Report = login.Report.After(address.Report);
         // New sessions of pgpool hang while a standby is cut off, but open ones work. Any answer ends the former
         // session, because a smart shutdown would wait for it.

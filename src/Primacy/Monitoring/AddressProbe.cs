@@ -1,4 +1,5 @@
 using System.Globalization;
+using Primacy.Guarding;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -23,14 +24,13 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     /// <summary>JSON has the same format of a time under every DateStyle.</summary>
     public const string StartSql = "pg_catalog.to_json(pg_catalog.pg_postmaster_start_time())";
 
-    /// <summary>
-    /// The first comment keeps pgpool from asking a standby. All names are qualified, because the session has the
-    /// search_path of its role.
-    /// </summary>
-    const string Sql = $"""
-        /*NO LOAD BALANCE*/ {SessionQueries.ServiceVoice} SELECT pg_catalog.pg_is_in_recovery(), {StartSql},
-            pg_catalog.current_setting('synchronous_standby_names')
+    /// <summary>All names are qualified, because the session has the search_path of its role.</summary>
+    const string Question = $"""
+        SELECT pg_catalog.pg_is_in_recovery(), {StartSql}, pg_catalog.current_setting('synchronous_standby_names')
         """;
+
+    /// <summary>Keeps pgpool from asking a standby.</summary>
+    const string ToPrimary = "/*NO LOAD BALANCE*/";
 
     /// <summary>A guard ignores a session whose last statement is 2 seconds old.</summary>
     static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(500);
@@ -39,21 +39,13 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
     public static DateTimeOffset ParseStart(string? json) =>
         DateTimeOffset.Parse($"{json}".Trim('"'), CultureInfo.InvariantCulture).ToUniversalTime();
 
-    /// <param name="releasesServer">
-    /// True to leave within a transaction. A pooler then closes its own connection for Primacy's role, which it would
-    /// otherwise keep open, and for which a smart shutdown would wait.
-    /// </param>
     /// <returns>A report without the history of the address.</returns>
-    public async Task<AddressReport> AskAsync(bool releasesServer, CancellationToken cancellation) =>
-        (await LogInAsync(releasesServer, _ => false, cancellation)).Report;
+    public async Task<AddressReport> AskAsync(CancellationToken cancellation) =>
+        (await LogInAsync(_ => false, cancellation)).Report;
 
     /// <summary>Like <see cref="AskAsync"/>, but the session can stay, so that the server's guard notices it.</summary>
     /// <param name="staysOn">Decides that for the server that has answered, and again before each repetition.</param>
-    public async Task<AddressLogin> LogInAsync(
-        bool releasesServer,
-        Func<ReachedServer, bool> staysOn,
-        CancellationToken cancellation
-    )
+    public async Task<AddressLogin> LogInAsync(Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
     {
         var report = new AddressReport(address.Name, address.Origin) { At = time.GetUtcNow() };
         var deadline = new Deadline(timeout, time, cancellation);
@@ -69,15 +61,8 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
                 time,
                 deadline.Token
             );
-            var row = await session.QueryRowAsync(Sql);
-            var server = new ReachedServer(ParseStart(row[1]), IsInRecovery: row[0] is "t")
-            {
-                IsFenced = FenceSettings.Parse(row[2] ?? "") is not null,
-                IsSynchronous = row[2] is [_, ..],
-            };
-            if (releasesServer)
-                await session.QueryAsync("BEGIN");
-            else if (staysOn(server))
+            var server = await AskAsWriterAsync(session);
+            if (staysOn(server))
                 kept = new(stop => RepeatAsync(session, deadline, () => staysOn(server), stop));
             return new(report with { Server = server }, kept);
         }
@@ -102,19 +87,47 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
         }
     }
 
-    /// <summary>Repeats the statement, and then closes the session. The next login reports any failure.</summary>
+    /// <summary>
+    /// Asks within a transaction, which a pooler that routes reads sends to the primary. The session never ends it. A
+    /// pooler then closes its connection for Primacy's role, which would otherwise stay on an old primary for an hour,
+    /// and for which a smart shutdown would wait.
+    /// </summary>
+    static async Task<ReachedServer> AskAsWriterAsync(PostgresConnection session)
+    {
+        var outside = await IdentifyAsync(session);
+        try
+        {
+            await session.QueryAsync("BEGIN");
+        }
+        catch (ServerErrorException refusal) when (refusal.SqlState is SqlStates.ProtocolViolation)
+        {
+            // PgBouncer allows no transaction in its mode "statement", and closes its connection, too.
+            return outside;
+        }
+        return await IdentifyAsync(session);
+    }
+
+    static async Task<ReachedServer> IdentifyAsync(PostgresConnection session)
+    {
+        var row = await session.QueryRowAsync($"{ToPrimary} {Question}");
+        return new(ParseStart(row[1]), IsInRecovery: row[0] is "t")
+        {
+            IsFenced = Restraints.Of(row[2] ?? "") is not Restraint.None,
+            IsSynchronous = row[2] is [_, ..],
+        };
+    }
+
+    /// <summary>Shows the service to a guard, and closes the session. The next login reports any failure.</summary>
     async Task RepeatAsync(PostgresConnection session, Deadline deadline, Func<bool> stays, CancellationToken stop)
     {
         try
         {
-            while (true)
+            do
             {
                 deadline.Restart(RepeatInterval + timeout);
+                await session.QueryRowAsync($"{ToPrimary} {SessionQueries.ServiceVoice} {Question}");
                 await Task.Delay(RepeatInterval, time, stop);
-                if (!stays())
-                    return;
-                await session.QueryRowAsync(Sql);
-            }
+            } while (stays());
         }
         catch (Exception fault) when (fault is OperationCanceledException || ConnectionErrors.IsExpected(fault)) { }
         finally

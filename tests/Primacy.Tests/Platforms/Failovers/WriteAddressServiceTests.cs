@@ -20,6 +20,7 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     readonly int _port = PeerEnvironment.Ports(1)[0];
     PeerEnvironment _files = null!;
     LabCluster _lab = null!;
+    string _poolMode = "transaction";
 
     static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -112,15 +113,8 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
     {
         ManagerLabs.SkipIfMissing(PeerKind.Pgpool);
         await using var pgpool = await PgpoolServer.StartAsync(_lab, Cancellation);
-        var login = new ConnectionSettings
-        {
-            Host = "127.0.0.1",
-            Port = pgpool.Port,
-            User = "primacy",
-            Password = _lab.Password,
-        };
         var probe = new AddressProbe(
-            WriteAddress.OfPgpool(login, AddressOrigin.Pgpool),
+            WriteAddress.OfPgpool(LoginAt(pgpool.Port), AddressOrigin.Pgpool),
             ManagerLabs.Timeout,
             TimeProvider.System,
             null
@@ -129,12 +123,44 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
 
         for (var round = 0; round < 20; round++)
         {
-            var report = await probe.AskAsync(releasesServer: false, Cancellation);
+            var report = await probe.AskAsync(Cancellation);
             Assert.True(report.Server == new ReachedServer(started, IsInRecovery: false), $"{report}");
         }
 
         Assert.Empty(pgpool.Commands);
     }
+
+    [Theory]
+    [InlineData("session")]
+    [InlineData("transaction")]
+    [InlineData("statement")]
+    public async Task Probe_ThroughPgBouncer_LeavesItNoConnectionForTheNextLogin(string mode)
+    {
+        const string Kept = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'primacy'";
+        _poolMode = mode;
+        await StartPoolerAsync();
+        var probe = new AddressProbe(
+            new(LoginAt(_port), AddressOrigin.Configured),
+            ManagerLabs.Timeout,
+            TimeProvider.System,
+            null
+        );
+
+        var report = await probe.AskAsync(Cancellation);
+
+        Assert.True(report.Server is { IsInRecovery: false }, $"{report}");
+        await LabPolling.UntilAsync(async () => await _lab.QueryScalarAsync<long>(1, Kept, Cancellation) == 0);
+    }
+
+    ConnectionSettings LoginAt(int port) =>
+        new()
+        {
+            Host = "127.0.0.1",
+            Port = port,
+            User = "primacy",
+            Password = _lab.Password,
+            Database = "postgres",
+        };
 
     static string Unwrap(CliRun run) => string.Join(' ', run.Out.Split('\n', StringSplitOptions.TrimEntries));
 
@@ -168,7 +194,7 @@ public sealed class WriteAddressServiceTests : IAsyncLifetime
             unix_socket_dir = {_files.Directory}
             auth_type = scram-sha-256
             auth_file = {_files["users"]}
-            pool_mode = transaction
+            pool_mode = {_poolMode}
 
             """
         );

@@ -6,6 +6,7 @@ using Primacy.Postgres;
 using Primacy.Tests.Cli;
 using Primacy.Tests.Evidence;
 using Primacy.Tests.Lab;
+using Primacy.Topology;
 using Xunit;
 
 namespace Primacy.Tests.Repair;
@@ -170,6 +171,26 @@ public sealed class CutOffPrimaryTests : IAsyncLifetime
             await using var query = new NpgsqlCommand(sql, guard);
             return (T)(await query.ExecuteScalarAsync(Cancellation))!;
         }
+    }
+
+    [Fact]
+    public async Task AddressProbe_OnAHeldPrimaryBesideANewOne_IsNoVoice_AndReportsThatWritesFail()
+    {
+        const string Voices = $"""
+            SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND query LIKE '%NO LOAD BALANCE%'
+                AND strpos(left(query, 64), '{SessionQueries.ServiceVoice}') > 0
+            """;
+        await using var guard = new NpgsqlConnection($"{_lab.ConnectionString(1)};Port={OldPrimary};Pooling=false");
+        await guard.OpenAsync(Cancellation);
+        await CutOffAsync();
+        await WalEvidenceLab.RunAsync(guard, new HoldSettings(null).SetStatement("", ["node-2"]));
+        await WalEvidenceLab.RunAsync(guard, "SELECT pg_reload_conf()");
+
+        await PromoteAsync();
+
+        await _service.NotifiedAsync("it leads to node-1, which acknowledges no commit");
+        await using var query = new NpgsqlCommand(Voices, guard);
+        Assert.Equal(0L, await query.ExecuteScalarAsync(Cancellation));
     }
 
     static string Unwrap(string output) => string.Join(' ', output.Split('\n', StringSplitOptions.TrimEntries));
