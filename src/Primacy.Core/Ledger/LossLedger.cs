@@ -197,8 +197,10 @@ internal sealed record LossLedger(string Cluster, EquatableArray<Incident> Incid
 
     static bool IsRestored(Loss loss) => loss.Outcome?.Kind is LossEnding.Restored;
 
+    /// <summary>A server that was reverted to a snapshot has the timeline of its loss, but not those commits.</summary>
     static bool IsInUse(Loss loss, ClusterView view) =>
-        AddressStatus
+        loss.Branch.Revert is null
+        && AddressStatus
             .OfAll(view)
             .Any(one =>
                 one.CutOffPrimary is { } used && (used.Id, used.KnownTimeline) == (loss.Instance, loss.Timeline)

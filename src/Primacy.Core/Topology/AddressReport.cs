@@ -46,11 +46,20 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// <summary>The start of the last primary that it has led to; null if there was none. Not stored.</summary>
     public DateTimeOffset? LastPrimaryStart { get; init; }
 
-    /// <summary>The logins that have reached that primary since it led to another one, up to 3. Not stored.</summary>
+    /// <summary>The logins that have reached that primary since it led to another one, up to 15. Not stored.</summary>
     public int LastPrimaryLogins { get; init; }
 
-    /// <summary>False while a load balancer may be alternating between two primaries.</summary>
-    public bool HasSettled() => LastPrimaryLogins >= SuccessesMin;
+    /// <summary>The start of the primary before that one; null if there was none. Not stored.</summary>
+    public DateTimeOffset? FormerPrimaryStart { get; init; }
+
+    /// <summary>
+    /// True if it has lately gone back to a primary that it had left, as a load balancer does. A few logins in a row
+    /// may then be chance. Not stored.
+    /// </summary>
+    public bool IsAlternating { get; init; }
+
+    /// <summary>Checks that it leads only to its last primary.</summary>
+    public bool HasSettled() => LastPrimaryLogins >= SuccessesMin && !IsAlternating;
 
     /// <summary>Continues the history of the address from before a restart or a reload.</summary>
     public AddressReport Resume(AddressReport earlier) =>
@@ -67,12 +76,17 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
         if (Server is not { IsInRecovery: false })
             return Failed(earlier, At!.Value);
         var successes = earlier.Successes + 1 < CalmSuccesses ? earlier.Successes + 1 : null;
-        var logins = Server.StartedAt == earlier.LastPrimaryStart ? earlier.LastPrimaryLogins : 0;
+        var isSame = Server.StartedAt == earlier.LastPrimaryStart;
+        var logins = isSame ? Math.Min(earlier.LastPrimaryLogins + 1, CalmSuccesses) : 1;
         return this with
         {
             HasWorked = true,
             LastPrimaryStart = Server.StartedAt,
-            LastPrimaryLogins = Math.Min(logins + 1, SuccessesMin),
+            LastPrimaryLogins = logins,
+            FormerPrimaryStart = isSame ? earlier.FormerPrimaryStart : earlier.LastPrimaryStart,
+            IsAlternating =
+                logins < CalmSuccesses
+                && (earlier.IsAlternating || (!isSame && Server.StartedAt == earlier.FormerPrimaryStart)),
             Successes = successes,
             FailingSince = successes < SuccessesMin ? earlier.FailingSince : null,
             IsIntermittent = earlier.IsIntermittent && successes is not null,
@@ -88,6 +102,8 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
             HasWorked = earlier.HasWorked,
             LastPrimaryStart = earlier.LastPrimaryStart,
             LastPrimaryLogins = earlier.LastPrimaryLogins,
+            FormerPrimaryStart = earlier.FormerPrimaryStart,
+            IsAlternating = earlier.IsAlternating,
             Successes = 0,
             FailingSince = earlier.FailingSince ?? at,
             IsIntermittent = earlier.IsIntermittent || earlier.Successes > 0,

@@ -11,15 +11,15 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     static readonly TimeSpan FailingMax = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// The primary that Primacy cannot reach, if the address leads there, or did until moments ago; otherwise null.
+    /// The primary that Primacy cannot reach, if the address leads there, at times, or did until moments ago.
     /// </summary>
     public Member? CutOffPrimary { get; private init; }
 
     /// <summary>The start of the writable server that its clients may be using; null if there is none.</summary>
     public DateTimeOffset? WritableStart =>
-        State is AddressState.Works or AddressState.Elsewhere || CutOffPrimary is not null
-            ? Report.Server?.StartedAt ?? Report.LastPrimaryStart
-            : null;
+        CutOffStart ?? (State is AddressState.Works or AddressState.Elsewhere ? Report.Server!.StartedAt : null);
+
+    DateTimeOffset? CutOffStart { get; init; }
 
     /// <summary>The address with its kind: "pgpool (pool1:9999)".</summary>
     public string Name =>
@@ -34,6 +34,8 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     public string Sentence =>
         State switch
         {
+            AddressState.Works when CutOffPrimary is { } other && other.Id != Member!.Id =>
+                $"leads to {other.Id} and {Member.Id} in turn, which both accept writes",
             AddressState.Works => $"leads to {Member!.Id}, which accepts writes",
             AddressState.ReadOnly when Member is null => "leads to a standby that is not a declared member",
             AddressState.ReadOnly when Report.Server!.IsInRecovery => $"leads to {Member.Id}, which is a standby",
@@ -68,11 +70,20 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
             ? []
             : view.GetOrCompute(static view => view.Evidence.Addresses.Select(one => Of(one, view)).ToArray());
 
-    static AddressStatus Of(AddressReport report, ClusterView view) =>
-        Locate(report, view) with
+    static AddressStatus Of(AddressReport report, ClusterView view)
+    {
+        var status = Locate(report, view);
+        foreach (var server in view.UnreachablePrimaries.Count > 0 ? ListRecentServers(report, view.At) : [])
         {
-            CutOffPrimary = FindCutOffPrimary(report, view),
-        };
+            if (
+                Identify(server, view) is { } member
+                && view.UnreachablePrimaries.Contains(member)
+                && AcceptsWrites(server, member)
+            )
+                return status with { CutOffPrimary = member, CutOffStart = server.StartedAt };
+        }
+        return status;
+    }
 
     static AddressStatus Locate(AddressReport report, ClusterView view)
     {
@@ -113,24 +124,17 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
             : null;
     }
 
-    static Member? FindCutOffPrimary(AddressReport report, ClusterView view)
+    /// <summary>Returns the servers to which its clients may still be connecting.</summary>
+    static IEnumerable<ReachedServer> ListRecentServers(AddressReport report, DateTimeOffset now)
     {
-        if (view.UnreachablePrimaries.Count == 0)
-            return null;
-        var server =
-            report.Server
-            ?? (
-                report.LastPrimaryStart is { } start && !((view.At - report.FailingSince)?.Duration() >= FailingMax)
-                    ? new(start, IsInRecovery: false)
-                    : null
-            );
-        return
-            server is not null
-            && Identify(server, view) is { } member
-            && view.UnreachablePrimaries.Contains(member)
-            && AcceptsWrites(server, member)
-            ? member
-            : null;
+        if (report.Server is null && (now - report.FailingSince)?.Duration() >= FailingMax)
+            yield break;
+        if (report.Server is { } newest)
+            yield return newest;
+        else if (report.LastPrimaryStart is { } last)
+            yield return new(last, IsInRecovery: false);
+        if (report is { IsAlternating: true, FormerPrimaryStart: { } former })
+            yield return new(former, IsInRecovery: false);
     }
 
     static bool IsCurrent(AddressReport report, ClusterView view) =>

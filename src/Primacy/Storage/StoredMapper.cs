@@ -218,6 +218,8 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(AddressReport.Successes))]
     [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryStart))]
     [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryLogins))]
+    [MapperIgnoreTarget(nameof(AddressReport.FormerPrimaryStart))]
+    [MapperIgnoreTarget(nameof(AddressReport.IsAlternating))]
     private static partial AddressReport ToAddress(StoredAddressReport stored);
 
     static IReadOnlyList<StoredAddressReport>? ToStored(EquatableArray<AddressReport> reports) =>

@@ -38,6 +38,20 @@ public sealed class UsedBranchTests
         Assert.Equal(NextAction.Recover, IncidentStatus.Of(Entry).Action);
     }
 
+    [Fact]
+    public void Address_LeadsToBothInTurn_AlwaysCountsAsUsingTheOldPrimary()
+    {
+        Promote();
+        Pass(6, "address vip b,a,b,b,b,b");
+
+        for (var second = 0; second < 60; second++)
+        {
+            Pass(1);
+            Assert.Equal(_cluster.View[new("a")]!.KnownStart, AddressStatus.OfAll(_cluster.View)[0].WritableStart);
+            Assert.Equal("End the split first", IncidentStatus.Of(Entry).Next);
+        }
+    }
+
     [Theory]
     [InlineData(10, 0)]
     [InlineData(20, 1)]

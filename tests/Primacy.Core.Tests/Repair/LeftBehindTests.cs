@@ -40,6 +40,7 @@ public sealed class LeftBehindTests
     [InlineData("c refused", "address vip b")]
     [InlineData(Follower, "address vip a")]
     [InlineData(Follower, "address vip b,b,a")]
+    [InlineData(Follower, "address vip b,a,b,b,b,b,b,b,b,b")]
     [InlineData(Follower, "address vip timed-out")]
     public void OldPrimary_NotLeftByBoth_IsNotFenced(string standby, string address)
     {

@@ -80,11 +80,15 @@ internal static class IsolatedPrimarySuspected
     static Verdict? WithProof(Verdict suspicion, ClusterView view, Member primary)
     {
         var working = Array.FindAll(AddressStatus.OfAll(view), one => one.State is AddressState.Works);
-        InstanceId[] proven = [.. suspicion.Subjects.Intersect(working.Select(one => one.Member!.Id))];
+        InstanceId[] reached = [.. working.SelectMany(ListTargets)];
+        InstanceId[] proven = [.. suspicion.Subjects.Intersect(reached)];
         if (proven is [] || primary.State is { IsFenced: true } or { IsReadOnly: true })
             return null;
-        EquatableArray<InstanceId> used = [.. proven.Union(working.Select(one => one.Member!.Id))];
-        var ways = string.Join(", and ", working.Select(one => $"{one.Name} leads to {one.Member!.Id}"));
+        EquatableArray<InstanceId> used = [.. proven.Union(reached)];
+        var ways = string.Join(
+            ", and ",
+            working.Select(one => $"{one.Name} leads to {HumanReadable.List(ListTargets(one))}")
+        );
         return suspicion with
         {
             Summary =
@@ -94,6 +98,10 @@ internal static class IsolatedPrimarySuspected
             Causes = [new(CauseCode.AddressLeadsTo, used)],
         };
     }
+
+    /// <summary>An address that alternates counts for both primaries, whichever its last login has reached.</summary>
+    static IEnumerable<InstanceId> ListTargets(AddressStatus address) =>
+        new[] { address.CutOffPrimary, address.Member }.OfType<Member>().Select(one => one.Id).Distinct();
 
     static string Describe(Member[] suspects) =>
         (suspects.Length, suspects.All(m => m.IsShuttingDown)) switch

@@ -80,7 +80,10 @@ internal sealed partial class RecoveryService(CommandCall call, string cluster)
             is not { } used
         )
             return null;
-        var way = used.Instance is { } member ? $"leads to {member}" : "last led to another server";
+        var way =
+            used.Instance is { } member && member != primary.Name
+                ? $"leads to {member}"
+                : "lately led to another server";
         return $"the application's address {used.Address} {way}, which accepts writes, and not to {primary.Name}. "
             + $"End that split first: see 'primacy status {LeadingSite}'. If {primary.Name} is the primary to keep, "
             + $"stop the other one, lead the address to {primary.Name}, and repeat this.";

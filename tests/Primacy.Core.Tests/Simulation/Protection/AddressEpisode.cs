@@ -54,7 +54,10 @@ sealed class AddressEpisode(ProtectionHistory history, ProtectedCluster cluster)
         _way switch
         {
             _ when !_hasMoved => _old,
-            Way.Alternates => _logins++ % 3 == 0 ? _old : _new,
+            // Until it has come back once, a load balancer looks like an address that has moved.
+            Way.Alternates => (_logins++ < 2 ? _logins == 2 : _logins % 10 == 0 || _scheduler.Chance(0.5))
+                ? _old
+                : _new,
             Way.Hides => null,
             _ => cluster.Target,
         };
