@@ -81,4 +81,7 @@ internal enum CauseCode
     /// The application's addresses lead to these writable primaries, of which Primacy cannot reach at least one.
     /// </summary>
     AddressLeadsTo,
+
+    /// <summary>isolated-primary-suspected: the addresses that work lead to none of these old primaries.</summary>
+    AddressHasLeft,
 }

@@ -84,6 +84,9 @@ internal static class IncidentStateMachine
             return (seen, null);
         // The first cause tells the operator what to do. Later ones come and go with the answers of a manager.
         var hadCause = firing.HadCause || HasCause(firing.Verdict);
+        // The advice for a proven split is to stay on the old primary, which is wrong once the clients have left it.
+        if (hadCause && verdict.Has(CauseCode.AddressHasLeft))
+            return (seen with { Verdict = verdict, HadCause = false }, IncidentEventKind.Changed);
         if (hadCause && !HasCause(verdict))
             seen = seen with { HadCause = true };
         if (verdict.Code is VerdictCode.ReplicationBroken && verdict.Subjects.Count < MostSubjectsOf(firing))

@@ -121,7 +121,8 @@ internal sealed record Notice(Incident Incident, NoticeReason Reason)
         now.Recommendation is { IsPending: false } advice
             ? told.Recommendation is null or { IsPending: true }
                 || (advice is PrimaryRecommendation.Keep && told.Recommendation is not PrimaryRecommendation.Keep)
-            : now.Has(CauseCode.SilentPrimaryReplaced) && !told.Has(CauseCode.SilentPrimaryReplaced);
+            : now.IsSplitAtAddress != told.IsSplitAtAddress
+                || (now.Has(CauseCode.SilentPrimaryReplaced) && !told.Has(CauseCode.SilentPrimaryReplaced));
 
     /// <summary>The notifications that a receiver has had so far.</summary>
     /// <param name="Subjects">The members that any of them was about.</param>
@@ -144,7 +145,7 @@ internal enum NoticeReason
     /// <summary>An automatic repair is about to start.</summary>
     Veto,
 
-    /// <summary>The primary to keep is known, a person has to choose it, or a silent one has been replaced.</summary>
+    /// <summary>The primary to keep or to stop is known or has changed, or a person has to choose it.</summary>
     Advice,
     Progress,
 }

@@ -64,6 +64,9 @@ internal sealed record AddressStatus(AddressReport Report, AddressState State, M
     /// <summary>True if no client can write through it, although one could before.</summary>
     public bool IsBroken => Report.HasWorked && State is (AddressState.ReadOnly or AddressState.Unreachable);
 
+    /// <summary>True if it leads to a cut-off primary whose commits need standbys, and may wait.</summary>
+    public bool MayHang => this is { Member.State: null, CutOffPrimary: not null, Report.Server.IsSynchronous: true };
+
     /// <summary>Returns the status of each address of a cluster.</summary>
     public static AddressStatus[] OfAll(ClusterView view) =>
         view.Evidence.Addresses.Count == 0

@@ -48,6 +48,7 @@ internal static class AddressFaults
         bool IsInDoubt(AddressStatus address) =>
             address switch
             {
+                { MayHang: true } => true,
                 // If that began in the outage, it may reject every login, as when pg_hba.conf lacks the proxy.
                 { Report.HasWorked: true, State: AddressState.LoginRejected } => outageSince
                     - address.Report.FailingSince
@@ -117,7 +118,7 @@ internal static class AddressFaults
             ? Array.Find(
                 AddressStatus.OfAll(view),
                 one =>
-                    one is { State: AddressState.Works, CutOffPrimary: { } silent, Report.Server.IsSynchronous: false }
+                    one is { State: AddressState.Works, CutOffPrimary: { } silent, MayHang: false }
                     && one.Report.At - silent.LastKnown!.SeenAt > ProbeGap
             )
             : null;

@@ -74,16 +74,21 @@ internal static class IsolatedPrimarySuspected
     }
 
     /// <summary>
-    /// Adds where the addresses lead; null unless one has reached a suspect. An address counts only if it was tried
+    /// Adds where the addresses lead; null unless one works. An address counts only if it was tried
     /// after the other primary had appeared, so both have accepted writes at the same time.
     /// </summary>
     static Verdict? WithProof(Verdict suspicion, ClusterView view, Member primary)
     {
-        var working = Array.FindAll(AddressStatus.OfAll(view), one => one.State is AddressState.Works);
+        var working = Array.FindAll(
+            AddressStatus.OfAll(view),
+            one => one is { State: AddressState.Works, MayHang: false }
+        );
         InstanceId[] reached = [.. working.SelectMany(ListTargets)];
         InstanceId[] proven = [.. suspicion.Subjects.Intersect(reached)];
-        if (proven is [] || primary.State is { IsFenced: true } or { IsReadOnly: true })
+        if (primary.State is { IsFenced: true } or { IsReadOnly: true } || reached is [])
             return null;
+        if (proven is [])
+            return suspicion with { Causes = [new(CauseCode.AddressHasLeft, suspicion.Subjects)] };
         EquatableArray<InstanceId> used = [.. proven.Union(reached)];
         var ways = string.Join(
             ", and ",
