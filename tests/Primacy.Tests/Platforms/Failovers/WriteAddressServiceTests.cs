@@ -6,6 +6,7 @@ using Primacy.Postgres;
 using Primacy.Tests.Cli;
 using Primacy.Tests.DataDirectory;
 using Primacy.Tests.Evidence;
+using Primacy.Tests.Lab;
 using Primacy.Tests.Repair;
 using Primacy.Topology;
 using Xunit;
