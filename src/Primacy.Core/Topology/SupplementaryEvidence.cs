@@ -21,6 +21,9 @@ internal sealed record SupplementaryEvidence
 
     /// <summary>The commits around the last promotion; null if they were not read.</summary>
     public CommitPause? CommitPause { get; init; }
+
+    /// <summary>The last start or reload of the service, which has dropped all comparisons. Not stored.</summary>
+    public DateTimeOffset? CollectedSince { get; init; }
 }
 
 /// <summary>A request for evidence that probes do not provide. The caller collects it in the background.</summary>

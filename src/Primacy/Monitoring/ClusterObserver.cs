@@ -55,6 +55,7 @@ internal sealed class ClusterObserver(
     /// <inheritdoc cref="AddressPoller.Start"/>
     public void Start(EquatableArray<AddressReport> earlier = default)
     {
+        _evidence = _evidence with { CollectedSince = time.GetUtcNow() };
         _managers.Start();
         _addresses.Start(earlier);
     }
@@ -157,7 +158,7 @@ internal sealed class ClusterObserver(
         var addresses = _addresses.Latest;
         return
             _evidenceCollector.TakeResults() || reports != _evidence.ManagerReports || addresses != _evidence.Addresses
-            ? new()
+            ? _evidence with
             {
                 TimelineHistories = _evidenceCollector.Histories,
                 WalComparisons = _evidenceCollector.Comparisons,

@@ -72,7 +72,10 @@ internal static partial class StoredMapper
         {
             System = view.System?.ToString(),
             Members = [.. view.Members.Select(ToStored)],
-            Evidence = view.Evidence == SupplementaryEvidence.None ? null : ToStored(view.Evidence),
+            Evidence =
+                view.Evidence with { CollectedSince = null } == SupplementaryEvidence.None
+                    ? null
+                    : ToStored(view.Evidence),
             DivergedMembers = NullIfEmpty(view.DivergedMembers, ToStored),
             Aliases = NullIfEmpty(view.Aliases, ToStored),
             InPods = view.InPods,
@@ -179,6 +182,7 @@ internal static partial class StoredMapper
 
     private static partial StoredSupplementaryEvidence ToStored(SupplementaryEvidence evidence);
 
+    [MapperIgnoreTarget(nameof(SupplementaryEvidence.CollectedSince))]
     private static partial SupplementaryEvidence ToEvidence(StoredSupplementaryEvidence stored);
 
     [MapProperty(nameof(report.SilentMembers), nameof(report.SilentMembers), Use = nameof(NullIfNone))]

@@ -89,6 +89,15 @@ public sealed class PrimaryChoiceTests
     }
 
     [Fact]
+    public void Choice_OutlastsAReload_UntilTheWalIsComparedAgain()
+    {
+        var (step, choice) = Run([$"{Split}; c refused; {Fork} a=2/2 b=0/0", "+2m", $"{New} fenced", "reload"]);
+
+        Assert.Equal("a", choice.Kept?.Name);
+        Assert.DoesNotContain(step.Events, one => one.IsNotified);
+    }
+
+    [Fact]
     public void Manual_HasTheCasesOfTheTable_InTheirOrder()
     {
         var documented =

@@ -6,7 +6,7 @@ namespace Primacy.Scenarios;
 /// <summary>
 /// Parses evidence lines of scenarios: "lineage c tl=2 from=1@0/5000 written=62m", "compare b c forked=0/5000 b=12/3
 /// c=40/40", "claim Patroni quorum a=primary b=standby", "address vip a". Each line is valid until another one replaces
-/// it.
+/// it. "reload" drops the comparisons, as a new watcher does.
 /// </summary>
 sealed class EvidenceLines(ScenarioCluster cluster)
 {
@@ -16,9 +16,10 @@ sealed class EvidenceLines(ScenarioCluster cluster)
     readonly Dictionary<string, WalComparison> _comparisons = [];
     readonly Dictionary<string, (ManagerReport Report, TimeSpan? Age)> _reports = [];
     readonly Dictionary<string, ScenarioAddress> _addresses = [];
+    DateTimeOffset? _reloadedAt;
 
     public static bool IsEvidence(string line) =>
-        line.Trim().Split(' ')[0] is "lineage" or "compare" or "claim" or "address";
+        line.Trim().Split(' ')[0] is "lineage" or "compare" or "claim" or "address" or "reload";
 
     public SupplementaryEvidence At(DateTimeOffset now) =>
         new()
@@ -29,6 +30,7 @@ sealed class EvidenceLines(ScenarioCluster cluster)
                 .Values.Select(c => c.Report with { At = now - (c.Age ?? default) })
                 .ToEquatableArray(),
             Addresses = [.. _addresses.Values.Select(address => address.At(now))],
+            CollectedSince = _reloadedAt,
         };
 
     public void Apply(string line, DateTimeOffset now)
@@ -48,6 +50,10 @@ sealed class EvidenceLines(ScenarioCluster cluster)
             case ["address", var name, var targets, .. var rest]:
                 _addresses.TryAdd(name, new(name));
                 _addresses[name].LeadTo(targets.Split(',').Select(target => rest.Aggregate(Reach(target), With)));
+                break;
+            case ["reload"]:
+                _comparisons.Clear();
+                _reloadedAt = now;
                 break;
             default:
                 throw new ScenarioException($"'{line}' is incomplete.");

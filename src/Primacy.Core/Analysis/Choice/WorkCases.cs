@@ -49,7 +49,7 @@ internal sealed class WorkCases
     /// <summary>The weaker cases wait, because the comparison could overrule them a moment later.</summary>
     public PrimaryRecommendation.Undecidable? AwaitComparison()
     {
-        var since = ManagerVotes.Since(_primaries);
+        var since = new[] { ManagerVotes.Since(_primaries), _view.Evidence.CollectedSince }.Max();
         return _pairs.Any(pair => !pair.IsCounted && IsPending(_view[pair.Older]!, _view[pair.Newer]!, since))
             ? PrimaryRecommendation.Pending("their WAL is being compared, which shows where clients have written")
             : null;
