@@ -27,6 +27,9 @@ internal sealed record AddressReport(string Address, AddressOrigin Origin)
     /// </summary>
     public bool IsFailureAnswered { get; init; }
 
+    /// <summary>True if the login has got no answer in time. Not stored.</summary>
+    public bool HasTimedOut { get; init; }
+
     /// <summary>True if it has ever led to a primary, also before a restart of Primacy.</summary>
     public bool HasWorked { get; init; }
 

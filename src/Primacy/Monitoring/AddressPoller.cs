@@ -121,7 +121,7 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
         address.Report = login.Report.After(address.Report);
         // New sessions of pgpool hang while a standby is cut off, but open ones work. Any answer ends the former
         // session, because a smart shutdown would wait for it.
-        if (!login.HasTimedOut)
+        if (!login.Report.HasTimedOut)
             await address.KeepAsync(login.Session);
     }
 

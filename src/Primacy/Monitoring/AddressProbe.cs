@@ -73,12 +73,13 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
             report = report with
             {
                 Error = Describe(error),
+                HasTimedOut = deadline.HasExpired,
                 IsOwnLoginRejected = LoginErrors.IsAboutOwnLogin(error),
                 IsFailureAnswered =
                     error is ServerErrorException
                     || ProbeFailureClassifier.Classify(error, "").Failure is ProbeFailure.Disconnected,
             };
-            return new(report, null) { HasTimedOut = deadline.HasExpired };
+            return new(report, null);
         }
         finally
         {
@@ -160,10 +161,7 @@ internal sealed class AddressProbe(WriteAddress address, TimeSpan timeout, TimeP
 
 /// <summary>The result of a login at an address.</summary>
 /// <param name="Session">Its session if that stays open; otherwise null.</param>
-internal sealed record AddressLogin(AddressReport Report, KeptSession? Session)
-{
-    public bool HasTimedOut { get; init; }
-}
+internal sealed record AddressLogin(AddressReport Report, KeptSession? Session);
 
 /// <summary>A session that repeats its statement in the background, until it fails or is disposed of.</summary>
 internal sealed class KeptSession : IAsyncDisposable

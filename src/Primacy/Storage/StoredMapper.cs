@@ -224,6 +224,7 @@ internal static partial class StoredMapper
     [MapperIgnoreTarget(nameof(AddressReport.LastPrimaryLogins))]
     [MapperIgnoreTarget(nameof(AddressReport.FormerPrimaryStart))]
     [MapperIgnoreTarget(nameof(AddressReport.IsAlternating))]
+    [MapperIgnoreTarget(nameof(AddressReport.HasTimedOut))]
     private static partial AddressReport ToAddress(StoredAddressReport stored);
 
     static IReadOnlyList<StoredAddressReport>? ToStored(EquatableArray<AddressReport> reports) =>
