@@ -11,6 +11,7 @@ namespace Primacy.Incidents;
 public sealed class WriteAddressTests
 {
     const string Refused = "refused";
+    const string Hanging = "hanging";
     const string Closed = "closed";
     const string Rejected = "rejected";
     const string Undeclared = "undeclared";
@@ -271,6 +272,25 @@ public sealed class WriteAddressTests
         Assert.Equal("Fired PrimaryUnreachable", Sent);
     }
 
+    [Theory]
+    [InlineData(Hanging, "c timed-out", "New sessions hang at pgpool (one:9999), which may be waiting for c:")]
+    [InlineData(Hanging, "c refused", "Clients cannot write through pgpool")]
+    [InlineData(Refused, "c timed-out", "Clients cannot write through pgpool")]
+    public void Pgpool_Fails_NamesASilentStandbyOnlyIfBothHang(string target, string standby, string finding)
+    {
+        _reports = [new("one:9999", AddressOrigin.Pgpool)];
+        Pass(10, "a");
+
+        Pass(15, target, standby);
+
+        var page = _sent.Single(one => one.Incident.Code is VerdictCode.WritesBlocked).Incident.Verdict;
+        Assert.StartsWith(finding, page.Summary, StringComparison.Ordinal);
+        Assert.Equal(
+            finding.StartsWith("Clients", StringComparison.Ordinal),
+            page.Summary.Contains("restart it", StringComparison.Ordinal)
+        );
+    }
+
     void Pass(double seconds, string? target = null, params string[] changes)
     {
         if (target is not null)
@@ -306,6 +326,7 @@ public sealed class WriteAddressTests
                 At = _polls.Now,
                 Server = server,
                 Error = server is null ? "refuses connections" : null,
+                HasTimedOut = target is Hanging,
                 IsOwnLoginRejected = target is Rejected,
                 IsFailureAnswered = target is Closed or Rejected,
             }.After(last);

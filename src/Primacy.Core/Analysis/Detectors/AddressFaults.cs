@@ -73,6 +73,8 @@ internal static class AddressFaults
     {
         if (FindBroken(view) is not [var first, .. var others])
             return null;
+        if (others.Prepend(first).All(IsHangingPgpool) && FindSilentStandbys(view) is [_, ..] silent)
+            return DescribeWaitingPgpool(first, primary, silent);
         var finding =
             $"Clients cannot write through {first.Name}: it {first.Sentence}."
             + string.Concat(others.Select(one => $" Neither can they through {one.Name}: it {one.Sentence}."));
@@ -89,6 +91,23 @@ internal static class AddressFaults
                 .. link is null ? [] : (Cause[])[new(CauseCode.Misrouted, [link.Instance ?? primary.Id])],
             ],
         };
+    }
+
+    static bool IsHangingPgpool(AddressStatus address) =>
+        address.Report is { Origin: AddressOrigin.Pgpool, HasTimedOut: true };
+
+    static EquatableArray<InstanceId> FindSilentStandbys(ClusterView view) =>
+        [.. view.Unreachable.Where(one => one.Newest?.Failure is ProbeFailure.TimedOut).Select(one => one.Id)];
+
+    /// <summary>pgpool connects each new session to all attached servers, and does the same at its start.</summary>
+    static Blockage DescribeWaitingPgpool(AddressStatus pgpool, Member primary, EquatableArray<InstanceId> silent)
+    {
+        var names = HumanReadable.List(silent);
+        var text =
+            $"New sessions hang at {pgpool.Name}, which may be waiting for {names}: Primacy gets no response from "
+            + $"there either. {primary.Id} accepts writes, and open sessions may still work. Detach {names} with "
+            + "pcp_detach_node. Do not restart pgpool before that, because its start would hang, too.";
+        return new(primary.Id, text, CauseCode.AddressFails) { FurtherCauses = [new(CauseCode.LoginsFail, silent)] };
     }
 
     /// <summary>
