@@ -75,7 +75,14 @@ internal sealed record GuardState
         var members = reading.Members.Where(one => !one.IsWitness).ToArray();
         EquatableArray<string> reported = [.. Reported.Union(members.Select(one => one.StreamsAs).OfType<string>())];
         var connected = reading.Standbys.Select(one => one.Name).ToArray();
-        var areAllKnown = Array.TrueForAll(members, one => IsRecent(one, reading) && one.IsRoleKnown);
+        // PostgreSQL may show a member's name in another form, as with characters beyond ASCII.
+        var areAllKnown = Array.TrueForAll(
+            members,
+            one =>
+                IsRecent(one, reading)
+                && one.IsRoleKnown
+                && (one.StreamsAs is null || connected.Contains(one.StreamsAs))
+        );
         EquatableArray<string> strangers = [.. (areAllKnown ? connected : Strangers.AsEnumerable()).Except(reported)];
         var assumed = reading.Restraint is Restraint.None ? connected : HoldSettings.ListStandbys(reading.StandbyNames);
         return this with

@@ -28,7 +28,8 @@ internal sealed class SuccessorSearch(
                CASE WHEN standby THEN greatest(timeline_id, min_recovery_end_timeline,
                                                (SELECT received_tli FROM pg_stat_wal_receiver))
                     ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8 END::text,
-               (SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming')
+               (SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+               (SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'), current_setting('cluster_name')
           FROM recovery, pg_control_system(), pg_control_checkpoint(), pg_control_recovery()
         """;
 
@@ -65,7 +66,7 @@ internal sealed class SuccessorSearch(
             var row = await connection.QueryRowAsync(Sql);
             var timeline = uint.Parse(row[2] ?? "", CultureInfo.InvariantCulture);
             var isStandby = row[1] is "true";
-            var streamsAs = row[3] is { } conninfo ? Conninfo.ApplicationName(conninfo) : null;
+            var streamsAs = row[3] is { } conninfo ? NameOfReceiver(conninfo, row[4] ?? "", row[5]) : null;
             if (isStandby && streamsAs is null)
                 timeline = Math.Max(timeline, await ReadReplayedTimelineAsync(name, member, cancellation));
             var state = isStandby ? null : await ProbeAsync(name, cancellation);
@@ -94,6 +95,15 @@ internal sealed class SuccessorSearch(
 
         MemberAnswer Answer(MemberRole role, string text) => new(name, member, role, $"{name} {text}");
     }
+
+    /// <summary>
+    /// Returns the name under which a standby streams. Its WAL receiver's connection string has no quotes, and lacks
+    /// the default name after a change of the timeline, so it only adds a name from the environment.
+    /// </summary>
+    static string NameOfReceiver(string shown, string configured, string? clusterName) =>
+        Conninfo.Find(configured, "application_name")
+        ?? Conninfo.Find(shown, "application_name")
+        ?? (clusterName is [_, ..] ? clusterName : "walreceiver");
 
     /// <summary>The control data of a standby shows a new timeline late. Returns 0 without REPLICATION.</summary>
     async Task<uint> ReadReplayedTimelineAsync(

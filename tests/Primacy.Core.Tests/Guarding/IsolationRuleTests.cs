@@ -36,6 +36,13 @@ public sealed class IsolationRuleTests
             Replies = "reports",
             SilentFrom = 2,
         },
+        new("a member replies under a name that it does not report", "")
+        {
+            Members = [Follower("db\u00e9")],
+            Connected = ["db??"],
+            Replies = "db??",
+            SilentFrom = 2,
+        },
         new("a standby returns", "Release Standby") { Setting = Hold, Replies = "db2" },
         new("the service returns", "Release Service") { Setting = Hold, HasService = true },
         new("the witness returns", "Release Witness") { Setting = Hold, Members = [Silent, Witness(true)] },

@@ -88,6 +88,33 @@ public sealed class GuardWatchTests
         await guarded.CommitsAsync();
     }
 
+    [Theory]
+    [InlineData("application_name=''site a''", "site a")]
+    [InlineData("application_name=''''", "site b")]
+    public async Task Interruption_OfAStandbyWithASpaceInItsName_CostsNoError(string parameter, string name)
+    {
+        await using var guarded = await GuardedLab.StartAsync();
+        var lab = guarded.Lab;
+        var conninfo = await lab.QueryScalarAsync<string>(2, "SHOW primary_conninfo", Cancellation);
+        await guarded.Server.SqlAsync(
+            2,
+            $"ALTER SYSTEM SET primary_conninfo = '{conninfo.Replace("'", "''", StringComparison.Ordinal)} {parameter}'",
+            "ALTER SYSTEM SET cluster_name = 'site b'"
+        );
+        await lab.StopAsync(2, Cancellation);
+        await lab.StartAsync(2, Cancellation);
+        await guarded.HoldsAsync($"SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '{name}'");
+        await guarded.StartClientAsync();
+        await guarded.AssertGoesOnAsync();
+
+        await lab.PartitionAsync(2, Cancellation);
+        await guarded.WaitsAsync();
+        await lab.HealAsync(2, Cancellation);
+
+        await guarded.LogsAsync("because a standby responded again");
+        await guarded.CommitsAsync();
+    }
+
     [Fact]
     public async Task Service_IsAVoice_AndReportsTheHoldAfterwards()
     {
