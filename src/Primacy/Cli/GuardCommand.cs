@@ -108,6 +108,8 @@ internal static class GuardCommand
         if (result.GetResult(Wait)?.Tokens is [var wait] && DurationSyntax.Parse(wait.Value) is null)
             result.AddError($"--wait must be a duration such as 90s or 2m, got '{wait.Value}'");
         AllowedValues.Check("--if-alone", result.GetResult(IfAlone)?.Tokens ?? [], result, ["start", "refuse"]);
+        if (result.GetResult(RejoinCommand.DataDirectory)?.Tokens is [{ Value: "" }])
+            result.AddError("-D must not be empty");
         var (watch, release) = (GuardWatchCommand.Watch, GuardWatchCommand.Release);
         if (IsGiven(release) == result.GetResult(Members) is { Tokens.Count: > 0 })
             result.AddError(

@@ -104,7 +104,7 @@ internal static class GuardWatchCommand
     }
 
     static string DescribeFailure(string standbyNames) =>
-        "no guard has ended the hold. Start the server and its guard, and try again. Without the guard, run in "
+        "no guard has ended the hold. Check that the server and its guard run, and read the guard's log. Without the guard, run in "
         + "psql as a superuser: "
         + (
             HoldSettings.Parse(standbyNames) is { } hold

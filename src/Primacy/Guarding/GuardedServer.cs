@@ -97,7 +97,7 @@ internal sealed class GuardedServer(InstanceOptions member, PostgresConnection s
                     $"the role {access.Role} may not change synchronous_standby_names. "
                         + (
                             access.RemedyBySettings("the primary")
-                            ?? "It must be a superuser, and ALTER SYSTEM must be allowed"
+                            ?? "It must be a superuser, ALTER SYSTEM must be allowed, and the server's command line must not set it"
                         )
                 );
             if (await session.QueryRowAsync("SHOW data_directory") is [var own] && own == directory)
