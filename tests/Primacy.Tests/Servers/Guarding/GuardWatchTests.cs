@@ -98,7 +98,7 @@ public sealed class GuardWatchTests
         var conninfo = await lab.QueryScalarAsync<string>(2, "SHOW primary_conninfo", Cancellation);
         await guarded.Server.SqlAsync(
             2,
-            $"ALTER SYSTEM SET primary_conninfo = '{conninfo.Replace("'", "''", StringComparison.Ordinal)} {parameter}'",
+            $"ALTER SYSTEM SET primary_conninfo = '{conninfo!.Replace("'", "''", StringComparison.Ordinal)} {parameter}'",
             "ALTER SYSTEM SET cluster_name = 'site b'"
         );
         await lab.StopAsync(2, Cancellation);
