@@ -23,6 +23,9 @@ internal sealed record GuardState
     /// </summary>
     public static readonly TimeSpan Confirmation = 3 * Interval;
 
+    /// <summary>A silent successor may only be restarting, so the service still reports it this long.</summary>
+    public static readonly TimeSpan SuccessorMemory = TimeSpan.FromMinutes(1);
+
     /// <summary>A service that reports a successor for this long, and sets no fence, lets this server go on.</summary>
     static readonly TimeSpan Acceptance = TimeSpan.FromSeconds(10);
 

@@ -1,3 +1,4 @@
+using Primacy.Guarding;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -112,8 +113,13 @@ internal sealed class AddressPoller(ClusterOptions cluster, TimeProvider time, Q
     bool IsOnlyReachedByAddress(ReachedServer server) =>
         !server.IsInRecovery
         && _view is { Unreachable.Count: > 0 } view
-        && !(server.IsFenced && view.Primaries.Any(one => !one.State!.IsFenced))
+        && !(server.IsFenced && view.Members.Any(one => MayHaveReplaced(one, server, view.At)))
         && !view.Members.Any(one => one.State?.StartedAt == server.StartedAt);
+
+    static bool MayHaveReplaced(Member member, ReachedServer server, DateTimeOffset now) =>
+        member.KnownStart != server.StartedAt
+        && member.LastKnown is { Role: ServerRole.Primary, WasFenced: false } known
+        && now - known.SeenAt < GuardState.SuccessorMemory;
 
     async Task AskAsync(PolledAddress address, Func<ReachedServer, bool> staysOn, CancellationToken cancellation)
     {

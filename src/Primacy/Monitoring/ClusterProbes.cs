@@ -1,3 +1,4 @@
+using Primacy.Guarding;
 using Primacy.Postgres;
 using Primacy.Topology;
 
@@ -99,13 +100,10 @@ internal sealed class ClusterProbes(
         return hasFence ? ProbeScope.Rollbacks : ProbeScope.Details;
     }
 
-    /// <summary>
-    /// Returns <see cref="InstanceProbe.OpenTimeline"/>. A primary that has just stopped responding still counts,
-    /// because it may only be restarting.
-    /// </summary>
+    /// <inheritdoc cref="InstanceProbe.OpenTimeline"/>
     TimelineId? FindOpenTimeline() =>
         _lastKnown
-            .Where(one => time.GetElapsedTime(one.At) < SettleTime)
+            .Where(one => time.GetElapsedTime(one.At) < GuardState.SuccessorMemory)
             .Select(one => one.State is { Role: ServerRole.Primary, IsFenced: false } state ? state.Timeline : null)
             .MaxBy(timeline => timeline?.Value);
 
