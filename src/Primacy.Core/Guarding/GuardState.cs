@@ -78,13 +78,9 @@ internal sealed record GuardState
         var members = reading.Members.Where(one => !one.IsWitness).ToArray();
         EquatableArray<string> reported = [.. Reported.Union(members.Select(one => one.StreamsAs).OfType<string>())];
         var connected = reading.Standbys.Select(one => one.Name).ToArray();
-        // PostgreSQL may show a member's name in another form, as with characters beyond ASCII.
         var areAllKnown = Array.TrueForAll(
             members,
-            one =>
-                IsRecent(one, reading)
-                && one.IsRoleKnown
-                && (one.StreamsAs is null || connected.Contains(one.StreamsAs))
+            one => IsRecent(one, reading) && one.IsRoleKnown && HasPlainName(one)
         );
         EquatableArray<string> strangers = [.. (areAllKnown ? connected : Strangers.AsEnumerable()).Except(reported)];
         var assumed = reading.Restraint is Restraint.None ? connected : HoldSettings.ListStandbys(reading.StandbyNames);
@@ -118,9 +114,8 @@ internal sealed record GuardState
         var isQuiet = !new[] { state.Standby, state.Service, state.Witness }.Any(one => now - one?.Latest < Quiet);
         var hasNewStandby =
             Last is null || reading.Standbys.ExceptBy(Last.Standbys.Select(one => one.Name), one => one.Name).Any();
-        return state with
+        return state.FollowSplit(reading) with
         {
-            IsSplitAccepted = state.AcceptsSplit(reading),
             Asks = isQuiet || hasNewStandby || reading.Restraint is Restraint.Hold or Restraint.OwnFence,
             Lock = isQuiet
                 ? LockRenewals.After(Lock, now - reading.Leader?.At < Silence ? reading.Leader : null)
@@ -129,13 +124,23 @@ internal sealed record GuardState
     }
 
     /// <summary>Clients may change sides during a partition, so a silent member ends the acceptance.</summary>
-    bool AcceptsSplit(GuardReading reading)
+    GuardState FollowSplit(GuardReading reading)
     {
-        if (reading.Restraint is not Restraint.None)
-            return IsSplitAccepted && reading.Members.All(one => one.IsWitness || IsRecent(one, reading));
+        var isFree = reading.Restraint is Restraint.None;
         // A service that has just started reports nothing yet.
-        var isOver = Service?.Length >= 2 * Silence && Service.Latest - Notice?.Latest >= Silence;
-        return (IsSplitAccepted || Notice?.Length >= Acceptance) && !isOver;
+        var isOver = isFree
+            ? Service?.Length >= 2 * Silence && Service.Latest - Notice?.Latest >= Silence
+            : !reading.Members.All(one => one.IsWitness || IsRecent(one, reading));
+        return isOver
+            ? this with
+            {
+                IsSplitAccepted = false,
+                Notice = Notice is null ? null : new(Notice.Latest, Notice.Latest),
+            }
+            : this with
+            {
+                IsSplitAccepted = IsSplitAccepted || (isFree && Notice?.Length >= Acceptance),
+            };
     }
 
     GuardSituation Summarize(GuardReading reading)
@@ -177,6 +182,10 @@ internal sealed record GuardState
 
     IEnumerable<ConnectedStandby> ListMembers(GuardReading reading) =>
         reading.Standbys.Where(one => StandbyNames.Contains(one.Name));
+
+    /// <summary>PostgreSQL shows any other name in another form, so that member could be any standby.</summary>
+    static bool HasPlainName(MemberResponse member) =>
+        member.StreamsAs is not { } name || (name.Length < 64 && name.All(letter => letter is >= ' ' and <= '~'));
 
     static bool IsRecent(MemberResponse member, GuardReading reading) => reading.At - member.At < Silence;
 

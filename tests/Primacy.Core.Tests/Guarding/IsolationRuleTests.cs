@@ -43,6 +43,23 @@ public sealed class IsolationRuleTests
             Replies = "db??",
             SilentFrom = 2,
         },
+        new("a stranger replies beside a cascade of members that falls silent", "Hold Silence")
+        {
+            Members = [Follower("db2"), Follower("db3")],
+            Connected = ["db2", "reports"],
+            Replies = "reports",
+            SilentFrom = 2,
+        },
+        new("the service stops long after a split that it has let go on", "Hold Successor, Fence Successor")
+        {
+            Members = [Later(MemberRole.Successor)],
+            Connected = [],
+            HasService = true,
+            SeesSuccessor = true,
+            SeesSuccessorUntil = 12,
+            ServiceGaps = [(20, 26)],
+            Seconds = 30,
+        },
         new("a standby returns", "Release Standby") { Setting = Hold, Replies = "db2" },
         new("the service returns", "Release Service") { Setting = Hold, HasService = true },
         new("the witness returns", "Release Witness") { Setting = Hold, Members = [Silent, Witness(true)] },
@@ -232,6 +249,8 @@ public sealed class IsolationRuleTests
 
         public bool SeesSuccessor { get; init; }
 
+        public double SeesSuccessorUntil { get; init; } = 1000;
+
         public bool HasWriters { get; init; }
 
         public double SilentFrom { get; init; } = 1000;
@@ -279,7 +298,7 @@ public sealed class IsolationRuleTests
                     ),
                 ],
                 Leader = Cycle is { } cycle ? new(at, (long)at.TotalSeconds / cycle * cycle) : null,
-                IsSuccessorSeenByService = SeesSuccessor,
+                IsSuccessorSeenByService = SeesSuccessor && at.TotalSeconds < SeesSuccessorUntil,
                 HasWriters = HasWriters,
                 IsHoldBypassed = IsBypassed,
                 IsReleasedByPerson = IsReleased,
